@@ -1,5 +1,5 @@
-// The OpenTelemetry collector with the parts that deploy/samples/quickstart.yaml names, for the tests. Users take the official image
-// otel/opentelemetry-collector-k8s of the same version, which has these parts and many more.
+// The OpenTelemetry collector with the parts that deploy/samples/quickstart.yaml names and OTLP over HTTP, for the tests.
+// Users take the official image otel/opentelemetry-collector-k8s of the same version, which has these parts and many more.
 package main
 
 import (
@@ -19,6 +19,7 @@ import (
 	"go.opentelemetry.io/collector/confmap/provider/fileprovider"
 	"go.opentelemetry.io/collector/exporter"
 	"go.opentelemetry.io/collector/exporter/otlpexporter"
+	"go.opentelemetry.io/collector/exporter/otlphttpexporter"
 	"go.opentelemetry.io/collector/extension"
 	"go.opentelemetry.io/collector/otelcol"
 	"go.opentelemetry.io/collector/processor"
@@ -38,7 +39,7 @@ func parts() (parts otelcol.Factories, err error) {
 	if parts.Processors, err = otelcol.MakeFactoryMap[processor.Factory](groupbyattrsprocessor.NewFactory(), k8sattributesprocessor.NewFactory()); err != nil {
 		return
 	}
-	parts.Exporters, err = otelcol.MakeFactoryMap[exporter.Factory](otlpexporter.NewFactory())
+	parts.Exporters, err = otelcol.MakeFactoryMap[exporter.Factory](otlpexporter.NewFactory(), otlphttpexporter.NewFactory())
 	return
 }
 
