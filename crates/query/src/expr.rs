@@ -2,24 +2,25 @@
 //! brute force; all three follow the meanings that stand here.
 
 use crate::needle::Needle;
+use serde::{Deserialize, Serialize};
 use siltstone_core::Severity;
 use siltstone_core::pattern::PatternHash;
 use std::ops::Bound;
 use std::sync::Arc;
 
 /// A predicate over one entry.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum Expr {
     /// Every entry (`*`).
     All,
     /// No entry. No query string means this by itself: it is what folding leaves of a namespace that a query rules out.
     Nothing,
     /// Every part holds. Never empty.
-    And(Vec<Expr>),
+    And(#[serde(deserialize_with = "crate::serial::nested")] Vec<Expr>),
     /// At least one part holds. Never empty.
-    Or(Vec<Expr>),
+    Or(#[serde(deserialize_with = "crate::serial::nested")] Vec<Expr>),
     /// The part does not hold. Valid alone.
-    Not(Box<Expr>),
+    Not(#[serde(deserialize_with = "crate::serial::nested")] Box<Expr>),
     /// Words of the entry.
     Text(Text),
     /// The body has this in it. No query string means it: it is what other languages ask for, which know no words.
@@ -31,7 +32,7 @@ pub enum Expr {
     /// The timestamp lies in the range.
     Time(TimeRange),
     /// The body's pattern is one of these, by rising hash. Never empty.
-    Patterns(Arc<[PatternHash]>),
+    Patterns(#[serde(with = "crate::serial::shared")] Arc<[PatternHash]>),
     /// The namespace's name: it narrows, and is folded away before an engine sees the expression.
     Namespace(Predicate),
 }
@@ -41,7 +42,7 @@ pub enum Expr {
 /// They are looked for in the body and in each text attribute that people read (`siltstone_core::analyze::Prose`): an exception's text, and whatever
 /// has a space or a line end in it, but not the names of services, pods and hosts. A phrase stands within one of them. BM25 knows the body alone: an
 /// entry that has a word only in an attribute is found, and the word adds nothing to its score.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Text {
     /// The entry has this token.
     Term(String),
@@ -52,7 +53,7 @@ pub enum Text {
 }
 
 /// What a field predicate looks at. Comparison is case-sensitive and of the whole value.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Field {
     /// The workload.
     Deployment,
@@ -69,7 +70,7 @@ pub enum Field {
 ///
 /// Of an attribute that people read (see [`Text`]), a value and a start are also looked for as words within the text:
 /// `stack_trace:ConnectException`.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum Predicate {
     /// The value is this. A bare `500` equals the text "500" and the numbers 500 and 500.0; a bare `true` equals the text and the truth value; a
     /// quoted literal equals text only. Text is compared letter by letter: "500.0" is not "500".
@@ -84,7 +85,7 @@ pub enum Predicate {
 }
 
 /// A value as it was written in the query.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Literal {
     /// The characters, without quotes and escapes.
     pub text: String,
@@ -95,7 +96,7 @@ pub struct Literal {
 }
 
 /// A number of a query. A whole number is compared with whole and floating-point values exactly, never through rounding.
-#[derive(Clone, Copy, PartialEq, Debug)]
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub enum Number {
     /// A whole number.
     Int(i64),
@@ -104,7 +105,7 @@ pub enum Number {
 }
 
 /// Nanoseconds since the Unix epoch: `start_ns` included, `end_ns` excluded. `i64::MIN` and `i64::MAX` stand for no bound.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct TimeRange {
     /// The first nanosecond inside.
     pub start_ns: i64,

@@ -15,6 +15,7 @@ mod number;
 pub mod parse;
 mod question;
 mod reserved;
+mod serial;
 mod simplify;
 pub mod time;
 mod words;

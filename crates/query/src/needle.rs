@@ -1,7 +1,9 @@
 //! A text as it stands in bodies, whatever words it is made of.
 
+use serde::{Deserialize, Serialize};
+
 /// A text that bodies are to have in them, letter by letter, wherever their words begin and end.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Needle {
     /// Never empty.
     pub text: String,

@@ -31,6 +31,9 @@ pub enum SegmentError {
         /// Why.
         source: FetchError,
     },
+    /// Segments that are opened only when they are asked, here or in another process, gave no answer.
+    #[error(transparent)]
+    Unanswered(FetchError),
     /// The fetcher gave something else than the segment was built from (RA-1).
     #[error("read {what} of chunk {chunk}: they are not those of the segment")]
     Mismatch {
@@ -86,7 +89,7 @@ impl SegmentError {
         match self {
             Self::Corrupt { .. } | Self::Mismatch { .. } => ErrorKind::Corrupt,
             Self::Version { .. } | Self::Unsupported { .. } => ErrorKind::Unsupported,
-            Self::Fetch { source, .. } => source.kind,
+            Self::Fetch { source, .. } | Self::Unanswered(source) => source.kind,
             Self::Input { .. } | Self::Unfolded { .. } => ErrorKind::Internal,
             Self::TooLarge { .. } => ErrorKind::Exhausted,
         }

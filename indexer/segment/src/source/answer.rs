@@ -1,12 +1,13 @@
 //! What sources answer with.
 
+use serde::{Deserialize, Serialize};
 use siltstone_core::{RowAddress, pattern::PatternHash};
 use siltstone_query::{Expr, Text};
 use std::cmp::Ordering;
 use std::fmt;
 
 /// A row's place in time: by timestamp, then by address.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Position {
     /// Nanoseconds since the Unix epoch.
     pub timestamp_ns: i64,
@@ -15,7 +16,7 @@ pub struct Position {
 }
 
 /// Which end of time comes first. One is exactly the other turned round, rows of one timestamp included.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum TimeOrder {
     /// The latest first.
     Newest,
@@ -45,7 +46,7 @@ impl TimeOrder {
 }
 
 /// A row and its BM25 score.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct ScoredRow {
     /// The score, 0 or more.
     pub score: f32,
@@ -83,7 +84,7 @@ impl Ord for ScoredRow {
 }
 
 /// A pattern of matching rows.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct PatternCount {
     /// The pattern's identity: counts of one pattern join by it.
     pub hash: PatternHash,
@@ -120,7 +121,7 @@ impl PatternCount {
 
 /// The distinct words that score: those that a matching row may have because the query asks for them. Words of a phrase count singly;
 /// prefixes and negated parts do not score.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ScoringTerms(Vec<String>);
 
 impl ScoringTerms {
@@ -158,7 +159,7 @@ fn collect(expr: &Expr, is_negated: bool, terms: &mut Vec<String>) {
 }
 
 /// What BM25 needs to know of all rows of (namespace, index, view).
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct TextStatistics {
     /// How many rows there are.
     pub rows: u64,

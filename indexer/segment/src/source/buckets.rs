@@ -45,10 +45,32 @@ impl TimeBuckets {
             *self.counts.entry(number).or_default() += rows;
         }
         while self.counts.len() > self.buckets_max {
-            self.step_ns *= 2;
-            for (number, rows) in std::mem::take(&mut self.counts) {
-                *self.counts.entry(number.div_euclid(2)).or_default() += rows;
-            }
+            self.double_step();
+        }
+    }
+
+    fn double_step(&mut self) {
+        self.step_ns = self.step_ns.saturating_mul(2);
+        for (number, rows) in std::mem::take(&mut self.counts) {
+            *self.counts.entry(number.div_euclid(2)).or_default() += rows;
+        }
+    }
+
+    /// What [`new`](Self::new) takes for buckets that can be merged into these.
+    #[must_use]
+    pub const fn shape(&self) -> (u64, usize) {
+        (self.step_ns.unsigned_abs(), self.buckets_max)
+    }
+
+    /// Adds what buckets of this [`shape`](Self::shape) have finished with.
+    pub fn merge(&mut self, step_ns: u64, counts: &[(i64, u64)]) {
+        let step_ns = i64::try_from(step_ns).unwrap_or(i64::MAX);
+        self.put_last();
+        while self.step_ns < step_ns {
+            self.double_step();
+        }
+        for (number, rows) in counts {
+            self.add(number.saturating_mul(step_ns), *rows);
         }
     }
 
@@ -78,6 +100,21 @@ mod tests {
         let (step_ns, counts) = buckets.finish();
         assert!(step_ns > 20 && counts.len() <= 4, "{step_ns}: {counts:?}");
         assert_eq!(counts.iter().map(|(_, rows)| rows).sum::<u64>(), 11);
+    }
+
+    #[test]
+    fn buckets_that_were_counted_apart_merge_to_the_same() {
+        let times = [-31, -1, 0, 9, 35, 10, 11, 20, 170, 55, 56];
+        let count = |times: &[i64]| {
+            let mut buckets = TimeBuckets::new(10, 4);
+            times.iter().for_each(|time_ns| buckets.add(*time_ns, 1));
+            buckets
+        };
+        for cut in 0..=times.len() {
+            let (mut merged, (step_ns, counts)) = (count(&times[..cut]), count(&times[cut..]).finish());
+            merged.merge(step_ns, &counts);
+            assert_eq!(merged.finish(), count(&times).finish(), "cut at {cut}");
+        }
     }
 
     #[test]

@@ -1,11 +1,12 @@
 //! Counts by what rows have, and by time.
 
 use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
 use siltstone_core::{CHUNK_ROWS_MAX, Value};
 use std::sync::Arc;
 
 /// What tells rows apart. All values are told as text.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Column {
     /// The workload.
     Deployment,
@@ -77,6 +78,23 @@ impl GroupCounts {
         let parts = self.parts();
         let counts_of = |place: usize| self.counts[place * parts..(place + 1) * parts].to_vec();
         if self.is_full { None } else { Some(self.places.iter().map(|(values, place)| (values.clone(), counts_of(*place))).collect()) }
+    }
+
+    /// What [`new`](Self::new) takes for counts that can be merged into these.
+    #[must_use]
+    pub fn shape(&self) -> (Vec<Column>, Vec<i64>, usize) {
+        (self.columns.clone(), self.cuts_ns.clone(), self.cells_max)
+    }
+
+    /// Adds what counts of this [`shape`](Self::shape) have finished with.
+    pub fn merge(&mut self, groups: Option<Vec<(GroupValues, Vec<u64>)>>) {
+        self.is_full |= groups.is_none();
+        let parts = self.parts();
+        for (mut values, counts) in groups.into_iter().flatten() {
+            values.resize(self.columns.len(), None);
+            let Some(place) = self.place_of(values) else { return };
+            self.counts[place * parts..(place + 1) * parts].iter_mut().zip(counts).for_each(|(sum, rows)| *sum += rows);
+        }
     }
 
     fn parts(&self) -> usize {

@@ -8,6 +8,15 @@ pub struct Matches {
     addresses: Vec<RowAddress>,
 }
 
+impl FromIterator<RowAddress> for Matches {
+    fn from_iter<I: IntoIterator<Item = RowAddress>>(rows: I) -> Self {
+        let mut addresses = Vec::from_iter(rows);
+        addresses.sort_unstable();
+        addresses.dedup();
+        Self { addresses }
+    }
+}
+
 impl Matches {
     pub(crate) fn new(addresses: Vec<RowAddress>) -> Self {
         debug_assert!(addresses.is_sorted_by(|left, right| left < right), "addresses ascend");

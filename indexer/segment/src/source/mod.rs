@@ -84,6 +84,14 @@ pub trait Source: Send + Sync {
     /// As [`rows`](Self::rows).
     fn pattern_of(&self, address: RowAddress) -> Result<Option<PatternHash>, SegmentError>;
 
+    /// [`pattern_of`](Self::pattern_of) for each of some rows: one call where the source is in another process.
+    ///
+    /// # Errors
+    /// As [`rows`](Self::rows).
+    fn patterns_of(&self, addresses: &[RowAddress]) -> Result<Vec<Option<PatternHash>>, SegmentError> {
+        addresses.iter().map(|address| self.pattern_of(*address)).collect()
+    }
+
     /// Counts the matching rows in their buckets.
     ///
     /// # Errors

@@ -2,10 +2,11 @@
 
 use super::PatternCount;
 use crate::error::SegmentError;
+use serde::{Deserialize, Serialize};
 use siltstone_core::pattern::PatternHash;
 
 /// How many matching rows of a source have a pattern.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct PatternRows {
     /// The pattern's identity: rows of one pattern over sources add up by it.
     pub hash: PatternHash,

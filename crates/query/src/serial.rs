@@ -1,0 +1,38 @@
+//! What an expression needs to travel between processes, beside what serde derives.
+
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
+use std::cell::Cell;
+
+/// Each pair of parentheses may hold an OR of ANDs, and planners put a few levels around what was parsed.
+const LEVELS_MAX: usize = 2 * crate::parse::DEPTH_MAX + 16;
+
+thread_local! {
+    static LEVELS: Cell<usize> = const { Cell::new(0) };
+}
+
+/// Reads the parts of an expression, unless they nest so deep that received bytes could use up the stack.
+pub(crate) fn nested<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<T, D::Error> {
+    let levels = LEVELS.get();
+    if levels >= LEVELS_MAX {
+        return Err(D::Error::custom("the expression nests too deep"));
+    }
+    LEVELS.set(levels + 1);
+    let parts = T::deserialize(deserializer);
+    LEVELS.set(levels);
+    parts
+}
+
+/// A shared slice as a list.
+pub(crate) mod shared {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+    use std::sync::Arc;
+
+    pub(crate) fn serialize<S: Serializer, T: Serialize>(items: &[T], serializer: S) -> Result<S::Ok, S::Error> {
+        items.serialize(serializer)
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<Arc<[T]>, D::Error> {
+        Vec::deserialize(deserializer).map(Into::into)
+    }
+}
