@@ -5,6 +5,7 @@ use clap::{Args, Parser, Subcommand};
 use siltstone_core::left_out;
 use siltstone_tls::ClientTls;
 use std::ffi::OsString;
+use std::path::PathBuf;
 use tokio::runtime::Builder;
 
 const PART: &str = "the commands of the metadata group";
@@ -37,18 +38,18 @@ pub(crate) fn parse<P: Parser>(args: Vec<OsString>) -> P {
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct TlsArgs {
     #[arg(long, hide = true, value_name = "FILE")]
-    tls_ca: Option<OsString>,
+    pub tls_ca: Option<PathBuf>,
     #[arg(long, hide = true, value_name = "FILE")]
-    tls_cert: Option<OsString>,
+    pub tls_cert: Option<PathBuf>,
     #[arg(long, hide = true, value_name = "FILE")]
-    tls_key: Option<OsString>,
+    pub tls_key: Option<PathBuf>,
     #[arg(long, hide = true, value_name = "NAME")]
     tls_name: Option<OsString>,
 }
 
 impl TlsArgs {
     pub(crate) fn client(&self) -> Result<Option<ClientTls>, String> {
-        let given = [&self.tls_ca, &self.tls_cert, &self.tls_key, &self.tls_name];
-        if given.iter().any(|file| file.is_some()) { Err(left_out(PART)) } else { Ok(None) }
+        let given = [&self.tls_ca, &self.tls_cert, &self.tls_key];
+        if given.iter().any(|file| file.is_some()) || self.tls_name.is_some() { Err(left_out(PART)) } else { Ok(None) }
     }
 }

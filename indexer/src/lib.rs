@@ -7,6 +7,7 @@
 
 pub mod answer;
 mod build;
+pub mod cluster;
 mod commit;
 pub mod embed;
 pub mod expire;

@@ -3,6 +3,7 @@
 //! What is deliberately not here: the metadata group, the store, and listening (`serve`).
 
 use crate::build::Build;
+use crate::cluster::{Cluster, PeerPort};
 use crate::embed::{EmbedConfig, EmbedJob, EmbedJobError, EmbedProgress, EmbedSources, Models};
 use crate::expire::ExpireConfig;
 use crate::gc::{GarbageCollector, GcConfig};
@@ -141,6 +142,7 @@ pub(crate) struct Shared {
     pub(crate) storage: StorageHealth,
     pub(crate) metadata: Arc<dyn MetadataClient>,
     pub(crate) keeper: Arc<EpochKeeper>,
+    pub(crate) cluster: Cluster,
     pub(crate) live: Arc<LiveRows>,
     pub(crate) views: Views,
     pub(crate) models: Arc<Models>,
@@ -183,11 +185,27 @@ impl Indexer {
         metadata: Arc<dyn MetadataClient>,
         clock: Arc<dyn Clock>,
     ) -> BoxFuture<'static, Result<Self, IndexerError>> {
+        Self::start_with_peers(None, roles, config, store, metadata, clock)
+    }
+
+    /// The same, as one of a cluster's indexers where there is a port for them.
+    ///
+    /// # Errors
+    /// [`IndexerError`]
+    pub fn start_with_peers(
+        peers: Option<PeerPort>,
+        roles: Roles,
+        config: IndexerConfig,
+        store: Arc<dyn ObjectStore>,
+        metadata: Arc<dyn MetadataClient>,
+        clock: Arc<dyn Clock>,
+    ) -> BoxFuture<'static, Result<Self, IndexerError>> {
         // Boxed, so that it is compiled here once: an `async fn` is compiled anew in every crate that awaits it, and this one with all of its roles.
-        Box::pin(Self::start_here(roles, config, store, metadata, clock))
+        Box::pin(Self::start_here(peers, roles, config, store, metadata, clock))
     }
 
     async fn start_here(
+        peers: Option<PeerPort>,
         roles: Roles,
         config: IndexerConfig,
         store: Arc<dyn ObjectStore>,
@@ -197,12 +215,16 @@ impl Indexer {
         let live = Arc::new(LiveRows::new(config.live.bytes_max));
         let storage = StorageHealth::new(config.storage);
         let reads = Arc::new(ReadStore::new(store.clone(), storage.clone()));
-        let views = Views::new(config.view, metadata.clone(), reads, live.clone());
         let keeper = Arc::new(EpochKeeper::start(metadata.clone()));
+        let mut tasks = JoinSet::new();
+        let cluster = match peers {
+            Some(port) => Cluster::join(port, roles, metadata.clone(), keeper.clone(), config.patience, &mut tasks).await?,
+            None => Cluster::default(),
+        };
+        let views = Views::new(config.view, metadata.clone(), reads, live.clone());
         let (models, problems, counters, patience) = (Arc::default(), Problems::default(), Arc::default(), config.patience);
         let rivals = Rivals::new(problems.clone());
-        let shared = Shared { store, storage, metadata, keeper, live, views, models, problems, rivals, counters, patience, clock };
-        let mut tasks = JoinSet::new();
+        let shared = Shared { store, storage, metadata, keeper, cluster, live, views, models, problems, rivals, counters, patience, clock };
         let mut ingest = None;
         if roles.has(Role::Ingest) {
             ingest = Some(Ingest::start(config.ingest, &shared).await?);
@@ -237,6 +259,12 @@ impl Indexer {
     /// [`RoleError::Absent`] where it does not run.
     pub fn ingest(&self) -> Result<&Ingest, RoleError> {
         self.inner.ingest.as_ref().ok_or(self.absent(Role::Ingest))
+    }
+
+    /// The indexers that this one works with.
+    #[must_use]
+    pub fn cluster(&self) -> &Cluster {
+        &self.inner.shared.cluster
     }
 
     /// Views, for queries.

@@ -5,6 +5,7 @@ use crate::{NodeEnd, RemoteConfig, Role, Roles};
 use siltstone_core::Clock;
 use siltstone_disk::Disk;
 use siltstone_indexer::IndexerConfig;
+use siltstone_indexer::cluster::PeerPort;
 use siltstone_raft::NodeConfig as MemberConfig;
 use siltstone_store::ObjectStoreConfig;
 use std::path::PathBuf;
@@ -26,6 +27,8 @@ pub struct NodeConfig {
     pub metadata: MemberConfig,
     /// The metadata group in other processes that is followed where there is none inside.
     pub group: Option<RemoteConfig>,
+    /// Where the other indexers under that group call this one. Left out: it works alone.
+    pub peers: Option<PeerPort>,
     /// How long a start under such a group waits for it, and for the object store: they may be starting, too. Without an end where it is the largest
     /// number.
     pub group_ready_ms_max: u64,
@@ -36,7 +39,7 @@ impl NodeConfig {
     #[must_use]
     pub fn new(data: PathBuf, roles: Roles) -> Self {
         let (indexer, metadata) = (IndexerConfig::default(), MemberConfig::single());
-        Self { data, roles, store: None, indexer, memory_bytes_max: None, metadata, group: None, group_ready_ms_max: u64::MAX }
+        Self { data, roles, store: None, indexer, memory_bytes_max: None, metadata, group: None, peers: None, group_ready_ms_max: u64::MAX }
     }
 
     /// `siltstone dev` on a directory: every role, and namespaces are made by writing to them.

@@ -7,6 +7,7 @@ use crate::unknown;
 use crate::{NodeConfig, NodeEnd, NodeError, NodeParts, Roles};
 use siltstone_core::Clock;
 use siltstone_disk::create_dir_durable;
+use siltstone_indexer::cluster::PeerPort;
 use siltstone_indexer::{Indexer, IndexerConfig};
 use siltstone_metadata_publish::{OwnerError, claim_first, fresh_incarnation};
 use siltstone_metadata_remote::RemoteMetadata;
@@ -76,7 +77,8 @@ impl Node {
             }
         };
         let is_passing = |error: &NodeError| error.kind().is_retryable();
-        let begun = waiting.tried(is_passing, || Self::begin(config.roles, indexer_config, &group, store.clone(), clock.clone())).await;
+        let begun =
+            waiting.tried(is_passing, || Self::begin(config.peers.clone(), config.roles, indexer_config, &group, store.clone(), clock.clone())).await;
         match begun {
             Ok(indexer) => {
                 let watched = match &group {
@@ -93,6 +95,7 @@ impl Node {
     }
 
     async fn begin(
+        peers: Option<PeerPort>,
         roles: Roles,
         config: IndexerConfig,
         group: &Group,
@@ -108,7 +111,7 @@ impl Node {
         })?;
         // Before the indexer begins new epochs, which the lost ones would be taken for.
         let unknown = unknown::lost(store.as_ref(), metadata.as_ref()).await?;
-        let indexer = Indexer::start(roles, config, store, metadata, clock).await?;
+        let indexer = Indexer::start_with_peers(peers, roles, config, store, metadata, clock).await?;
         if let Some(key) = unknown {
             indexer.problems().note_lasting(&unknown::message(&key));
         }

@@ -2,7 +2,7 @@
 
 use crate::descriptors;
 use crate::report::Reporting;
-use crate::{Node, NodeConfig, NodeEnd, NodeError, NodeParts};
+use crate::{Node, NodeConfig, NodeEnd, NodeError, NodeParts, PeerConfig};
 use siltstone_core::{Clock, ErrorKind, SystemClock};
 use siltstone_disk::{DirLock, LockError, RealDisk, lock_dir};
 use siltstone_indexer::serve::{
@@ -29,6 +29,8 @@ pub struct ProcessConfig {
     pub listen_http: Option<SocketAddr>,
     /// The certificate that both show. Left out: both speak in the clear.
     pub tls: Option<ServerFiles>,
+    /// How it meets other indexers, where its metadata group runs elsewhere.
+    pub peers: PeerConfig,
     /// Where metrics and health are served, to whoever comes. Left out: nowhere.
     pub listen_metrics: Option<SocketAddr>,
     /// A file of tokens and what each may do. This or `access` is needed for any address that is not loopback.
@@ -43,7 +45,17 @@ impl ProcessConfig {
     /// For callers on this machine, who may do everything.
     #[must_use]
     pub fn new(node: NodeConfig, listen: SocketAddr) -> Self {
-        Self { node, listen, listen_http: None, listen_metrics: None, tls: None, tokens: None, access: None, mapping: OtlpMapping::default() }
+        Self {
+            node,
+            listen,
+            listen_http: None,
+            peers: PeerConfig::default(),
+            listen_metrics: None,
+            tls: None,
+            tokens: None,
+            access: None,
+            mapping: OtlpMapping::default(),
+        }
     }
 }
 
@@ -55,6 +67,14 @@ pub enum ProcessError {
     NoNextPort {
         /// Where gRPC is to listen.
         grpc: SocketAddr,
+    },
+    /// The port for other indexers is not to be had.
+    #[error("listen for other indexers on {listen}: {reason}")]
+    Peers {
+        /// Where it is to be.
+        listen: SocketAddr,
+        /// Why not, and what mends it.
+        reason: String,
     },
     /// Nobody can be told from others.
     #[error(transparent)]
@@ -98,7 +118,7 @@ impl ProcessError {
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
-            Self::NoNextPort { .. } | Self::Auth(_) | Self::Tls(_) => ErrorKind::InvalidInput,
+            Self::NoNextPort { .. } | Self::Peers { .. } | Self::Auth(_) | Self::Tls(_) => ErrorKind::InvalidInput,
             Self::Data { source, .. } if source.kind() == io::ErrorKind::PermissionDenied => ErrorKind::PermissionDenied,
             Self::Data { .. } | Self::Listen(_) => ErrorKind::Unavailable,
             Self::Lock(error) => error.kind(),
@@ -174,7 +194,7 @@ impl Process {
     /// [`ProcessError`]; nothing is left running then.
     pub async fn start(config: ProcessConfig) -> Result<Self, ProcessError> {
         let mut signals = Signals::hear()?;
-        let ProcessConfig { node, listen, listen_http, listen_metrics, tls, tokens, access, mapping } = config;
+        let ProcessConfig { mut node, listen, listen_http, peers, listen_metrics, tls, tokens, access, mapping } = config;
         let listen_http = match listen_http {
             Some(addr) => addr,
             None => SocketAddr::new(listen.ip(), port_after(listen)?),
@@ -192,6 +212,9 @@ impl Process {
         let (grpc, http) = (serve::bind(listen).await?, serve::bind(listen_http).await?);
         let addr = |listener: &TcpListener| listener.local_addr().map_err(ProcessError::Listen);
         let (grpc_addr, http_addr) = (addr(&grpc)?, addr(&http)?);
+        if node.group.is_some() {
+            node.peers = Some(peers.bind().await?);
+        }
         let clock: Arc<dyn Clock> = Arc::new(SystemClock);
         let (fatal_sender, fatal) = watch::channel(None);
         let startup = Startup::default();
@@ -253,6 +276,7 @@ impl Process {
     pub async fn shutdown(self) {
         // An error means that serving has ended already.
         let _ = self.stop.send(true);
+        self.node.indexer().cluster().leave().await;
         if !self.served.is_finished() {
             let _ = self.served.await;
         }

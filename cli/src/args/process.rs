@@ -79,6 +79,16 @@ pub(crate) struct PortArgs {
     /// Where metrics (/metrics, for Prometheus) and health (/healthz, /readyz) are served over HTTP, to whoever comes. Left out: nowhere.
     #[arg(long, env = "SILTSTONE_LISTEN_METRICS", value_name = "ADDR")]
     pub listen_metrics: Option<SocketAddr>,
+    /// With --group: where the other indexers call this one. Any address but loopback needs --tls-ca, --tls-cert and --tls-key. Left out: a free
+    /// port of 127.0.0.1.
+    #[arg(long, env = "SILTSTONE_LISTEN_PEERS", value_name = "ADDR")]
+    pub listen_peers: Option<SocketAddr>,
+    /// The host that the other indexers dial. Left out: that of --listen-peers.
+    #[arg(long, env = "SILTSTONE_ADVERTISE_HOST", value_name = "HOST")]
+    pub advertise_host: Option<String>,
+    /// The name that the other indexers' certificates carry, where it is not the host that is dialled.
+    #[arg(long, env = "SILTSTONE_PEER_NAME", value_name = "NAME")]
+    pub peer_name: Option<String>,
     /// The memory that this process may take, as 2GiB. Left out: the limit of its container, or the machine's memory.
     #[arg(long, env = "SILTSTONE_MEMORY", value_name = "BYTES", value_parser = siltstone_node::parse_bytes)]
     pub memory: Option<u64>,
@@ -99,7 +109,19 @@ pub(crate) struct PortArgs {
 impl Default for PortArgs {
     fn default() -> Self {
         let listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 7070));
-        Self { listen, listen_http: None, listen_metrics: None, memory: None, tokens: None, access: None, serve_cert: None, serve_key: None }
+        Self {
+            listen,
+            listen_http: None,
+            listen_metrics: None,
+            listen_peers: None,
+            advertise_host: None,
+            peer_name: None,
+            memory: None,
+            tokens: None,
+            access: None,
+            serve_cert: None,
+            serve_key: None,
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use crate::args::{DevArgs, PortArgs, TuningArgs};
 use crate::failure::Failure;
 use crate::kubernetes::access;
 use crate::metadata::TlsArgs;
-use siltstone_node::{NodeConfig, Process, ProcessConfig, ProcessError, RemoteConfig, Stop};
+use siltstone_node::{NodeConfig, PeerConfig, PeerTls, Process, ProcessConfig, ProcessError, RemoteConfig, Stop};
 use siltstone_store::ObjectStoreConfig;
 use siltstone_tls::ServerFiles;
 use std::io::Write;
@@ -18,11 +18,11 @@ pub(crate) async fn start(args: &DevArgs) -> Result<Process, Failure> {
     if !args.group.is_empty() {
         node = node.following(group(&args.group, &args.tls)?);
     }
-    start_on(node, &args.ports).await
+    start_on(node, &args.ports, &args.tls).await
 }
 
 /// Starts the roles of a configuration and serves them on these ports.
-async fn start_on(node: NodeConfig, ports: &PortArgs) -> Result<Process, Failure> {
+async fn start_on(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Result<Process, Failure> {
     let access = match ports.access {
         Some(who) => Some(access(who).await?),
         None => None,
@@ -30,8 +30,17 @@ async fn start_on(node: NodeConfig, ports: &PortArgs) -> Result<Process, Failure
     let PortArgs { listen_http, listen_metrics, .. } = *ports;
     let tls = ports.serve_cert.clone().zip(ports.serve_key.clone());
     let tls = tls.map(|(certificate, key)| ServerFiles { certificate, key, clients: None });
-    let config = ProcessConfig { listen_http, listen_metrics, tls, tokens: ports.tokens.clone(), access, ..ProcessConfig::new(node, ports.listen) };
+    let peers = peers(ports, group_tls);
+    let config =
+        ProcessConfig { listen_http, peers, listen_metrics, tls, tokens: ports.tokens.clone(), access, ..ProcessConfig::new(node, ports.listen) };
     Process::start(config).await.map_err(|error| failure_of(&error))
+}
+
+/// Indexers meet each other with what they meet their group with.
+fn peers(ports: &PortArgs, tls: &TlsArgs) -> PeerConfig {
+    let files = tls.tls_ca.clone().zip(tls.tls_cert.clone()).zip(tls.tls_key.clone());
+    let tls = files.map(|((authority, certificate), key)| PeerTls { authority, certificate, key, name: ports.peer_name.clone() });
+    PeerConfig { listen: ports.listen_peers.unwrap_or(PeerConfig::default().listen), advertise_host: ports.advertise_host.clone(), tls }
 }
 
 /// A configuration for the memory that there is.
@@ -78,7 +87,9 @@ pub(super) fn tuned(mut config: NodeConfig, tuning: &TuningArgs) -> NodeConfig {
 /// What is found wrong before anything is opened is a matter of the command line.
 fn failure_of(error: &ProcessError) -> Failure {
     match error {
-        ProcessError::NoNextPort { .. } | ProcessError::Auth(_) | ProcessError::Tls(_) => Failure::usage(error.to_string()),
+        ProcessError::NoNextPort { .. } | ProcessError::Peers { .. } | ProcessError::Auth(_) | ProcessError::Tls(_) => {
+            Failure::usage(error.to_string())
+        }
         // It does as it was told.
         ProcessError::Asked => Failure { message: String::new(), exit_code: 0 },
         _ => Failure::failed(error.to_string()),
@@ -103,8 +114,8 @@ pub(crate) async fn dev(args: &DevArgs) -> Result<(), Failure> {
 }
 
 /// Starts the roles of a configuration, and serves until it is told to stop.
-pub(super) async fn run(node: NodeConfig, ports: &PortArgs) -> Result<(), Failure> {
-    serve(start_on(node, ports).await?).await
+pub(super) async fn run(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Result<(), Failure> {
+    serve(start_on(node, ports, group_tls).await?).await
 }
 
 async fn serve(process: Process) -> Result<(), Failure> {

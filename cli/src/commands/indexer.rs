@@ -10,5 +10,5 @@ pub(crate) async fn indexer(args: &IndexerArgs) -> Result<(), Failure> {
     node.store = Some(dev::store(&args.store)?);
     // Who may write to a namespace may begin it: nobody else would know its name.
     node.indexer.ingest.auto_create_namespaces = true;
-    dev::run(dev::tuned(dev::fitted(node, &args.ports), &args.tuning), &args.ports).await
+    dev::run(dev::tuned(dev::fitted(node, &args.ports), &args.tuning), &args.ports, &args.tls).await
 }

@@ -5,7 +5,7 @@ use crate::client::connect;
 use crate::failure::Failure;
 use crate::output::{Screen, counted, grouped, printable, time_text};
 use serde_json::json;
-use siltstone_proto::v1::{RefusedEntries, StatusRequest};
+use siltstone_proto::v1::{IndexerStatus, RefusedEntries, StatusRequest};
 
 /// Refusals that people are shown; `--output json` has all of them.
 const REFUSALS_SHOWN: usize = 5;
@@ -32,6 +32,7 @@ pub(crate) async fn status(args: &StatusArgs, screen: &mut Screen) -> Result<(),
         return screen.json(&json!({
             "version": answer.version, "view": answer.view, "namespaces": namespaces, "stored_bytes": answer.stored_bytes,
             "batches_live": answer.batches_live, "objects": answer.objects, "problems": answer.problems,
+            "indexers": answer.indexers.iter().map(indexer_json).collect::<Vec<_>>(),
             "refused": answer.refused.iter().map(refusal_json).collect::<Vec<_>>(),
         }));
     }
@@ -84,6 +85,10 @@ pub(crate) async fn status(args: &StatusArgs, screen: &mut Screen) -> Result<(),
         counted(answer.batches_live, "batch", "batches"),
         answer.version,
     ));
+    for IndexerStatus { id, address, roles, trouble } in &answer.indexers {
+        let trouble = if trouble.is_empty() { String::new() } else { format!("; not reached: {trouble}") };
+        screen.note(&format!("indexer {id} at {address}: {roles}{trouble}"));
+    }
     for problem in &answer.problems {
         screen.note(&format!("problem: {problem}"));
     }
@@ -94,6 +99,10 @@ pub(crate) async fn status(args: &StatusArgs, screen: &mut Screen) -> Result<(),
         screen.note(&format!("refused: {more} more; --output json shows all"));
     }
     Ok(())
+}
+
+fn indexer_json(IndexerStatus { id, address, roles, trouble }: &IndexerStatus) -> serde_json::Value {
+    json!({ "id": id, "address": address, "roles": roles, "trouble": trouble })
 }
 
 fn refusal_json(refused: &RefusedEntries) -> serde_json::Value {

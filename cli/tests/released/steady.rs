@@ -16,6 +16,8 @@ const LEFT_OUT: &[&str] = &[
     "heard_ms",
     "at_ms",
     "added_at_ms",
+    // Which processes run, and on which ports.
+    "indexers",
     // The program.
     "version",
     "command_version",

@@ -108,6 +108,29 @@ pub struct AnswerInfo {
     /// Why the answer took a longer way than it should, in words: an index that is damaged. The answer is right all the same.
     #[prost(string, repeated, tag = "7")]
     pub degraded: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Milliseconds since the metadata group last confirmed that the server is up to date: up to a second while all is well.
+    #[prost(uint64, tag = "8")]
+    pub view_age_ms: u64,
+    #[prost(message, optional, tag = "9")]
+    pub searched: ::core::option::Option<Searched>,
+}
+/// What an answer covers: always all that its view has of the namespaces.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Searched {
+    /// Entries, matching or not.
+    #[prost(uint64, tag = "1")]
+    pub entries: u64,
+    /// Those of them that are not sealed yet.
+    #[prost(uint64, tag = "2")]
+    pub live_entries: u64,
+    #[prost(uint64, tag = "3")]
+    pub segments: u64,
+    /// Indexers that searched some of them, the one that was asked included.
+    #[prost(uint32, tag = "4")]
+    pub indexers: u32,
+    /// How often a part went to another indexer, because the first was slow or gone.
+    #[prost(uint32, tag = "5")]
+    pub retries: u32,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -1918,6 +1941,24 @@ pub struct StatusResponse {
     /// What this server refused within the last day, newest first: of namespaces that the caller may read, and what the caller itself sent.
     #[prost(message, repeated, tag = "8")]
     pub refused: ::prost::alloc::vec::Vec<RefusedEntries>,
+    /// The indexers that hold a lease, for callers who administer the cluster. None where the server has its own metadata group.
+    #[prost(message, repeated, tag = "9")]
+    pub indexers: ::prost::alloc::vec::Vec<IndexerStatus>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct IndexerStatus {
+    /// The identity that the metadata group gave it.
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    /// Where other indexers call it.
+    #[prost(string, tag = "2")]
+    pub address: ::prost::alloc::string::String,
+    /// With commas: ingest, build, search, embed.
+    #[prost(string, tag = "3")]
+    pub roles: ::prost::alloc::string::String,
+    /// Why the server that answers does not reach it; empty where it does.
+    #[prost(string, tag = "4")]
+    pub trouble: ::prost::alloc::string::String,
 }
 /// Entries that were refused for one reason, and came from one source.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -12,6 +12,12 @@ pub mod v1 {
     include!("../generated/siltstone.v1.rs");
 }
 
+/// Calls between indexers.
+pub mod peer {
+    #![allow(clippy::all, clippy::pedantic, unreachable_pub, missing_docs, reason = "generated code")]
+    include!("../generated/siltstone.indexer.v1.rs");
+}
+
 /// The metadata group.
 pub mod metadata {
     /// The trailer that names the leader's address (host:port), where who was asked does not lead.

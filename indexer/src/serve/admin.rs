@@ -4,12 +4,13 @@ use super::caller::{Identified, identify, status_of_auth};
 use super::refused::{Refused, Sees};
 use super::status::status_of;
 use super::{models, retention};
-use crate::answer::{Answers, NamespaceStatus, StoreStatus};
+use crate::answer::{Answers, NamespaceStatus, StoreStatus, not_administered};
+use crate::cluster::Member;
 use crate::node::Indexer;
 use siltstone_access::{Asked, Authenticator, Right};
 use siltstone_core::CallerScope;
 use siltstone_format::manifest::Retention;
-use siltstone_proto::v1::{self, admin_server};
+use siltstone_proto::v1::{self, IndexerStatus, admin_server};
 use siltstone_proto::v1::{
     AddModelRequest, AddModelResponse, GetRetentionRequest, GetRetentionResponse, ListModelsRequest, ListModelsResponse, RemoveModelRequest,
     RemoveModelResponse, SetRetentionRequest, SetRetentionResponse, SettleRequest, SettleResponse, StatusRequest, StatusResponse, UseModelRequest,
@@ -62,6 +63,8 @@ impl admin_server::Admin for AdminService {
         let reads = self.readable(&caller).await?;
         let administers = caller.scope(Right::Administer, Asked::Everything).await.map_err(status_of_auth)?;
         let StoreStatus { view, namespaces, volume, problems } = self.answers.status(&reads, &administers, self.problems());
+        let sees_all = not_administered(&administers, &self.indexer.views().metadata().manifest()).is_none();
+        let indexers = if sees_all { self.indexer.cluster().roster() } else { Vec::new() };
         Ok(Response::new(StatusResponse {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             view: view.to_string(),
@@ -70,6 +73,7 @@ impl admin_server::Admin for AdminService {
             batches_live: volume.batches,
             objects: volume.objects,
             problems,
+            indexers: indexers.into_iter().map(wire_indexer).collect(),
             refused: self.refused.told(&Sees { reads: &reads, administers: &administers, is_narrowed: caller.is_narrowed() }),
         }))
     }
@@ -117,6 +121,10 @@ impl admin_server::Admin for AdminService {
         let scope = caller.scope(Right::Administer, asked).await.map_err(status_of_auth)?;
         Ok(Response::new(retention::set(self.indexer.views().metadata().as_ref(), &scope, request.get_ref()).await?))
     }
+}
+
+fn wire_indexer((member, trouble): (Member, Option<String>)) -> IndexerStatus {
+    IndexerStatus { id: member.id.0, address: member.address.to_string(), roles: member.roles.to_string(), trouble: trouble.unwrap_or_default() }
 }
 
 fn wire_namespace(status: NamespaceStatus) -> v1::NamespaceStatus {

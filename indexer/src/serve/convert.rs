@@ -114,6 +114,7 @@ pub(super) fn wire_info(info: AnswerInfo) -> v1::AnswerInfo {
         patterns_waiting: info.patterns_waiting,
         model: info.model.map_or_else(String::new, |model| model.to_string()),
         degraded: info.degraded,
+        ..v1::AnswerInfo::default()
     }
 }
 

@@ -8,6 +8,7 @@ use siltstone_format::{
     command::{CommandBody, Reply},
     manifest::Manifest,
 };
+use std::time::Duration;
 use tokio::sync::watch;
 
 /// The metadata group as other services see it.
@@ -43,6 +44,11 @@ pub trait MetadataClient: Send + Sync + 'static {
     /// [`ClientError::Unavailable`], and the like: whether the leases were renewed is not known then. Try again.
     async fn renew(&self, epochs: &[Epoch]) -> Result<Renewal, ClientError> {
         Ok(Renewal::of(&self.manifest(), epochs, LEASE))
+    }
+
+    /// How long ago the group last said that [`manifest`](Self::manifest) is its newest. The default is for a group in this process.
+    fn manifest_age(&self) -> Duration {
+        Duration::ZERO
     }
 
     /// The life of the group.

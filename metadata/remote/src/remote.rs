@@ -160,6 +160,10 @@ impl MetadataClient for RemoteMetadata {
         self.manifests.borrow().clone()
     }
 
+    fn manifest_age(&self) -> Duration {
+        self.metrics().silence
+    }
+
     fn watch(&self) -> watch::Receiver<Manifest> {
         self.manifests.clone()
     }

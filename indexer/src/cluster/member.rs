@@ -1,0 +1,82 @@
+//! Who belongs to a cluster, as a manifest says it, and which of them a key is placed on. Pure.
+//!
+//! A member is a job epoch with the name `member ROLES ADDRESS`. So it has an identity that is never given again and a lease, and it is gone from
+//! every manifest when that runs out. A process that joins again keeps its identity, and has it behind its address.
+
+use crate::roles::Roles;
+use siltstone_core::Epoch;
+use siltstone_format::manifest::Manifest;
+use std::cmp::Reverse;
+use std::sync::Arc;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+const JOB_PREFIX: &str = "member ";
+
+/// An indexer process of the cluster.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Member {
+    /// The identity that the metadata group gave it.
+    pub id: Epoch,
+    /// Where its peers call it, as `host:port`.
+    pub address: Arc<str>,
+    /// What it does.
+    pub roles: Roles,
+}
+
+pub(super) fn job_name(roles: Roles, address: &str) -> String {
+    format!("{JOB_PREFIX}{roles} {address}")
+}
+
+pub(super) fn job_name_again(member: &Member) -> String {
+    format!("{} {}", job_name(member.roles, &member.address), member.id.0)
+}
+
+/// All that hold a lease.
+pub(super) fn members_of(manifest: &Manifest) -> impl Iterator<Item = Member> {
+    manifest.jobs.iter().filter_map(|(name, epoch)| {
+        let mut words = name.strip_prefix(JOB_PREFIX)?.split(' ');
+        let (roles, address) = (words.next()?, words.next()?);
+        let id = words.next().map_or(Ok(epoch.0), str::parse).ok()?;
+        Some(Member { id: Epoch(id), address: address.into(), roles: roles.parse().ok()? })
+    })
+}
+
+/// Rendezvous hashing. By address, so that a container that is restarted gets its work back.
+pub(super) fn rank(members: &mut [Member], key: u64) {
+    members.sort_by_cached_key(|member| Reverse((xxh3_64_with_seed(member.address.as_bytes(), key), member.id)));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn members(count: u64) -> Vec<Member> {
+        (0..count).map(|id| Member { id: Epoch(id), address: format!("10.0.0.{id}:7073").into(), roles: Roles::ALL }).collect()
+    }
+
+    #[test]
+    fn keys_spread_evenly_and_move_to_a_new_member_alone() {
+        let first = |count, key| {
+            let mut members = members(count);
+            rank(&mut members, key);
+            members[0].id.0 as usize
+        };
+        let mut shares = [0; 4];
+        for key in 0..4_000 {
+            let (before, after) = (first(3, key), first(4, key));
+            assert!(after == before || after == 3, "key {key}");
+            shares[after] += 1;
+        }
+        assert!(shares.iter().all(|share| (900..1_100).contains(share)), "{shares:?}");
+    }
+
+    #[test]
+    fn members_are_told_from_other_jobs() {
+        let mut manifest = Manifest::default();
+        for name in [&job_name(Roles::ALL, "10.0.0.0:7073"), "seal", "member search", "member flying 10.0.0.1:7073"] {
+            manifest.jobs.insert_mut(name.into(), Epoch(0));
+        }
+        manifest.jobs.insert_mut(job_name_again(&members(2)[1]).into(), Epoch(9));
+        assert_eq!(members_of(&manifest).collect::<Vec<_>>(), members(2));
+    }
+}

@@ -1,0 +1,97 @@
+//! Another member: calls of it, and pings that tell that it is gone long before its lease does.
+
+use super::message::{MESSAGE_BYTES_MAX, VERSION, kind_named};
+use super::{Member, Method, PeerError};
+use bytes::Bytes;
+use siltstone_core::{Incarnation, text_with_causes};
+use siltstone_proto::peer::peer_client::PeerClient;
+use siltstone_proto::peer::{CallRequest, CallResponse};
+use siltstone_tls::ClientTls;
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+use tonic::transport::{Channel, Endpoint};
+use tonic::{Code, ConnectError, Status};
+
+/// Together well below the three seconds for which the loss of an indexer may stop writes.
+const PING_EVERY: Duration = Duration::from_millis(250);
+const PING_WAIT: Duration = Duration::from_millis(1_500);
+
+/// A connection to a host that is gone says nothing: it is probed and dropped after so long.
+pub(super) const KEEPALIVE: Duration = Duration::from_secs(5);
+
+pub(super) struct Peer {
+    pub(super) member: Member,
+    incarnation: Incarnation,
+    calls: Channel,
+    /// A connection of their own, so that they do not wait behind large messages.
+    pings: Channel,
+    /// Why the last ping failed, if it did.
+    trouble: watch::Sender<Option<String>>,
+}
+
+impl Peer {
+    /// `None` where the member's address is none.
+    pub(super) fn new(member: Member, incarnation: Incarnation, tls: Option<&ClientTls>) -> Option<Self> {
+        let endpoint = Endpoint::from_shared(format!("http://{}", member.address)).ok()?;
+        let endpoint = endpoint.connect_timeout(PING_WAIT).tcp_nodelay(true).http2_keep_alive_interval(KEEPALIVE).keep_alive_timeout(KEEPALIVE);
+        let endpoint = endpoint.keep_alive_while_idle(true);
+        let connect = || tls.map_or_else(|| endpoint.connect_lazy(), |tls| tls.connect_lazy(endpoint.clone()));
+        Some(Self { member, incarnation, calls: connect(), pings: connect(), trouble: watch::Sender::new(None) })
+    }
+
+    pub(super) fn trouble(&self) -> Option<String> {
+        self.trouble.borrow().clone()
+    }
+
+    pub(super) async fn call(&self, method: Method, body: Bytes) -> Result<Bytes, PeerError> {
+        let address = || self.member.address.to_string();
+        if let Some(reason) = self.trouble() {
+            return Err(PeerError::NotSent { address: address(), reason });
+        }
+        let mut trouble = self.trouble.subscribe();
+        tokio::select! {
+            biased;
+            answer = self.send(&self.calls, method, body) => answer,
+            _ = trouble.wait_for(Option::is_some) => Err(PeerError::NoAnswer { address: address(), reason: "it answers no ping".to_owned() }),
+        }
+    }
+
+    async fn send(&self, channel: &Channel, method: Method, body: Bytes) -> Result<Bytes, PeerError> {
+        let (incarnation, member) = (self.incarnation.0, self.member.id.0);
+        let request = CallRequest { incarnation, member, version: VERSION, method: method.as_str().to_owned(), body };
+        let answer = PeerClient::new(channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX).call(request).await;
+        let CallResponse { body, error_kind, error } = answer.map_err(|status| self.error_of(&status))?.into_inner();
+        if error_kind.is_empty() { Ok(body) } else { Err(PeerError::Refused { kind: kind_named(&error_kind), message: error }) }
+    }
+
+    fn error_of(&self, status: &Status) -> PeerError {
+        let (address, reason) = (self.member.address.to_string(), text_with_causes(status.message().to_owned(), status.source()));
+        let mut causes = std::iter::successors(status.source(), |&cause| cause.source());
+        match status.code() == Code::Unimplemented || causes.any(<dyn Error>::is::<ConnectError>) {
+            true => PeerError::NotSent { address, reason },
+            false => PeerError::NoAnswer { address, reason },
+        }
+    }
+
+    /// Pings for as long as anybody else holds the peer: calls that are under way when it leaves the cluster still end if it dies.
+    pub(super) async fn ping(self: Arc<Self>, changes: watch::Sender<()>) {
+        while Arc::strong_count(&self) > 1 {
+            let trouble = match timeout(PING_WAIT, self.send(&self.pings, Method::Ping, Bytes::new())).await {
+                Ok(answer) => answer.err().map(|error| error.to_string()),
+                Err(_) => Some(format!("no answer to a ping within {} ms", PING_WAIT.as_millis())),
+            };
+            if self.trouble.send_replace(trouble.clone()).is_some() != trouble.is_some() {
+                let (id, address) = (self.member.id.0, &*self.member.address);
+                match trouble {
+                    Some(reason) => tracing::warn!(id, address, reason, "an indexer is not reached: others do its work"),
+                    None => tracing::warn!(id, address, "an indexer is reached again"),
+                }
+                changes.send_replace(());
+            }
+            sleep(PING_EVERY).await;
+        }
+    }
+}

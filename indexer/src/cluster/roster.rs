@@ -1,0 +1,59 @@
+//! Follows who the members are, and keeps this process among them.
+
+use super::Joined;
+use super::member::{job_name_again, members_of};
+use super::peer::Peer;
+use siltstone_format::manifest::Manifest;
+use siltstone_metadata_client::{EpochKeeper, HeldEpoch, MetadataClientExt};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Most versions of the manifest change no member: they are looked at no more often than this.
+const LOOK_PAUSE: Duration = Duration::from_millis(50);
+
+/// The pause after a registration, which fails for as long as the group is away.
+const REGISTER_PAUSE: Duration = Duration::from_millis(500);
+
+impl Joined {
+    pub(super) async fn follow(self: Arc<Self>, keeper: Arc<EpochKeeper>, mut held: HeldEpoch) {
+        let mut manifests = self.metadata.watch();
+        loop {
+            let manifest = manifests.borrow_and_update().clone();
+            self.update(&manifest);
+            if !manifest.epochs.contains_key(&held.epoch()) && *self.takes_calls.read().await {
+                // The lease ran out while this process was paused or cut off.
+                if let Ok(epoch) = self.metadata.register_job(&job_name_again(&self.me)).await {
+                    held = keeper.hold(epoch);
+                    *self.lease.write() = epoch;
+                }
+                tokio::time::sleep(REGISTER_PAUSE).await;
+                continue;
+            }
+            drop(manifest);
+            tokio::time::sleep(LOOK_PAUSE).await;
+            if manifests.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    pub(super) fn update(&self, manifest: &Manifest) {
+        let others: Vec<_> = members_of(manifest).filter(|member| member.address != self.me.address).collect();
+        let mut peers = self.peers.write();
+        let before = peers.len();
+        peers.retain(|_, peer| others.contains(&peer.member));
+        let mut is_changed = peers.len() != before;
+        for member in others {
+            if !peers.contains_key(&member.id)
+                && let Some(peer) = Peer::new(member, self.incarnation, self.tls.as_ref()).map(Arc::new)
+            {
+                peers.insert(peer.member.id, peer.clone());
+                tokio::spawn(peer.ping(self.changes.clone()));
+                is_changed = true;
+            }
+        }
+        if is_changed {
+            self.changes.send_replace(());
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! The port that peers call.
+
+use super::message::{MESSAGE_BYTES_MAX, VERSION};
+use super::peer::KEEPALIVE;
+use super::{Joined, Method, PeerPort};
+use async_trait::async_trait;
+use siltstone_proto::peer::peer_server::{self, PeerServer};
+use siltstone_proto::peer::{CallRequest, CallResponse};
+use siltstone_tls::{Protocol, ServerStream};
+use std::convert::Infallible;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use tonic::transport::Server;
+use tonic::{Request, Response, Status};
+
+/// The pause after a connection could not be accepted, as when there are no file descriptors left.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Handlers hold what holds the cluster. They are dropped with the task that serves, so that an indexer can end.
+pub(super) struct Serving(pub(super) Arc<Joined>);
+
+impl Drop for Serving {
+    fn drop(&mut self) {
+        drop(std::mem::take(&mut *self.0.handlers.write()));
+    }
+}
+
+impl Serving {
+    pub(super) async fn run(self, port: PeerPort) {
+        let incoming = futures::stream::unfold(port, |port| async {
+            let stream = accept(&port).await;
+            Some((Ok::<_, Infallible>(stream), port))
+        });
+        let service = PeerServer::new(Service(Arc::downgrade(&self.0))).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        // Calls that lose a race are cancelled, which HTTP/2 by default takes for an attack after twenty of them.
+        let server = Server::builder().http2_keepalive_interval(Some(KEEPALIVE)).http2_max_pending_accept_reset_streams(Some(10_000));
+        if let Err(error) = server.serve_with_incoming(service, incoming).await {
+            tracing::error!(%error, "serve other indexers");
+        }
+    }
+}
+
+async fn accept(port: &PeerPort) -> ServerStream {
+    loop {
+        match (port.listener.accept().await.and_then(|(stream, _)| stream.set_nodelay(true).map(|()| stream)), &port.tls) {
+            (Ok(stream), Some((tls, _))) => return tls.accept(stream, Protocol::Http2),
+            (Ok(stream), None) => return ServerStream::plain(stream),
+            (Err(_), _) => tokio::time::sleep(ACCEPT_PAUSE).await,
+        }
+    }
+}
+
+struct Service(Weak<Joined>);
+
+#[async_trait]
+impl peer_server::Peer for Service {
+    async fn call(&self, request: Request<CallRequest>) -> Result<Response<CallResponse>, Status> {
+        let CallRequest { incarnation, member, version, method, body } = request.into_inner();
+        let stopping = || Status::unimplemented("it is stopping");
+        let joined = self.0.upgrade().ok_or_else(stopping)?;
+        if incarnation != joined.incarnation.0 || member != joined.me.id.0 {
+            return Err(Status::unimplemented("another process has its address now"));
+        }
+        if method == Method::Ping.as_str() {
+            return Ok(Response::new(CallResponse::default()));
+        }
+        if version != VERSION {
+            return Err(Status::unimplemented(format!("it speaks version {VERSION} with peers, not {version}")));
+        }
+        let _under_way = joined.takes_calls.try_read().ok().filter(|takes_calls| **takes_calls).ok_or_else(stopping)?;
+        let handler = joined.handlers.read().get(method.as_str()).cloned();
+        let handler = handler.ok_or_else(|| Status::unimplemented(format!("it does not serve {method:?}")))?;
+        Ok(Response::new(match handler(body).await {
+            Ok(body) => CallResponse { body, ..CallResponse::default() },
+            Err(error) => CallResponse { error_kind: error.kind().to_string(), error: error.to_string(), ..CallResponse::default() },
+        }))
+    }
+}

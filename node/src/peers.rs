@@ -1,0 +1,85 @@
+//! The port where the other indexers of a cluster call this one.
+
+use crate::ProcessError;
+use siltstone_indexer::cluster::PeerPort;
+use siltstone_tls::{Authorities, ClientFiles, ClientTls, ServerFiles, ServerTls, TlsError};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::sync::Arc;
+use tokio::net::TcpListener;
+
+/// How a process meets its peers. Whoever reaches this port can read and write every namespace.
+#[derive(Clone, Debug)]
+pub struct PeerConfig {
+    /// Where it listens. Port 0 chooses a free one.
+    pub listen: SocketAddr,
+    /// The host that peers dial. Left out: the address where it listens.
+    pub advertise_host: Option<String>,
+    /// Mutual TLS. Needed for any address that is not loopback.
+    pub tls: Option<PeerTls>,
+}
+
+/// The files of mutual TLS between peers, in PEM.
+#[derive(Clone, Debug)]
+pub struct PeerTls {
+    /// The authorities that peers' certificates must come from.
+    pub authority: PathBuf,
+    /// This side's certificate, as client and as server.
+    pub certificate: PathBuf,
+    /// Its key.
+    pub key: PathBuf,
+    /// The name that peers' certificates carry. Left out: the host that is dialled.
+    pub name: Option<String>,
+}
+
+impl Default for PeerConfig {
+    fn default() -> Self {
+        Self { listen: (Ipv4Addr::LOCALHOST, 0).into(), advertise_host: None, tls: None }
+    }
+}
+
+impl PeerConfig {
+    pub(crate) async fn bind(self) -> Result<PeerPort, ProcessError> {
+        let Self { listen, advertise_host, tls } = self;
+        let refused = |reason: &str| ProcessError::Peers { listen, reason: reason.to_owned() };
+        if listen.ip().is_unspecified() && advertise_host.is_none() {
+            return Err(refused("say with --advertise-host what they are to dial"));
+        }
+        if !listen.ip().is_loopback() && tls.is_none() {
+            return Err(refused("whoever reaches it could read every namespace; give --tls-ca, --tls-cert and --tls-key"));
+        }
+        let tls = tls.map(PeerTls::open).transpose()?;
+        let listener = TcpListener::bind(listen).await.map_err(|error| refused(&format!("{error}; choose another with --listen-peers")))?;
+        let port = listener.local_addr().map_err(ProcessError::Listen)?.port();
+        let host = advertise_host.unwrap_or_else(|| listen.ip().to_string());
+        let address = host.parse::<IpAddr>().map_or_else(|_| format!("{host}:{port}"), |ip| SocketAddr::new(ip, port).to_string());
+        Ok(PeerPort { listener: Arc::new(listener), address: address.into(), tls })
+    }
+}
+
+impl PeerTls {
+    fn open(self) -> Result<(ServerTls, ClientTls), TlsError> {
+        let Self { authority, certificate, key, name } = self;
+        let server = ServerTls::open(ServerFiles { certificate: certificate.clone(), key: key.clone(), clients: Some(authority.clone()) })?;
+        let client = ClientFiles { authorities: Authorities::File(authority), identity: Some((certificate, key)), server_name: name };
+        Ok((server, ClientTls::open(client)?))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    async fn bind(listen: &str, host: Option<&str>) -> String {
+        let config = PeerConfig { listen: listen.parse().unwrap(), advertise_host: host.map(str::to_owned), tls: None };
+        config.bind().await.map_or_else(|error| error.to_string(), |port| port.address.to_string())
+    }
+
+    #[tokio::test]
+    async fn other_machines_need_a_host_to_dial_and_tls() {
+        assert!(bind("0.0.0.0:0", None).await.contains("--advertise-host"));
+        assert!(bind("0.0.0.0:0", Some("a")).await.contains("--tls-ca"));
+        assert!(bind("127.0.0.1:0", None).await.starts_with("127.0.0.1:"));
+        assert!(bind("127.0.0.1:0", Some("::1")).await.starts_with("[::1]:"));
+    }
+}
