@@ -1,0 +1,235 @@
+//! A proxy for tests that makes a real S3 server slow, failing or gone, and logs its requests.
+//!
+//! It runs on threads of its own, so a test may block its runtime. Headers pass as they are, so signatures stay valid.
+//!
+//! What is deliberately not here: TLS, HTTP/2, and request bodies without a length, which S3 does not take either.
+
+mod http;
+
+use http::Head;
+use std::collections::VecDeque;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::io::{self, BufReader, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// The log keeps the newest so many requests, so that a run of hours need not empty it.
+const LOGGED_MAX: usize = 200_000;
+
+/// A connection on which nothing moves for so long is closed, which ends its thread. Clients close idle ones after 90 s.
+const IDLE_MAX: Duration = Duration::from_secs(120);
+
+/// What the proxy does to requests. The default does nothing.
+#[derive(Clone, Copy, PartialEq, Debug, Default)]
+pub struct Faults {
+    /// Each request waits so long before it is passed on or failed.
+    pub delay: Duration,
+    /// This share of the requests, from 0 to 1, gets status 503: half of them `SlowDown`, half `ServiceUnavailable`.
+    pub failing_share: f64,
+    /// No request gets an answer.
+    pub outage: Option<Outage>,
+}
+
+/// How a server is gone.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Outage {
+    /// Connections are closed at once.
+    Closed,
+    /// Requests hang until the outage ends; then their connections are closed.
+    Silent,
+}
+
+/// A request that has ended.
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// `GET`, `PUT`, `HEAD` and so on.
+    pub method: String,
+    /// Path and query.
+    pub target: String,
+    /// The value of the header `Range`.
+    pub range: Option<String>,
+    /// `None` if it got no answer.
+    pub status: Option<u16>,
+    /// Of the request's body.
+    pub request_bytes: u64,
+    /// Of the answer's body.
+    pub response_bytes: u64,
+    /// When its head had come.
+    pub begun: Instant,
+    /// Just before its answer was sent.
+    pub ended: Instant,
+}
+
+/// The most requests of which each began after the one before had ended: an upper bound on the dependent round trips.
+#[must_use]
+pub fn longest_chain(requests: &[Request]) -> usize {
+    let mut spans: Vec<_> = requests.iter().map(|request| (request.ended, request.begun)).collect();
+    spans.sort_unstable();
+    spans.dedup_by(|(_, begun), (ended, _)| begun < ended);
+    spans.len()
+}
+
+/// A running proxy. It stops when dropped.
+pub struct S3Proxy {
+    address: SocketAddr,
+    shared: Arc<Shared>,
+}
+
+struct Shared {
+    upstream: SocketAddr,
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct State {
+    faults: Faults,
+    requests: u64,
+    log: VecDeque<Request>,
+    is_stopped: bool,
+}
+
+impl S3Proxy {
+    /// Listens on an address, whose port may be 0, and passes requests on to `upstream`.
+    ///
+    /// # Errors
+    /// When the address cannot be bound.
+    pub fn start(listen: SocketAddr, upstream: SocketAddr) -> io::Result<Self> {
+        let listener = TcpListener::bind(listen)?;
+        let shared = Arc::new(Shared { upstream, state: Mutex::default(), changed: Condvar::new() });
+        let proxy = Self { address: listener.local_addr()?, shared: shared.clone() };
+        std::thread::spawn(move || {
+            for client in listener.incoming().take_while(|_| !shared.state().is_stopped).flatten() {
+                let shared = shared.clone();
+                std::thread::spawn(move || shared.serve(&client));
+            }
+        });
+        Ok(proxy)
+    }
+
+    /// Where it listens.
+    #[must_use]
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Its URL.
+    #[must_use]
+    pub fn endpoint(&self) -> String {
+        format!("http://{}", self.address)
+    }
+
+    /// Sets the faults of the requests that come from now on.
+    pub fn set(&self, faults: Faults) {
+        self.shared.state().faults = faults;
+        self.shared.changed.notify_all();
+    }
+
+    /// The requests that have ended since the last call. A request is here before its client has the answer.
+    pub fn take_requests(&self) -> Vec<Request> {
+        std::mem::take(&mut self.shared.state().log).into()
+    }
+}
+
+impl Drop for S3Proxy {
+    fn drop(&mut self) {
+        self.shared.state().is_stopped = true;
+        self.set(Faults { outage: Some(Outage::Closed), ..Faults::default() });
+        // Wakes the thread that accepts.
+        let _ = TcpStream::connect_timeout(&self.address, Duration::from_secs(1));
+    }
+}
+
+impl Shared {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Serves a connection until either side ends it.
+    fn serve(&self, mut client: &TcpStream) -> io::Result<()> {
+        prepare(client)?;
+        let mut reader = BufReader::new(client);
+        loop {
+            let head = Head::read(&mut reader)?;
+            let begun = Instant::now();
+            if head.header("expect").is_some() {
+                client.write_all(b"HTTP/1.1 100 Continue\r\n\r\n")?;
+            }
+            let mut body = vec![0; head.header("content-length").and_then(|length| length.parse().ok()).unwrap_or(0)];
+            reader.read_exact(&mut body)?;
+            let answer = self.answer(&head, &body);
+            self.log(Request {
+                method: head.word(0).to_owned(),
+                target: head.word(1).to_owned(),
+                range: head.header("range").map(str::to_owned),
+                status: answer.as_ref().ok().and_then(|(head, _)| head.word(1).parse().ok()),
+                request_bytes: body.len() as u64,
+                response_bytes: answer.as_ref().map_or(0, |(_, body)| body.len() as u64),
+                begun,
+                ended: Instant::now(),
+            });
+            let (head, body) = answer?;
+            head.write(&mut client, "keep-alive", &body)?;
+        }
+    }
+
+    fn log(&self, request: Request) {
+        let log = &mut self.state().log;
+        if log.len() == LOGGED_MAX {
+            log.pop_front();
+        }
+        log.push_back(request);
+    }
+
+    fn answer(&self, head: &Head, body: &[u8]) -> io::Result<(Head, Vec<u8>)> {
+        let mut state = self.state();
+        state.requests += 1;
+        // The same requests, by their number, fail in every run.
+        let (faults, random) = (state.faults, BuildHasherDefault::<DefaultHasher>::default().hash_one(state.requests));
+        drop(self.changed.wait_while(state, |state| state.faults.outage == Some(Outage::Silent)));
+        if faults.outage.is_some() {
+            return Err(io::ErrorKind::ConnectionAborted.into());
+        }
+        std::thread::sleep(faults.delay);
+        if (random as f64) < faults.failing_share * u64::MAX as f64 {
+            return Ok(http::failure(head, if random.is_multiple_of(2) { "SlowDown" } else { "ServiceUnavailable" }));
+        }
+        // A connection for each request: its end is the end of the answer, however that is framed.
+        let mut server = TcpStream::connect(self.upstream)?;
+        prepare(&server)?;
+        head.write(&mut server, "close", body)?;
+        let mut server = BufReader::new(server);
+        let (head, mut body) = (Head::read(&mut server)?, Vec::new());
+        server.read_to_end(&mut body)?;
+        Ok((head, body))
+    }
+}
+
+fn prepare(stream: &TcpStream) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    stream.set_read_timeout(Some(IDLE_MAX))?;
+    stream.set_write_timeout(Some(IDLE_MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_side_by_side_are_one_link_of_a_chain() {
+        let zero = Instant::now();
+        let request = |(begun_ms, ended_ms)| Request {
+            method: "GET".to_owned(),
+            target: "/".to_owned(),
+            range: None,
+            status: Some(200),
+            request_bytes: 0,
+            response_bytes: 0,
+            begun: zero + Duration::from_millis(begun_ms),
+            ended: zero + Duration::from_millis(ended_ms),
+        };
+        assert_eq!(longest_chain(&[(0, 60), (1, 62), (2, 200)].map(request)), 1);
+        assert_eq!(longest_chain(&[(130, 190), (0, 60), (2, 200), (61, 125), (63, 126)].map(request)), 3);
+    }
+}
