@@ -124,6 +124,8 @@ struct FailingDisk {
     sync_dir_fails: AtomicBool,
     sync_dir_opens: AtomicI32,
     denied: AtomicBool,
+    /// What another process does just before the next rename.
+    before_rename: Mutex<Option<Box<dyn FnOnce() + Send>>>,
 }
 
 impl FailingDisk {
@@ -133,6 +135,7 @@ impl FailingDisk {
             sync_dir_fails: AtomicBool::new(false),
             sync_dir_opens: AtomicI32::new(0),
             denied: AtomicBool::new(false),
+            before_rename: Mutex::new(None),
         })
     }
 
@@ -158,6 +161,9 @@ impl Disk for FailingDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        if let Some(other) = self.before_rename.lock().take() {
+            other();
+        }
         self.disk.rename(from, to)
     }
 
@@ -322,4 +328,25 @@ async fn directories_are_synced_once_and_objects_each_time() {
     store.put(&key("v1/x/2"), Bytes::from_static(b"x")).await.unwrap();
     let after = disk.counts();
     assert_eq!((after.syncs - before.syncs, after.dir_syncs - before.dir_syncs), (1, 1));
+}
+
+#[tokio::test]
+async fn a_put_outlives_another_process_that_opens_the_directory() {
+    let disk = FailingDisk::new();
+    let store = DirectoryStore::open(disk.clone(), Path::new(ROOT)).await.unwrap();
+    let (same, runtime) = (disk.disk.clone(), tokio::runtime::Handle::current());
+    *disk.before_rename.lock() = Some(Box::new(move || drop(runtime.block_on(open(&same)).unwrap())));
+    store.put(&key("a/1"), Bytes::from_static(b"one")).await.unwrap();
+    assert_eq!(store.get(&key("a/1")).await.unwrap(), "one");
+}
+
+#[tokio::test]
+async fn two_processes_put_into_one_directory_at_once() {
+    let disk = FailingDisk::new();
+    let store = DirectoryStore::open(disk.clone(), Path::new(ROOT)).await.unwrap();
+    let other = open(&disk.disk).await.unwrap();
+    *disk.before_rename.lock() = Some(Box::new(move || other.inner.write(&key("a/2"), b"two", false).unwrap()));
+    store.put(&key("a/1"), Bytes::from_static(b"one")).await.unwrap();
+    assert_eq!(store.get(&key("a/1")).await.unwrap(), "one");
+    assert_eq!(store.get(&key("a/2")).await.unwrap(), "two");
 }

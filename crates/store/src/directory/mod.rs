@@ -1,9 +1,10 @@
 //! Objects as files of a directory, on a [`Disk`].
 //!
 //! A put writes a temporary file beside the object's place, syncs it, renames it and syncs the directory; so an object is there whole and
-//! durable, or not at all. One process at a time owns the directory: opening it removes the temporary files that a crash left.
+//! durable, or not at all. Several processes may share the directory. Opening it removes all temporary files, since those that a crash left look
+//! like those of a put under way; such a put begins again.
 //!
-//! What is deliberately not here: locks against a second process, checksums of contents, removal of empty directories.
+//! What is deliberately not here: locks, checksums of contents, removal of empty directories.
 
 mod places;
 mod walk;
@@ -17,6 +18,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use places::Places;
 use siltstone_disk::{Disk, DiskFile, is_out_of_descriptors};
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::ops::Range;
 use std::path::Path;
@@ -26,6 +28,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// A page of a list ends at the first directory that fills it. As S3 does.
 const PAGE_OBJECTS: usize = 1_000;
 
+/// How often a put writes its temporary file. Each process that opens the directory meanwhile may cost it one.
+const PUT_ATTEMPTS_MAX: u32 = 8;
+
 /// A store in a directory.
 pub struct DirectoryStore {
     inner: Arc<Inner>,
@@ -34,7 +39,7 @@ pub struct DirectoryStore {
 struct Inner {
     disk: Arc<dyn Disk>,
     places: Places,
-    /// Numbers the temporary files of this process.
+    /// Numbers the temporary files of this process, from a random start: with equal names, two processes would rename each other's bytes.
     temporaries: AtomicU64,
     /// How a sync failed, once one has: the state on the medium is unknown from then on, and a later sync that succeeds proves nothing.
     stopped: Mutex<Option<String>>,
@@ -55,7 +60,9 @@ impl DirectoryStore {
                 Ok(places)
             };
             let places = open().map_err(|error| Fault::from_io(&error, &place))?;
-            Ok(Self { inner: Arc::new(Inner { disk, places, temporaries: AtomicU64::new(0), stopped: Mutex::new(None) }) })
+            // Not from the caller's seed, nor the process's id: processes may have the same.
+            let temporaries = AtomicU64::new(RandomState::new().hash_one(()));
+            Ok(Self { inner: Arc::new(Inner { disk, places, temporaries, stopped: Mutex::new(None) }) })
         })
         .await
     }
@@ -105,21 +112,31 @@ impl Inner {
         if !replace && self.disk.stat(&to).is_ok() {
             return Err(self.taken(&directory));
         }
-        let temporary = directory.join(walk::temporary_name(self.temporaries.fetch_add(1, Ordering::Relaxed)));
-        let renamed = self
-            .fill(&temporary, bytes)
-            .and_then(|()| if replace { self.disk.rename(&temporary, &to) } else { self.disk.rename_no_replace(&temporary, &to) });
-        if let Err(error) = renamed {
-            // Best effort: what stays is not listed and goes away at the next open.
-            let _ = self.disk.remove_file(&temporary);
+        if let Err(error) = self.fill_and_rename(&directory, &to, bytes, replace) {
             return Err(match self.fault(&error) {
                 Fault::AlreadyExists if !replace => self.taken(&directory),
                 // A put names nothing that could be missing but a directory that this process has seen.
-                Fault::NotFound => Fault::Other { detail: format!("{}: {error}; does another process work in it?", directory.display()) },
+                Fault::NotFound => Fault::Other { detail: format!("{}: {error}; does another process remove files in it?", directory.display()) },
                 fault => fault,
             });
         }
         self.sync_directory(&directory)
+    }
+
+    /// Brings the bytes to their place through a temporary file, and through another where that one is removed on the way.
+    fn fill_and_rename(&self, directory: &Path, to: &Path, bytes: &[u8], replace: bool) -> io::Result<()> {
+        let mut attempts = 1;
+        loop {
+            let temporary = directory.join(walk::temporary_name(self.temporaries.fetch_add(1, Ordering::Relaxed)));
+            let rename = |()| if replace { self.disk.rename(&temporary, to) } else { self.disk.rename_no_replace(&temporary, to) };
+            let Err(error) = self.fill(&temporary, bytes).and_then(rename) else { return Ok(()) };
+            // Best effort: what stays is not listed and goes away at the next open.
+            let _ = self.disk.remove_file(&temporary);
+            if error.kind() != io::ErrorKind::NotFound || attempts == PUT_ATTEMPTS_MAX {
+                return Err(error);
+            }
+            attempts += 1;
+        }
     }
 
     /// The key is taken. Whoever hears so relies on it, so the name is made durable: its maker may have died before its own sync.

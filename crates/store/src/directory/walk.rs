@@ -10,7 +10,7 @@ use std::path::Path;
 /// What the name of a temporary file starts with. No part of a key starts with a dot, so none is ever listed.
 const TEMPORARY: &str = ".put-";
 
-/// The name of a temporary file. Numbers start anew in each process, which has removed those of the one before.
+/// The name of a temporary file.
 pub(super) fn temporary_name(number: u64) -> String {
     format!("{TEMPORARY}{number:016x}")
 }
@@ -23,7 +23,11 @@ pub(super) fn remove_temporaries(disk: &dyn Disk, places: &Places) -> io::Result
             if entry.is_dir && is_part(&entry.name) {
                 directories.push(directory.join(&entry.name));
             } else if !entry.is_dir && entry.name.starts_with(TEMPORARY) {
-                disk.remove_file(&directory.join(&entry.name))?;
+                match disk.remove_file(&directory.join(&entry.name)) {
+                    // Another process has finished its put.
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                    removed => removed?,
+                }
             }
         }
     }
