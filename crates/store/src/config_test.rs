@@ -44,6 +44,7 @@ fn what_is_wrong_is_said() {
         ("s3://", "bucket"),
         ("s3://Logs", "bucket"),
         ("s3://lo", "bucket"),
+        ("s3://logs--euw1-az1--x-s3", "directory bucket"),
         ("s3://logs/a/../b", "dot"),
         ("s3://logs//a", "empty"),
         ("s3://logs?endpoint=minio:9000", "http://"),

@@ -2,19 +2,24 @@
 
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
-use siltstone_store::{Fault, ObjectKey, ObjectStore, S3Config, S3Credentials, S3Store};
+use siltstone_store::{Fault, ObjectKey, ObjectStore, ObjectStoreConfig, S3Config, S3Credentials, S3Store, StoreOptions};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
 /// Starts a server that gives every request this answer, and a store on it.
 async fn store_that_hears(answer: &str) -> S3Store {
+    let answer = answer.to_owned();
+    S3Store::open(&bucket_that_answers(move |_| answer.clone())).await.unwrap()
+}
+
+/// Starts a server that answers by the head of each request, which it gets in lower case.
+fn bucket_that_answers(answer: impl Fn(&str) -> String + Send + 'static) -> S3Config {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut config = S3Config::new("bucket");
     config.endpoint = Some(format!("http://{}", listener.local_addr().unwrap()));
     config.path_style = true;
     config.credentials = Some(S3Credentials { access_key_id: "a".to_owned(), secret_access_key: "b".to_owned(), session_token: None });
-    let answer = answer.to_owned();
     // It ends with the test's process.
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
@@ -22,15 +27,16 @@ async fn store_that_hears(answer: &str) -> S3Store {
             let _ = serve(stream, &answer);
         }
     });
-    S3Store::open(&config).await.unwrap()
+    config
 }
 
-fn serve(stream: TcpStream, answer: &str) -> std::io::Result<()> {
+fn serve(stream: TcpStream, answer: &dyn Fn(&str) -> String) -> std::io::Result<()> {
     let mut reader = BufReader::new(stream.try_clone()?);
-    let (mut line, mut body_len) = (String::new(), 0);
+    let (mut head, mut line, mut body_len) = (String::new(), String::new(), 0);
     loop {
         line.clear();
         reader.read_line(&mut line)?;
+        head.push_str(&line.to_ascii_lowercase());
         let header = line.trim().to_ascii_lowercase();
         if let Some(len) = header.strip_prefix("content-length:") {
             body_len = len.trim().parse().unwrap();
@@ -40,12 +46,16 @@ fn serve(stream: TcpStream, answer: &str) -> std::io::Result<()> {
         }
     }
     reader.take(body_len).read_to_end(&mut Vec::new())?;
-    (&stream).write_all(answer.as_bytes())
+    (&stream).write_all(answer(&head).as_bytes())
 }
 
 fn refusal(status: &str, headers: &str, code: &str) -> String {
     let body = format!("<?xml version=\"1.0\"?><Error><Code>{code}</Code><Message>said so</Message></Error>");
     format!("HTTP/1.1 {status}\r\n{headers}Content-Length: {}\r\nConnection: close\r\n\r\n{body}", body.len())
+}
+
+fn success(body: &str) -> String {
+    format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{body}", body.len())
 }
 
 fn key() -> ObjectKey {
@@ -75,6 +85,8 @@ async fn each_refusal_has_its_kind_and_repeats_what_was_said() {
         ("400 Bad Request", "AuthorizationHeaderMalformed", ErrorKind::InvalidInput),
         ("301 Moved Permanently", "PermanentRedirect", ErrorKind::InvalidInput),
         ("404 Not Found", "NoSuchBucket", ErrorKind::InvalidInput),
+        ("400 Bad Request", "ExpiredToken", ErrorKind::PermissionDenied),
+        ("307 Temporary Redirect", "TemporaryRedirect", ErrorKind::Unavailable),
         ("409 Conflict", "OperationAborted", ErrorKind::Unavailable),
         ("501 Not Implemented", "NotImplemented", ErrorKind::Internal),
         ("400 Bad Request", "InvalidArgument", ErrorKind::Internal),
@@ -117,8 +129,39 @@ async fn what_is_no_s3_at_all_is_an_error() {
 async fn keys_that_others_put_are_passed_over_in_a_list() {
     let body = "<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>a/</Key><Size>0</Size></Contents>\
                 <Contents><Key>a/b c</Key><Size>1</Size></Contents><Contents><Key>a/ok</Key><Size>3</Size></Contents></ListBucketResult>";
-    let answer = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{body}", body.len());
-    let page = store_that_hears(&answer).await.list("", None).await.unwrap();
+    let page = store_that_hears(&success(body)).await.list("", None).await.unwrap();
     let keys: Vec<_> = page.objects.iter().map(|object| (object.key.as_str(), object.size)).collect();
     assert_eq!((keys, page.next), (vec![("a/ok", 3)], None));
+}
+
+#[tokio::test]
+async fn a_broken_answer_with_status_200_may_be_asked_for_again() {
+    let error = store_that_hears(&success("<ListBuck")).await.list("", None).await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
+}
+
+#[tokio::test]
+async fn a_server_that_refuses_the_headers_of_newer_checksums_is_written_and_read() {
+    let bucket = bucket_that_answers(|head| {
+        let is_newer = ["x-amz-checksum-", "x-amz-sdk-checksum-", "x-amz-trailer", "aws-chunked"].iter().any(|name| head.contains(name));
+        if is_newer { refusal("400 Bad Request", "", "InvalidArgument") } else { success(if head.starts_with("get ") { "x" } else { "" }) }
+    });
+    let store = S3Store::open(&bucket).await.unwrap();
+    store.put(&key(), Bytes::from_static(b"x")).await.unwrap();
+    store.put_if_absent(&key(), Bytes::from_static(b"x")).await.unwrap();
+    assert_eq!(store.get(&key()).await.unwrap(), "x");
+    store.delete(&key()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_shared_bucket_opens_for_who_may_list_one_prefix_of_it() {
+    let bucket = bucket_that_answers(|head| match head.contains("prefix=teams%2fshop%2f") {
+        true => success("<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>"),
+        false => refusal("403 Forbidden", "", "AccessDenied"),
+    });
+    let below = |prefix| ObjectStoreConfig::S3 { bucket: bucket.clone(), prefix: Some(ObjectKey::parse(prefix).unwrap()) };
+    let store = below("teams/shop").open(&StoreOptions::new(1)).await.unwrap();
+    assert!(store.list("", None).await.unwrap().objects.is_empty());
+    let denied = below("teams").open(&StoreOptions::new(1)).await.err().unwrap();
+    assert_eq!(denied.kind(), ErrorKind::PermissionDenied, "{denied}");
 }
