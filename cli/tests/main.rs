@@ -31,3 +31,4 @@ mod small;
 mod support;
 mod tls;
 mod trouble;
+mod writers;

@@ -2,11 +2,13 @@
 //!
 //! What is deliberately not here: how each of the jobs does that (`seal`, `merge`, `index`, `expire`, `gc`).
 
+use crate::assignment::Assignment;
 use crate::expire::Expirer;
 use crate::gc::GarbageCollector;
 use crate::index::VectorIndexer;
 use crate::merge::{Merger, Rebuilder};
 use crate::node::{IndexerConfig, IndexerError, Shared};
+use crate::roles::Role;
 use crate::seal::Sealer;
 use std::sync::Arc;
 use tokio::task::JoinSet;
@@ -27,8 +29,9 @@ impl Build {
     /// # Errors
     /// [`IndexerError`]
     pub(crate) async fn start(config: &IndexerConfig, shared: &Shared, tasks: &mut JoinSet<()>) -> Result<Self, IndexerError> {
-        let (seal_job, merge_job, gc_job) = (shared.job("seal").await?, shared.job("merge").await?, shared.job("gc").await?);
-        let (index_job, expire_job) = (shared.job("index").await?, shared.job("expire").await?);
+        let job = |name| shared.job(Role::Build, name);
+        let (seal_job, merge_job, gc_job) = (job("seal").await?, job("merge").await?, job("gc").await?);
+        let (index_job, expire_job) = (job("index").await?, job("expire").await?);
         let Shared { views, store, live, problems, clock, .. } = shared;
         let sealer = Arc::new(Sealer::new(config.seal, seal_job, store.clone(), views.packs().clone(), live.clone()));
         let (packs, segments) = (views.packs().clone(), views.segments().clone());
@@ -47,16 +50,16 @@ impl Build {
         Ok(Self { sealer, merger, rebuilder, expirer, vector_indexer, collector })
     }
 
-    /// Seals all that is there, removes what is too old of it, builds old segments anew, merges and indexes the rest.
+    /// Seals all that some namespaces have, removes what is too old of it, builds old segments anew, merges and indexes the rest.
     ///
     /// # Errors
     /// [`IndexerError`]
-    pub(crate) async fn settle(&self) -> Result<(), IndexerError> {
-        self.sealer.seal_all().await?;
-        self.expirer.expire_all().await?;
-        self.rebuilder.rebuild_all().await?;
-        self.merger.merge_all().await?;
-        self.vector_indexer.index_all().await?;
+    pub(crate) async fn settle(&self, assignment: &Assignment) -> Result<(), IndexerError> {
+        self.sealer.seal_all(assignment).await?;
+        self.expirer.expire_all(assignment).await?;
+        self.rebuilder.rebuild_all(assignment).await?;
+        self.merger.merge_all(assignment).await?;
+        self.vector_indexer.index_all(assignment).await?;
         Ok(())
     }
 }

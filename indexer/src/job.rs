@@ -3,7 +3,10 @@
 //! What is deliberately not here: what jobs do (`seal`, `merge`, `gc`), and how they commit objects (`commit`).
 
 use crate::Patience;
+use crate::assignment::Assignment;
+use crate::node::Shared;
 use crate::rivals::Rivals;
+use crate::roles::Role;
 use prometheus::IntCounter;
 use siltstone_core::{Epoch, ErrorKind};
 use siltstone_format::command::CommandBody;
@@ -11,7 +14,7 @@ use siltstone_format::manifest::EpochOwner;
 use siltstone_metadata_client::{ClientError, EpochKeeper, HeldEpoch, MetadataClient, MetadataClientExt};
 use std::ops::Range;
 use std::sync::Arc;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, MutexGuard};
 
 /// Ids are fetched in blocks of this many.
 const ID_BLOCK: u32 = 256;
@@ -20,7 +23,9 @@ const ID_BLOCK: u32 = 256;
 pub struct JobLife {
     metadata: Arc<dyn MetadataClient>,
     keeper: Arc<EpochKeeper>,
-    name: &'static str,
+    /// With the identity of its process, where that is a member of a cluster: members never fence each other's jobs.
+    name: String,
+    assignment: Assignment,
     patience: Patience,
     rivals: Rivals,
     commits: IntCounter,
@@ -35,29 +40,39 @@ struct State {
 }
 
 impl JobLife {
-    /// Registers a new life of a job, whose lease the keeper renews.
+    /// Registers a new life of a role's job, whose lease the keeper renews.
     ///
     /// # Errors
     /// [`ClientError`]
-    pub(crate) async fn begin(
-        metadata: Arc<dyn MetadataClient>,
-        keeper: Arc<EpochKeeper>,
-        name: &'static str,
-        patience: Patience,
-        rivals: Rivals,
-        commits: IntCounter,
-    ) -> Result<Self, ClientError> {
-        let held = keeper.hold(patience.repeat(|| metadata.register_job(name)).await?);
+    pub(crate) async fn begin(shared: &Shared, role: Role, job: &str) -> Result<Self, ClientError> {
+        let (metadata, keeper, rivals, patience) = (shared.metadata.clone(), shared.keeper.clone(), shared.rivals.clone(), shared.patience);
+        let name = shared.cluster.id().map_or_else(|| job.to_owned(), |member| format!("{job}@{}", member.0));
+        let held = keeper.hold(patience.repeat(|| metadata.register_job(&name)).await?);
         let state = Mutex::new(State { held, ids: 0..0, is_in_doubt: false });
-        Ok(Self { metadata, keeper, name, patience, rivals, commits, state })
+        let assignment = Assignment::Placed(shared.cluster.clone(), role);
+        Ok(Self { metadata, keeper, name, assignment, patience, rivals, commits: shared.counters.of_job(job), state })
+    }
+
+    /// The namespaces that the job works on by itself.
+    pub(crate) const fn assignment(&self) -> &Assignment {
+        &self.assignment
+    }
+
+    /// The state, under a new epoch where the last is known to be over, as after a long pause of the process.
+    async fn living(&self) -> Result<MutexGuard<'_, State>, ClientError> {
+        let mut state = self.state.lock().await;
+        if state.held.is_over() || self.metadata.manifest().is_fenced(state.held.epoch()) {
+            self.renew(&mut state).await?;
+        }
+        Ok(state)
     }
 
     /// Begins a new life after one that is over.
     async fn renew(&self, state: &mut State) -> Result<(), ClientError> {
         if !state.is_in_doubt {
-            self.rivals.look(&self.metadata.manifest(), &EpochOwner::Job(self.name.to_owned()), state.held.epoch());
+            self.rivals.look(&self.metadata.manifest(), &EpochOwner::Job(self.name.clone()), state.held.epoch());
         }
-        let registered = self.metadata.register_job(self.name).await;
+        let registered = self.metadata.register_job(&self.name).await;
         state.is_in_doubt |= matches!(registered, Err(ClientError::UnknownOutcome { .. }));
         *state = State { held: self.keeper.hold(registered?), ids: 0..0, is_in_doubt: false };
         Ok(())
@@ -85,10 +100,7 @@ impl JobLife {
     /// # Errors
     /// [`ClientError`]
     pub async fn ids(&self, count: usize) -> Result<(Epoch, Vec<u64>), ClientError> {
-        let mut state = self.state.lock().await;
-        if state.held.is_over() {
-            self.renew(&mut state).await?;
-        }
+        let mut state = self.living().await?;
         let mut ids = Vec::with_capacity(count);
         while ids.len() < count {
             if state.ids.is_empty() {
@@ -110,8 +122,11 @@ impl JobLife {
     }
 
     /// The present epoch.
-    pub async fn epoch(&self) -> Epoch {
-        self.state.lock().await.held.epoch()
+    ///
+    /// # Errors
+    /// [`ClientError`]
+    pub async fn epoch(&self) -> Result<Epoch, ClientError> {
+        Ok(self.living().await?.held.epoch())
     }
 
     /// Ages are told by state time, which no wrong clock of one process can move far. It follows the group's commands, and stands still where nobody
@@ -126,7 +141,7 @@ impl JobLife {
         const MOVED_MS_MAX: i64 = 3_600_000;
         loop {
             let before_ms = self.metadata.manifest().state_time_ms;
-            let outcome = self.metadata.apply(idle(self.epoch().await)).await;
+            let outcome = self.metadata.apply(idle(self.epoch().await?)).await;
             self.renew_if_fenced(&outcome).await?;
             outcome?;
             if self.metadata.manifest().state_time_ms - before_ms < MOVED_MS_MAX {

@@ -6,6 +6,7 @@
 //! group (only its client), the object store's kinds, and the inside of a segment.
 
 pub mod answer;
+mod assignment;
 mod build;
 pub mod cluster;
 mod commit;
@@ -21,6 +22,7 @@ pub mod merge;
 mod metrics;
 pub mod node;
 mod patience;
+mod peer_handler;
 mod problems;
 pub mod query;
 mod repeats;
@@ -28,6 +30,7 @@ mod rivals;
 mod roles;
 pub mod seal;
 pub mod serve;
+mod settle;
 mod storage;
 pub mod view;
 

@@ -3,12 +3,12 @@
 //! What is deliberately not here: the metadata group, the store, and listening (`serve`).
 
 use crate::build::Build;
-use crate::cluster::{Cluster, PeerPort};
+use crate::cluster::{Cluster, PeerError, PeerPort};
 use crate::embed::{EmbedConfig, EmbedJob, EmbedJobError, EmbedProgress, EmbedSources, Models};
 use crate::expire::ExpireConfig;
 use crate::gc::{GarbageCollector, GcConfig};
 use crate::index::{IndexConfig, IndexError};
-use crate::ingest::{Ingest, IngestConfig, IngestError};
+use crate::ingest::{Ingest, IngestConfig, IngestError, receive_slices};
 use crate::job::JobLife;
 use crate::merge::MergeConfig;
 use crate::metrics::{Counters, PREFIX, memory_families, row_families};
@@ -17,6 +17,7 @@ use crate::problems::Problems;
 use crate::rivals::Rivals;
 use crate::roles::{Role, RoleError, Roles};
 use crate::seal::{SealConfig, SealError};
+use crate::settle::Settler;
 use crate::storage::{Questions, ReadStore, StorageConfig, StorageHealth};
 use crate::view::{LiveRows, ViewConfig, Views};
 use futures::future::BoxFuture;
@@ -89,7 +90,7 @@ impl Default for LiveConfig {
 #[derive(Debug, thiserror::Error)]
 pub enum IndexerError {
     /// The metadata group.
-    #[error("start the indexer: {0}")]
+    #[error("start or settle the indexer: {0}")]
     Metadata(#[from] ClientError),
     /// The ingest role.
     #[error(transparent)]
@@ -103,6 +104,9 @@ pub enum IndexerError {
     /// Embedding.
     #[error(transparent)]
     Embed(#[from] EmbedJobError),
+    /// Another member did not do its part.
+    #[error("settle: {0}")]
+    Peer(#[from] PeerError),
 }
 
 impl IndexerError {
@@ -114,6 +118,7 @@ impl IndexerError {
             Self::Ingest(error) => error.kind(),
             Self::Seal(error) => error.kind(),
             Self::Index(error) => error.kind(),
+            Self::Peer(error) => error.kind(),
             Self::Embed(error) => error.kind(),
         }
     }
@@ -130,7 +135,8 @@ struct Inner {
     requests: RequestConfig,
     shared: Shared,
     ingest: Option<Ingest>,
-    build: Option<Build>,
+    build: Option<Arc<Build>>,
+    settler: Arc<Settler>,
     embedder: Option<Arc<EmbedJob>>,
     /// Dropped last: dropping it ends the background tasks.
     _tasks: JoinSet<()>,
@@ -158,17 +164,17 @@ impl Shared {
     ///
     /// # Errors
     /// [`ClientError`]
-    pub(crate) async fn job(&self, name: &'static str) -> Result<Arc<JobLife>, ClientError> {
-        let (metadata, keeper, rivals) = (self.metadata.clone(), self.keeper.clone(), self.rivals.clone());
-        Ok(Arc::new(JobLife::begin(metadata, keeper, name, self.patience, rivals, self.counters.of_job(name)).await?))
+    pub(crate) async fn job(&self, role: Role, name: &str) -> Result<Arc<JobLife>, ClientError> {
+        Ok(Arc::new(JobLife::begin(self, role, name).await?))
     }
 
     async fn embed(&self, config: EmbedConfig, tasks: &mut JoinSet<()>) -> Result<Arc<EmbedJob>, IndexerError> {
         let (views, live) = (&self.views, self.live.clone());
         let sources =
             EmbedSources { packs: views.packs().clone(), segments: views.segments().clone(), vector_sets: views.vector_sets().clone(), live };
-        let embedder = Arc::new(EmbedJob::new(config, self.job("embed").await?, self.store.clone(), sources, self.models.clone()));
+        let embedder = Arc::new(EmbedJob::new(config, self.job(Role::Embed, "embed").await?, self.store.clone(), sources, self.models.clone()));
         tasks.spawn(embedder.clone().run(self.problems.clone()));
+        EmbedProgress::serve(&self.cluster, &embedder);
         Ok(embedder)
     }
 }
@@ -225,9 +231,13 @@ impl Indexer {
         let (models, problems, counters, patience) = (Arc::default(), Problems::default(), Arc::default(), config.patience);
         let rivals = Rivals::new(problems.clone());
         let shared = Shared { store, storage, metadata, keeper, cluster, live, views, models, problems, rivals, counters, patience, clock };
+        if shared.cluster.id().is_some() {
+            receive_slices(&shared.cluster, &shared.live);
+            tasks.spawn(shared.live.clone().sweep(shared.metadata.watch()));
+        }
         let mut ingest = None;
         if roles.has(Role::Ingest) {
-            ingest = Some(Ingest::start(config.ingest, &shared).await?);
+            ingest = Some(Ingest::start(config.ingest, &config.gc, &shared).await?);
         }
         let questions = Questions {
             store: shared.store.clone(),
@@ -238,13 +248,14 @@ impl Indexer {
         tasks.spawn(async move { match storage.follow(questions).await {} });
         let mut build = None;
         if roles.has(Role::Build) {
-            build = Some(Build::start(&config, &shared, &mut tasks).await?);
+            build = Some(Arc::new(Build::start(&config, &shared, &mut tasks).await?));
         }
         let mut embedder = None;
         if roles.has(Role::Embed) {
             embedder = Some(shared.embed(config.embed, &mut tasks).await?);
         }
-        Ok(Self { inner: Arc::new(Inner { roles, requests: config.requests, shared, ingest, build, embedder, _tasks: tasks }) })
+        let settler = Settler::start(&shared, ingest.clone(), build.clone(), embedder.clone());
+        Ok(Self { inner: Arc::new(Inner { roles, requests: config.requests, shared, ingest, build, settler, embedder, _tasks: tasks }) })
     }
 
     /// The roles that run here.
@@ -273,10 +284,9 @@ impl Indexer {
         &self.inner.shared.views
     }
 
-    /// How far a model's vectors of some namespaces are, as far as is known here: nothing is where the embed role does not run.
-    #[must_use]
-    pub fn embed_progress(&self, model: &ModelId, namespaces: &[NamespaceId]) -> EmbedProgress {
-        self.inner.embedder.as_ref().map_or_else(EmbedProgress::default, |embedder| embedder.progress(model, namespaces))
+    /// How far a model's vectors of some namespaces are, as those know it who embed them.
+    pub async fn embed_progress(&self, model: &ModelId, namespaces: &[NamespaceId]) -> EmbedProgress {
+        EmbedProgress::gather(self.cluster(), self.inner.embedder.as_deref(), model, namespaces).await
     }
 
     /// Loaded models.
@@ -332,21 +342,12 @@ impl Indexer {
         present.into_iter().chain(self.problems().latest()).collect()
     }
 
-    /// Flushes, seals, merges, indexes and embeds all that is there and not too old: what of that the roles here do.
+    /// Flushes, seals, merges, indexes and embeds all that is there and not too old: what of that the roles of the members do.
     ///
     /// # Errors
     /// [`IndexerError`]
     pub async fn settle(&self) -> Result<CommitToken, IndexerError> {
-        if let Some(ingest) = &self.inner.ingest {
-            ingest.close_all().await?;
-        }
-        if let Some(build) = &self.inner.build {
-            build.settle().await?;
-        }
-        if let Some(embedder) = &self.inner.embedder {
-            embedder.embed_all().await?;
-        }
-        Ok(self.views().metadata().manifest().token())
+        self.inner.settler.settle().await
     }
 
     fn absent(&self, role: Role) -> RoleError {

@@ -1,4 +1,5 @@
 //! Notices that another process does the work of this one. Both would go on for ever, and each new life of one fences the other's (EP-1).
+//! Only processes that work alone can meet so: members of a cluster have names of their own.
 //!
 //! What is deliberately not here: who gives way. Whoever registers last works; a rollout ends such a time by itself.
 

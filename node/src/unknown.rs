@@ -6,8 +6,9 @@
 //! here: mending that.
 
 use crate::NodeError;
+use futures::stream::{self, StreamExt};
 use siltstone_core::{BatchId, Epoch, ErrorKind, ObjectId};
-use siltstone_format::manifest::Manifest;
+use siltstone_format::manifest::{EpochOwner, Manifest};
 use siltstone_indexer::IndexerError;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_store::paths::{ObjectPath, PathKind, epoch_prefix, kind_prefix};
@@ -15,6 +16,9 @@ use siltstone_store::{ObjectKey, ObjectStore};
 
 /// How often the two are compared while what is found changes.
 const LOOKS: u32 = 3;
+
+/// Each running indexer holds eight epochs, and a start must not take longer with every one of them.
+const LISTS_AT_ONCE: usize = 32;
 
 /// The first key that the log knows nothing of, though it was asked for all that it knows.
 ///
@@ -48,9 +52,12 @@ async fn first_unknown(store: &dyn ObjectStore, manifest: &Manifest) -> Result<O
         let newest_epoch = Epoch(manifest.counters.epoch - 1);
         let mut searches = vec![(kind_prefix(kind, incarnation), last_of(newest_epoch, u64::MAX))];
         let id = manifest.counters.id - 1;
-        searches.extend(manifest.epochs.keys().map(|epoch| (epoch_prefix(kind, incarnation, *epoch), last_of(*epoch, id))));
-        for (prefix, after) in searches {
-            match store.list(&prefix, Some(&after)).await {
+        // Writers put batches, and jobs put objects.
+        let makers = manifest.epochs.iter().filter(|(_, record)| matches!(record.owner, EpochOwner::Writer(_)) == matches!(kind, PathKind::Batch));
+        searches.extend(makers.map(|(epoch, _)| (epoch_prefix(kind, incarnation, *epoch), last_of(*epoch, id))));
+        let mut pages = stream::iter(&searches).map(|(prefix, after)| store.list(prefix, Some(after))).buffered(LISTS_AT_ONCE);
+        while let Some(page) = pages.next().await {
+            match page {
                 Ok(page) => {
                     if let Some(object) = page.objects.into_iter().next() {
                         return Ok(Some(object.key));

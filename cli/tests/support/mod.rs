@@ -1,6 +1,7 @@
 //! A real server process for tests: started on free ports, killed when it goes out of scope.
 
 pub(crate) mod group;
+pub(crate) mod indexers;
 pub(crate) mod vectors;
 
 use siltstone_proto::v1::admin_client::AdminClient;

@@ -24,6 +24,8 @@ pub enum Method {
     FetchSlices,
     /// To do now what it would do later.
     Settle,
+    /// To tell how many patterns wait for their vectors.
+    EmbedProgress,
     /// To answer its part of a query.
     Part,
 }
@@ -36,6 +38,7 @@ impl Method {
             Self::Slices => "slices",
             Self::FetchSlices => "fetch_slices",
             Self::Settle => "settle",
+            Self::EmbedProgress => "embed_progress",
             Self::Part => "part",
         }
     }

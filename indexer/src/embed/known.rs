@@ -18,6 +18,8 @@ pub(super) struct Known {
     up_to_date: Option<Arc<NamespaceManifest>>,
     sets: FxHashSet<VectorSetId>,
     patterns: FxHashSet<PatternHash>,
+    /// How many patterns had a vector when they were last forgotten.
+    patterns_before: usize,
     /// Where every pattern had a vector, or is among `missing`.
     segments: FxHashSet<SegmentId>,
     slices: FxHashSet<(BatchId, u64)>,
@@ -30,6 +32,10 @@ impl Known {
     }
 
     pub(super) fn note_up_to_date(&mut self, namespace: &Arc<NamespaceManifest>) {
+        if namespace.chunks.is_empty() {
+            // It may be idle for long, as thousands are. Its sets are read again when it changes.
+            *self = Self { patterns_before: self.patterns.len(), segments: std::mem::take(&mut self.segments), ..Self::default() };
+        }
         self.up_to_date = Some(namespace.clone());
     }
 
@@ -41,12 +47,10 @@ impl Known {
         namespace: &NamespaceManifest,
         model: &ModelId,
     ) -> Result<(), EmbedJobError> {
-        let had = if self.sets.iter().any(|set| !namespace.vectors.contains_key(set)) {
+        if self.sets.iter().any(|set| !namespace.vectors.contains_key(set)) {
             self.sets.clear();
-            std::mem::take(&mut self.patterns).len()
-        } else {
-            0
-        };
+            self.patterns_before = self.patterns_before.max(std::mem::take(&mut self.patterns).len());
+        }
         for record in namespace.vectors.values().filter(|record| record.model == *model) {
             if self.sets.contains(&record.id) {
                 continue;
@@ -58,7 +62,7 @@ impl Known {
             }
             self.sets.insert(record.id);
         }
-        if self.patterns.len() < had {
+        if self.patterns.len() < std::mem::take(&mut self.patterns_before) {
             // Some vectors are gone: their patterns are looked for again.
             self.segments.clear();
             self.slices.clear();

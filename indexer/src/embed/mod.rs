@@ -6,9 +6,12 @@
 
 mod known;
 mod models;
+mod progress;
 
 pub use models::{ModelError, Models, open as open_model};
+pub use progress::EmbedProgress;
 
+use crate::assignment::Assignment;
 use crate::commit::{CommitError, Committer};
 use crate::job::JobLife;
 use crate::problems::Problems;
@@ -101,15 +104,6 @@ pub struct EmbedJob {
     waiting: parking_lot::Mutex<BTreeMap<(NamespaceId, ModelId), u64>>,
 }
 
-/// How far a model's vectors are.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct EmbedProgress {
-    /// Patterns that are known to have no vector.
-    pub patterns_waiting: u64,
-    /// None is, and every one of the namespaces was looked at.
-    pub is_complete: bool,
-}
-
 /// A set that is to be committed.
 struct NewSet {
     namespace: NamespaceId,
@@ -125,15 +119,14 @@ impl EmbedJob {
 
     /// Embeds as patterns come, until the group stops.
     pub async fn run(self: Arc<Self>, problems: Problems) {
-        let mut manifests = self.job.metadata().watch();
+        let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
             manifests.borrow_and_update();
-            match self.embed_all().await {
-                Ok(()) => {
-                    if manifests.changed().await.is_err() {
-                        return;
-                    }
-                }
+            match self.embed_all(self.job.assignment()).await {
+                Ok(()) => tokio::select! {
+                    changed = manifests.changed() => if changed.is_err() { return },
+                    () = reassignments.next() => {}
+                },
                 Err(error) => {
                     problems.note(&error);
                     tokio::time::sleep(self.job.patience().failure()).await;
@@ -158,13 +151,13 @@ impl EmbedJob {
         self.waiting.lock().values().sum()
     }
 
-    /// Embeds until every pattern of the newest manifest has a vector of each model.
+    /// Embeds until every pattern of some namespaces has a vector of each model.
     ///
     /// # Errors
     /// [`EmbedJobError`]
-    pub async fn embed_all(&self) -> Result<(), EmbedJobError> {
+    pub(crate) async fn embed_all(&self, assignment: &Assignment) -> Result<(), EmbedJobError> {
         self.ensure_built_in().await?;
-        while self.round().await? {}
+        while self.round(assignment).await? {}
         Ok(())
     }
 
@@ -185,12 +178,14 @@ impl EmbedJob {
 
     /// Embeds for at most one commit. Whether there was anything to do. What fails for one namespace or model stops no other: the rest is committed
     /// first.
-    async fn round(&self) -> Result<bool, EmbedJobError> {
+    async fn round(&self, assignment: &Assignment) -> Result<bool, EmbedJobError> {
         let mut known = self.known.lock().await;
         // Read under the lock: an older one would lack what the round before has committed, and that would be made twice.
         let manifest = self.job.metadata().manifest();
-        self.waiting.lock().retain(|(namespace, model), _| manifest.namespaces.contains_key(namespace) && manifest.models.contains_key(model));
-        known.retain(|(namespace, model), _| manifest.namespaces.contains_key(namespace) && manifest.models.contains_key(model));
+        // What is known of a namespace that has gone to another member would grow stale.
+        let namespaces: BTreeMap<_, _> = assignment.of(&manifest).map(|namespace| (namespace.id, namespace)).collect();
+        self.waiting.lock().retain(|(namespace, model), _| namespaces.contains_key(namespace) && manifest.models.contains_key(model));
+        known.retain(|(namespace, model), _| namespaces.contains_key(namespace) && manifest.models.contains_key(model));
         self.models.retain(|model| manifest.models.contains_key(model));
         // The model that serves comes first: queries wait for it.
         let mut models: Vec<_> = manifest.models.values().collect();
@@ -199,7 +194,7 @@ impl EmbedJob {
         let (mut new, mut failed) = (Vec::new(), None);
         let mut room = self.config.commit_patterns_max;
         'all: for model in models {
-            for namespace in manifest.namespaces.values() {
+            for namespace in namespaces.values() {
                 let known = known.entry((namespace.id, model.id.clone())).or_default();
                 if known.is_up_to_date(namespace) {
                     continue;

@@ -10,6 +10,7 @@ mod split;
 
 pub use plan::{Cutoff, ExpiryStep};
 
+use crate::assignment::Assignment;
 use crate::commit::{CommitError, Committer};
 use crate::job::JobLife;
 use crate::merge::Merger;
@@ -68,16 +69,17 @@ impl Expirer {
 
     /// Removes what gets too old, until the group stops. Idle as long as no retention is set.
     pub async fn run(self: Arc<Self>, problems: Problems) {
-        let mut manifests = self.job.metadata().watch();
+        let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
             let retentions = changes_of(&manifests.borrow_and_update());
-            if let Err(error) = self.expire_all().await {
+            if let Err(error) = self.expire_all(self.job.assignment()).await {
                 problems.note(&format_args!("remove old entries: {error}"));
             }
             let changed = manifests.wait_for(|manifest| changes_of(manifest) != retentions);
             let round = if retentions.is_empty() { Duration::MAX } else { Duration::from_millis(self.config.round_ms) };
-            if let Ok(Err(_)) = tokio::time::timeout(round, changed).await {
-                return;
+            tokio::select! {
+                changed = tokio::time::timeout(round, changed) => if matches!(changed, Ok(Err(_))) { return },
+                () = reassignments.next() => {}
             }
         }
     }
@@ -86,11 +88,11 @@ impl Expirer {
     ///
     /// # Errors
     /// [`SealError`]; what was removed before stays so, and the next round goes on.
-    pub async fn expire_all(&self) -> Result<(), SealError> {
+    pub(crate) async fn expire_all(&self, assignment: &Assignment) -> Result<(), SealError> {
         let metadata = self.job.metadata();
         let manifest = metadata.manifest();
         let now_ms = self.clock.now_ms().max(manifest.state_time_ms);
-        let due = manifest.namespaces.values().filter(|namespace| {
+        let due = assignment.of(&manifest).filter(|namespace| {
             let cutoff = Cutoff::of(&manifest, namespace, now_ms);
             cutoff.is_some_and(|cutoff| ExpiryStep::next(namespace, &cutoff).is_some())
         });
@@ -134,7 +136,7 @@ impl Expirer {
     }
 
     async fn remove(&self, manifest: &Manifest, part: ExpiryPart) -> Result<bool, CommitError> {
-        let outcome = self.job.metadata().apply(removal(self.job.epoch().await, vec![part.clone()])).await;
+        let outcome = self.job.metadata().apply(removal(self.job.epoch().await?, vec![part.clone()])).await;
         self.job.renew_if_fenced(&outcome).await?;
         match outcome {
             Ok(_) => {}

@@ -5,6 +5,7 @@
 //!
 //! What is deliberately not here: who retires what (the metadata group).
 
+use crate::assignment::CLUSTER_WIDE;
 use crate::job::JobLife;
 use crate::keys;
 use crate::problems::Problems;
@@ -89,9 +90,13 @@ impl GarbageCollector {
         Self { config, job, store, clock }
     }
 
-    /// Collects round by round. Never ends by itself.
+    /// Collects round by round, while no other member does. Two at once only delete the same twice. Never ends by itself.
     pub async fn run(self: Arc<Self>, problems: Problems) {
+        let mut reassignments = self.job.assignment().changes();
         for round in 0_u32.. {
+            while !self.job.assignment().contains(CLUSTER_WIDE) {
+                reassignments.next().await;
+            }
             let with_list = round.is_multiple_of(self.config.rounds_per_list.max(1));
             match self.collect(with_list).await {
                 Ok(collected) if collected != Collected::default() => tracing::info!(?collected, "garbage collected"),
@@ -156,7 +161,7 @@ impl GarbageCollector {
     }
 
     async fn forget(&self, batches: Vec<BatchId>, objects: Vec<ObjectId>) -> Result<(), GcError> {
-        let forgotten = self.job.metadata().forget_retired(self.job.epoch().await, batches, objects).await;
+        let forgotten = self.job.metadata().forget_retired(self.job.epoch().await?, batches, objects).await;
         self.job.renew_if_fenced(&forgotten).await?;
         forgotten?;
         Ok(())

@@ -9,6 +9,7 @@ mod plan;
 
 pub use plan::{IndexConfig, IndexPlan};
 
+use crate::assignment::Assignment;
 use crate::commit::{CommitError, Committer};
 use crate::job::JobLife;
 use crate::problems::Problems;
@@ -79,11 +80,11 @@ impl VectorIndexer {
 
     /// Indexes as chunks are sealed, until the group stops.
     pub async fn run(self: Arc<Self>, problems: Problems) {
-        let mut manifests = self.job.metadata().watch();
+        let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
             manifests.mark_unchanged();
             self.indexes.damaged().news().into_iter().for_each(|text| problems.note(&text));
-            match self.index_one(false).await {
+            match self.index_one(self.job.assignment(), false).await {
                 Ok(true) => continue,
                 Ok(false) => {}
                 Err(error) => {
@@ -97,6 +98,7 @@ impl VectorIndexer {
             }
             tokio::select! {
                 changed = manifests.changed() => if changed.is_err() { return },
+                () = reassignments.next() => {}
                 () = self.indexes.damaged().noticed() => {}
             }
         }
@@ -106,14 +108,14 @@ impl VectorIndexer {
     ///
     /// # Errors
     /// [`IndexError`]
-    pub async fn index_all(&self) -> Result<(), IndexError> {
-        while self.index_one(true).await? {}
+    pub(crate) async fn index_all(&self, assignment: &Assignment) -> Result<(), IndexError> {
+        while self.index_one(assignment, true).await? {}
         Ok(())
     }
 
     /// Carries out the first plan of the newest manifest that can be carried out. Whether there was one. One at a time: a build holds all its vectors
     /// in memory.
-    async fn index_one(&self, all: bool) -> Result<bool, IndexError> {
+    async fn index_one(&self, assignment: &Assignment, all: bool) -> Result<bool, IndexError> {
         let _round = self.round.lock().await;
         let manifest = self.job.metadata().manifest();
         let damaged = self.indexes.damaged();
@@ -122,7 +124,11 @@ impl VectorIndexer {
         for namespace in manifest.namespaces.values() {
             for field in namespace.vector_fields.values() {
                 let is_barren = |chunk| self.barren.lock().contains(&(namespace.id, field.name.clone(), chunk));
+                // Damage is mended by whoever met it: the member that the namespace belongs to may never read that index.
                 let plan = IndexPlan::rebuilt(namespace, field, &|index| damaged.must_be_rebuilt(index));
+                if plan.is_none() && !assignment.contains(namespace.id) {
+                    continue;
+                }
                 let Some(plan) = plan.or_else(|| IndexPlan::of(namespace, field, &is_barren, &self.config, all)) else { continue };
                 match self.index(&manifest, namespace, plan).await {
                     Ok(()) => return Ok(true),

@@ -69,7 +69,7 @@ fn reason_against(scope: &CallerScope, entry: &Entry) -> Option<Reason> {
     reason_against_vectors(&entry.vectors)
 }
 
-fn reason_against_vectors(vectors: &[EntryVector]) -> Option<Reason> {
+pub(super) fn reason_against_vectors(vectors: &[EntryVector]) -> Option<Reason> {
     if vectors.len() > VECTOR_FIELDS_MAX {
         return Some(Reason::TooManyVectors(vectors.len()));
     }

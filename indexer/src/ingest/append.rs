@@ -50,7 +50,7 @@ impl Flush {
 }
 
 /// A namespace's entries of one client request.
-#[derive(Debug)]
+#[derive(PartialEq, Debug)]
 pub(crate) struct ClientBatch {
     /// Whose.
     pub namespace: NamespaceId,

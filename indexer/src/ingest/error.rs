@@ -42,6 +42,12 @@ pub enum IngestError {
         /// What happened.
         cause: String,
     },
+    /// Entries without a key went to other members, and some exist or may exist.
+    #[error("write: some of the entries may have been taken in ({cause}); they have no key, so sending the request again may store those twice")]
+    MaybeWritten {
+        /// What happened.
+        cause: String,
+    },
     /// Others wait already, for longer than a sender would that sends again what it has no answer to.
     #[error("write: requests that came before take too long; nothing of this one was taken in: send it again in a moment")]
     Slow,
@@ -110,7 +116,7 @@ impl IngestError {
                 kind => kind,
             },
             Self::Restarted { kind, .. } => *kind,
-            Self::OutcomeUnknown { .. } => ErrorKind::Unknown,
+            Self::OutcomeUnknown { .. } | Self::MaybeWritten { .. } => ErrorKind::Unknown,
             Self::Stopping | Self::Slow => ErrorKind::Unavailable,
             Self::TooFarBehind { .. } => ErrorKind::Conflict,
             Self::Key { .. } | Self::TooLarge { .. } | Self::TooManyNamespaces { .. } => ErrorKind::InvalidInput,

@@ -6,6 +6,7 @@
 use super::append::Flush;
 use super::error::IngestError;
 use super::group::GroupHealth;
+use super::push::SlicePusher;
 use crate::Patience;
 use crate::keys;
 use crate::storage::StorageHealth;
@@ -28,6 +29,7 @@ pub(super) struct Flusher {
     pub(super) store: Arc<dyn ObjectStore>,
     pub(super) metadata: Arc<dyn MetadataClient>,
     pub(super) live: Arc<LiveRows>,
+    pub(super) pusher: SlicePusher,
     pub(super) patience: Patience,
     pub(super) storage: StorageHealth,
     pub(super) group: GroupHealth,
@@ -100,6 +102,7 @@ impl Flusher {
         }
         let encoded = tokio::task::spawn_blocking(move || encode(flush, epoch, batch)).await.map_err(|_| IngestError::Stopping)?;
         let Encoded { bytes, mut commit, rows } = encoded;
+        self.pusher.push(&commit, &bytes);
         self.put(&keys::of_batch(&self.metadata.manifest(), epoch, batch), bytes).await?;
         // Before the commit, so that no view ever has to read back what is in memory here.
         for (slice, rows) in commit.slices.iter().zip(rows) {

@@ -1,17 +1,23 @@
 //! What services call: a request's entries in, a receipt out.
 
 use super::admit::{Admitted, Arrival, admit};
-use super::append::{ClientBatch, command_bytes, row_of};
+use super::append::{ClientBatch, command_bytes};
 use super::error::IngestError;
 use super::flush::Flusher;
+use super::forward::{self, Forwarder};
 use super::group::GroupHealth;
+use super::inbox::{Delivery, Inbox};
 use super::pace::Pace;
+use super::placement::writer_of;
+use super::push::SlicePusher;
 use super::refusal::{Reason, Refusal};
-use super::writer::{COMMAND_BYTES, Message, WriteJob, Writer, WriterConfig, WriterParts, Written};
+use super::router::Router;
+use super::writer::{COMMAND_BYTES, Writer, WriterConfig, WriterParts, Written};
+use crate::gc::GcConfig;
 use crate::keys;
 use crate::metrics::Counters;
 use crate::node::Shared;
-use crate::storage::{StorageHealth, StorageTrouble};
+use crate::storage::StorageTrouble;
 use rustc_hash::FxHashMap;
 use siltstone_core::{BatchId, CallerScope, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId};
 use siltstone_format::command::{ClientKey, NAME_LEN_MAX, Rejection};
@@ -20,7 +26,7 @@ use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_store::ObjectKey;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 
 /// How ingest works.
@@ -105,12 +111,9 @@ struct Inner {
     config: IngestConfig,
     metadata: Arc<dyn MetadataClient>,
     clock: Arc<dyn Clock>,
-    inbox: mpsc::Sender<Message>,
-    memory: Arc<Semaphore>,
+    inbox: Arc<Inbox>,
+    router: Router,
     counters: Arc<Counters>,
-    storage: StorageHealth,
-    group: GroupHealth,
-    pace: Pace,
     /// The key of a batch that there never is.
     spare_key: ObjectKey,
 }
@@ -121,16 +124,14 @@ const INBOX_LEN: usize = 1_024;
 /// Bytes of one request at most, a body counted twice, whatever memory there is: what is larger can be sent in parts.
 pub(crate) const REQUEST_BYTES_MAX: usize = 128 << 20;
 
-/// Some bytes that an entry takes beside its texts.
-const ENTRY_BYTES: usize = 128;
-
 impl Ingest {
     /// Registers a new life of the writer, whose lease the keeper renews, and starts its thread.
     ///
     /// # Errors
     /// [`IngestError::Metadata`] when the group can't be reached.
-    pub(crate) async fn start(config: IngestConfig, shared: &Shared) -> Result<Self, IngestError> {
-        let Shared { store, storage, metadata, keeper, live, rivals, counters, clock, .. } = shared;
+    pub(crate) async fn start(mut config: IngestConfig, gc: &GcConfig, shared: &Shared) -> Result<Self, IngestError> {
+        let Shared { store, storage, metadata, keeper, live, rivals, counters, clock, cluster, .. } = shared;
+        config.writer.writer = cluster.id().map_or(config.writer.writer, writer_of);
         let (store, metadata, keeper, live) = (store.clone(), metadata.clone(), keeper.clone(), live.clone());
         let (rivals, clock) = (rivals.clone(), clock.clone());
         let patience = config.writer.patience;
@@ -139,15 +140,16 @@ impl Ingest {
         let spare = BatchId(patience.repeat(|| metadata.allocate_ids(epoch, 1)).await?);
         let spare_key = keys::of_batch(&metadata.manifest(), epoch, spare);
         let group = GroupHealth::new(patience.waited_out());
-        let flusher = Flusher { store, metadata: metadata.clone(), live, patience, storage: storage.clone(), group: group.clone() };
-        let (inbox, outbox) = mpsc::channel(INBOX_LEN);
+        let pusher = SlicePusher::new(cluster.clone());
+        let flusher = Flusher { store, metadata: metadata.clone(), live, pusher, patience, storage: storage.clone(), group: group.clone() };
+        let (messages, inbox) = mpsc::channel(INBOX_LEN);
         let parts = WriterParts {
             flusher,
             clock: clock.clone(),
             keeper,
             held,
             rivals,
-            inbox: outbox,
+            inbox,
             runtime: tokio::runtime::Handle::current(),
             counters: counters.clone(),
         };
@@ -163,9 +165,20 @@ impl Ingest {
                 }
             })
             .map_err(|_| IngestError::Stopping)?;
-        let (memory, pace) = (Arc::new(Semaphore::new(config.memory_bytes_max)), Pace::default());
-        let (counters, storage) = (counters.clone(), storage.clone());
-        Ok(Self { inner: Arc::new(Inner { config, metadata, clock, inbox, memory, counters, storage, group, pace, spare_key }) })
+        let inbox = Arc::new(Inbox {
+            messages,
+            memory: Arc::new(Semaphore::new(config.memory_bytes_max)),
+            memory_bytes_max: config.memory_bytes_max,
+            storage: storage.clone(),
+            group,
+            pace: Pace::default(),
+            answer_max: Duration::from_millis(config.answer_ms_max),
+        });
+        forward::serve(cluster, inbox.clone(), metadata.clone());
+        let retired_kept = Duration::from_millis(u64::try_from(gc.keep_ms).unwrap_or(0));
+        let forwarder = Forwarder { cluster: cluster.clone(), metadata: metadata.clone(), patience, retired_kept };
+        let router = Router::new(inbox.clone(), forwarder, counters.clone());
+        Ok(Self { inner: Arc::new(Inner { config, metadata, clock, inbox, router, counters: counters.clone(), spare_key }) })
     }
 
     /// Takes a request's entries. Returns when those that were admitted are durable and visible.
@@ -206,16 +219,8 @@ impl Ingest {
         if let Some(key) = &key {
             check_key(key)?;
         }
-        self.inner.storage.check()?;
-        if let Some(error) = self.inner.group.trouble() {
-            return Err(error.into());
-        }
-        // A key makes a repeat harmless: whoever has one may wait.
-        let answer_max = Duration::from_millis(self.inner.config.answer_ms_max);
-        let until = key.is_none().then(|| Instant::now() + answer_max);
-        if until.is_some() && self.inner.pace.longest() > answer_max {
-            return Err(IngestError::Slow);
-        }
+        self.inner.inbox.check(key.is_some())?;
+        let until = key.is_none().then(|| Instant::now() + self.inner.inbox.answer_max);
         let (admitted, mut refusals) = admit(scope, arrivals, self.inner.clock.now_ns());
         let is_in_order = key.as_ref().is_none_or(|key| key.is_in_order);
         let key = key.map(|key| ClientKey { principal: scope.principal().0.clone(), producer: key.producer, sequence: key.sequence });
@@ -263,8 +268,7 @@ impl Ingest {
     /// Why nothing is taken in at present, if nothing is: the object store or the metadata group.
     #[must_use]
     pub fn trouble(&self) -> Option<StorageTrouble> {
-        let group = || self.inner.group.trouble().map(|error| StorageTrouble { cause: error.to_string(), is_for_good: false });
-        self.inner.storage.trouble().or_else(group)
+        self.inner.inbox.trouble()
     }
 
     /// Closes every open chunk and waits until all that came before is committed.
@@ -272,9 +276,7 @@ impl Ingest {
     /// # Errors
     /// [`IngestError`]
     pub async fn close_all(&self) -> Result<CommitToken, IngestError> {
-        let (reply, answer) = oneshot::channel();
-        self.inner.inbox.send(Message::CloseAll(reply)).await.map_err(|_| IngestError::Stopping)?;
-        answer.await.map_err(|_| IngestError::Stopping)?
+        self.inner.inbox.close_all().await
     }
 
     /// Sorts entries by namespace. Names that are new are created, or their entries refused.
@@ -406,42 +408,19 @@ impl Ingest {
         };
         let (known, new): (Vec<_>, Vec<_>) = batches.into_iter().partition(is_known);
         let duplicates = known.iter().map(|batch| batch.entries.len() as u64).sum();
-        (new, (!known.is_empty()).then(|| Written { token: manifest.token(), accepted: 0, duplicates, namespaces: Vec::new(), dropped: Vec::new() }))
+        (new, (!known.is_empty()).then(|| Written { duplicates, ..Written::nothing(manifest.token()) }))
     }
 
-    /// Gives entries to the writer, not later than `until`, and waits for what becomes of them.
+    /// Gives entries to their writers, not later than `until`, and waits for what becomes of them.
     async fn hand_over(&self, batches: Vec<ClientBatch>, is_last: bool, until: Option<Instant>) -> Result<Written, IngestError> {
-        let bytes = batches.iter().flat_map(|batch| &batch.entries).map(|admitted| row_of(admitted).block_bytes() + ENTRY_BYTES).sum::<usize>();
         if batches.iter().map(|batch| command_bytes(&batch.key)).sum::<usize>() > COMMAND_BYTES {
             return Err(IngestError::TooManyNamespaces { namespaces: batches.len() });
         }
-        let permits =
-            u32::try_from(bytes).ok().filter(|_| bytes <= REQUEST_BYTES_MAX).ok_or(IngestError::TooLarge { bytes, bytes_max: REQUEST_BYTES_MAX })?;
-        // One that needs more than there is gets all of it, once it is alone.
-        let permits = permits.min(u32::try_from(self.inner.config.memory_bytes_max).unwrap_or(u32::MAX));
-        let (reply, answer) = oneshot::channel();
-        let handed_over = async {
-            let permit = self.inner.memory.clone().acquire_many_owned(permits).await.map_err(|_| IngestError::Stopping)?;
-            let wait = self.inner.pace.begin();
-            self.inner.inbox.send(Message::Write(WriteJob { batches, reply, permit, until })).await.map_err(|_| IngestError::Stopping)?;
-            Ok::<_, IngestError>(wait)
-        };
-        let _wait = tokio::select! {
-            wait = handed_over => wait?,
-            away = self.inner.storage.gone() => return Err(away.into()),
-            () = passed(until) => return Err(IngestError::Slow),
-        };
-        if is_last {
-            self.inner.inbox.send(Message::Flush).await.map_err(|_| IngestError::Stopping)?;
+        let delivery = Delivery { batches: batches.into_iter().map(Arc::new).collect(), is_urgent: is_last, until };
+        match delivery.bytes() {
+            bytes if bytes > REQUEST_BYTES_MAX => Err(IngestError::TooLarge { bytes, bytes_max: REQUEST_BYTES_MAX }),
+            _ => self.inner.router.write(delivery).await,
         }
-        answer.await.map_err(|_| IngestError::Stopping)?
-    }
-}
-
-async fn passed(until: Option<Instant>) {
-    match until {
-        Some(until) => tokio::time::sleep_until(until).await,
-        None => std::future::pending().await,
     }
 }
 

@@ -10,13 +10,15 @@ use super::append::{Appender, ClientBatch};
 use super::error::IngestError;
 use super::flush::{Flushed, Flusher, Progress, Turn};
 use super::group::GroupHealth;
+use super::inbox::passed;
 use crate::Patience;
 use crate::metrics::Counters;
 use crate::repeats::Repeats;
 use crate::rivals::Rivals;
 use restart::Doubted;
 use rustc_hash::FxHashSet;
-use siltstone_core::{BatchId, Clock, CommitToken, NamespaceId, WriterId};
+use serde::{Deserialize, Serialize};
+use siltstone_core::{BatchId, Clock, CommitToken, Epoch, ErrorKind, NamespaceId, WriterId};
 use siltstone_format::command::{ClientKey, Rejection};
 use siltstone_metadata_client::{ClientError, EpochKeeper, HeldEpoch, MetadataClientExt};
 use std::collections::VecDeque;
@@ -29,7 +31,7 @@ use tokio::time::Instant;
 /// How a writer works.
 #[derive(Clone, Copy, Debug)]
 pub struct WriterConfig {
-    /// Which writer this is: one life at a time (EP-1).
+    /// Which writer this is where the process works alone: one life at a time (EP-1). A member of a cluster is named after its identity.
     pub writer: WriterId,
     /// The shortest time between the beginnings of two flushes that are not forced by bytes: at most so many puts are paid for.
     pub flush_interval_ms: u64,
@@ -61,7 +63,7 @@ pub(super) const COMMAND_BYTES: usize = 1 << 20;
 const AGE_CHECK_MIN: Duration = Duration::from_millis(50);
 
 /// What became of a request.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Written {
     /// Covers every accepted entry, and those that an earlier copy brought.
     pub token: CommitToken,
@@ -75,15 +77,39 @@ pub struct Written {
     pub dropped: Vec<NamespaceId>,
 }
 
+impl Written {
+    pub(super) const fn nothing(token: CommitToken) -> Self {
+        Self { token, accepted: 0, duplicates: 0, namespaces: Vec::new(), dropped: Vec::new() }
+    }
+
+    /// Adds what became of other namespaces of the same request.
+    pub(super) fn add(&mut self, other: Self) {
+        self.token.index = self.token.index.max(other.token.index);
+        self.accepted = self.accepted.saturating_add(other.accepted);
+        self.duplicates = self.duplicates.saturating_add(other.duplicates);
+        self.namespaces.extend(other.namespaces);
+        self.dropped.extend(other.dropped);
+    }
+}
+
+/// Lets a member that has forwarded entries find in the manifest what became of them.
+pub(super) struct Tracking {
+    /// They are taken under this epoch alone, so that its fence ends them wherever they wait.
+    pub(super) epoch: Option<Epoch>,
+    /// Hears which batch they are in. Dropped where they are refused.
+    pub(super) appended: oneshot::Sender<BatchId>,
+}
+
 /// One request to the writer.
 pub(super) struct WriteJob {
     /// By namespace; all with the same key, or none.
-    pub(super) batches: Vec<ClientBatch>,
+    pub(super) batches: Vec<Arc<ClientBatch>>,
     pub(super) reply: oneshot::Sender<Result<Written, IngestError>>,
     /// Memory that the request may take until it is answered.
     pub(super) permit: OwnedSemaphorePermit,
     /// What was not begun by then is refused. `None` for those who wait.
     pub(super) until: Option<Instant>,
+    pub(super) tracking: Option<Tracking>,
 }
 
 impl WriteJob {
@@ -93,7 +119,8 @@ impl WriteJob {
             let _ = self.reply.send(Err(IngestError::Slow));
             return None;
         }
-        (!self.reply.is_closed()).then_some(self)
+        let is_given_up = self.reply.is_closed() || self.tracking.as_ref().is_some_and(|tracking| tracking.appended.is_closed());
+        (!is_given_up).then_some(self)
     }
 }
 
@@ -205,7 +232,7 @@ impl Writer {
             tokio::select! {
                 biased;
                 outcome = finished(&mut self.on_its_way) => self.settle(outcome).await,
-                () = until(flush_at) => self.begin_flush().await,
+                () = passed(flush_at) => self.begin_flush().await,
                 // Before the messages, which may never pause.
                 () = tokio::time::sleep_until(self.age_check_at), if self.appender.open_chunks() > 0 => self.close_old_chunks(),
                 message = self.inbox.recv(), if may_take => match message {
@@ -247,9 +274,18 @@ impl Writer {
             Message::Write(job) => self.append(job).await,
             Message::Flush => self.is_flush_wanted = true,
             Message::CloseAll(reply) => {
+                self.renew_if_over().await;
                 self.appender.close_opened_before(i64::MAX);
                 self.closers.push(reply);
             }
+        }
+    }
+
+    /// While nothing waits, nobody loses anything by a new life; what waits learns of the fence from its commit.
+    async fn renew_if_over(&mut self) {
+        let epoch = self.held.epoch();
+        if (self.held.is_over() || self.flusher.metadata.manifest().is_fenced(epoch)) && !self.has_work() {
+            self.restart(&IngestError::Metadata(ClientError::from(Rejection::FencedEpoch { epoch })), Vec::new()).await;
         }
     }
 
@@ -259,17 +295,22 @@ impl Writer {
             let _ = job.reply.send(Err(away.into()));
             return;
         }
-        // While nothing waits, nobody loses anything by it; what waits learns it from its commit.
-        if self.held.is_over() && !self.has_work() {
-            self.restart(&IngestError::Metadata(ClientError::from(Rejection::FencedEpoch { epoch: self.held.epoch() })), Vec::new()).await;
+        self.renew_if_over().await;
+        if job.tracking.as_ref().is_some_and(|tracking| tracking.epoch != Some(self.held.epoch())) {
+            let _ = job.reply.send(Err(IngestError::Restarted { cause: "a fence".to_owned(), kind: ErrorKind::Unavailable }));
+            return;
         }
         let key = job.batches.iter().find_map(|batch| batch.key.clone());
         if key.as_ref().is_some_and(|key| self.keys.contains(key)) {
             self.parked.push(job);
             return;
         }
-        let needed = job.batches.iter().map(Appender::chunk_ids_needed).sum();
-        if let Err(error) = self.provide_chunk_ids(needed).await {
+        let needed = job.batches.iter().map(|batch| Appender::chunk_ids_needed(batch)).sum();
+        let provided = match self.provide_chunk_ids(needed).await {
+            Ok(()) if job.tracking.is_some() => self.provide_batch_id().await,
+            provided => provided,
+        };
+        if let Err(error) = provided {
             let _ = job.reply.send(Err(error.clone()));
             return self.restart(&error, Vec::new()).await;
         }
@@ -278,6 +319,9 @@ impl Writer {
         let now_ns = self.clock.now_ns();
         for batch in &job.batches {
             self.appender.append(batch, now_ns);
+        }
+        if let Some(tracking) = job.tracking {
+            let _ = tracking.appended.send(BatchId(self.batch_ids.start));
         }
         self.keys.extend(key.clone());
         let counts = job.batches.iter().map(|batch| (batch.namespace, batch.entries.len() as u64)).collect();
@@ -294,12 +338,19 @@ impl Writer {
         Ok(())
     }
 
-    async fn begin_flush(&mut self) {
+    /// Makes sure that the next flush has an id.
+    async fn provide_batch_id(&mut self) -> Result<(), IngestError> {
         if self.batch_ids.is_empty() {
-            match retried(&self.config.patience, &self.flusher.group, || self.flusher.metadata.allocate_ids(self.held.epoch(), ID_BLOCK)).await {
-                Ok(first) => self.batch_ids = first..first + u64::from(ID_BLOCK),
-                Err(error) => return self.restart(&error.into(), Vec::new()).await,
-            }
+            let first =
+                retried(&self.config.patience, &self.flusher.group, || self.flusher.metadata.allocate_ids(self.held.epoch(), ID_BLOCK)).await?;
+            self.batch_ids = first..first + u64::from(ID_BLOCK);
+        }
+        Ok(())
+    }
+
+    async fn begin_flush(&mut self) {
+        if let Err(error) = self.provide_batch_id().await {
+            return self.restart(&error, Vec::new()).await;
         }
         let flush = self.appender.take_flush();
         let (waiting, closers) = (std::mem::take(&mut self.waiting), std::mem::take(&mut self.closers));
@@ -356,7 +407,7 @@ impl Writer {
 }
 
 fn written(counts: &[(NamespaceId, u64)], key: Option<&ClientKey>, flushed: &Flushed) -> Written {
-    let mut written = Written { token: flushed.token, accepted: 0, duplicates: 0, namespaces: Vec::new(), dropped: Vec::new() };
+    let mut written = Written::nothing(flushed.token);
     for (namespace, count) in counts {
         if flushed.dropped.contains(namespace) {
             written.dropped.push(*namespace);
@@ -398,13 +449,6 @@ where
 async fn finished(on_its_way: &mut VecDeque<OnItsWay>) -> Result<Flushed, IngestError> {
     match on_its_way.front_mut() {
         Some(on_its_way) => (&mut on_its_way.task).await.unwrap_or(Err(IngestError::Stopping)),
-        None => std::future::pending().await,
-    }
-}
-
-async fn until(at: Option<Instant>) {
-    match at {
-        Some(at) => tokio::time::sleep_until(at).await,
         None => std::future::pending().await,
     }
 }

@@ -13,6 +13,7 @@ pub use plan::{MergeConfig, MergePlan};
 pub use rebuild::Rebuilder;
 pub(crate) use segment::{chunks_of, write_segment};
 
+use crate::assignment::Assignment;
 use crate::commit::Committer;
 use crate::job::JobLife;
 use crate::problems::Problems;
@@ -47,10 +48,10 @@ impl Merger {
 
     /// Merges as segments come, until the group stops.
     pub async fn run(self: Arc<Self>, problems: Problems) {
-        let mut manifests = self.job.metadata().watch();
+        let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
             manifests.mark_unchanged();
-            match self.merge_one().await {
+            match self.merge_one(self.job.assignment()).await {
                 Ok(true) => continue,
                 Ok(false) => {}
                 Err(error) => {
@@ -58,8 +59,9 @@ impl Merger {
                     tokio::time::sleep(self.job.patience().failure()).await;
                 }
             }
-            if manifests.changed().await.is_err() {
-                return;
+            tokio::select! {
+                changed = manifests.changed() => if changed.is_err() { return },
+                () = reassignments.next() => {}
             }
         }
     }
@@ -73,17 +75,16 @@ impl Merger {
     ///
     /// # Errors
     /// [`SealError`]
-    pub async fn merge_all(&self) -> Result<(), SealError> {
-        while self.merge_one().await? {}
+    pub(crate) async fn merge_all(&self, assignment: &Assignment) -> Result<(), SealError> {
+        while self.merge_one(assignment).await? {}
         Ok(())
     }
 
     /// Carries out the first plan of the newest manifest. Whether there was one. One at a time: two would join the same things, and one in vain.
-    async fn merge_one(&self) -> Result<bool, SealError> {
+    async fn merge_one(&self, assignment: &Assignment) -> Result<bool, SealError> {
         let _round = self.round.lock().await;
         let manifest = &self.job.metadata().manifest();
-        let planned =
-            manifest.namespaces.values().map(|namespace| (namespace, MergePlan::of(namespace, &self.config))).find(|(_, plan)| !plan.is_empty());
+        let planned = assignment.of(manifest).map(|namespace| (namespace, MergePlan::of(namespace, &self.config))).find(|(_, plan)| !plan.is_empty());
         let Some((namespace, plan)) = planned else {
             return Ok(false);
         };

@@ -4,6 +4,7 @@
 //! is deliberately not here: merging, which leaves old segments alone.
 
 use super::segment::{chunks_of, write_segment};
+use crate::assignment::Assignment;
 use crate::commit::Committer;
 use crate::job::JobLife;
 use crate::problems::Problems;
@@ -30,9 +31,9 @@ pub(super) struct RebuildPlan<'m> {
 impl<'m> RebuildPlan<'m> {
     /// A segment of the oldest version, the newest first: most queries ask for what is new. With it go others of its namespace and version, as long
     /// as all together have no more chunks than that. `None` where every segment is of today's version, or left out.
-    pub(super) fn of(manifest: &'m Manifest, chunks_max: usize, is_left_out: &dyn Fn(SegmentId) -> bool) -> Option<Self> {
+    pub(super) fn of(manifest: &'m Manifest, assignment: &Assignment, chunks_max: usize, is_left_out: &dyn Fn(SegmentId) -> bool) -> Option<Self> {
         let old = manifest.namespaces.values().flat_map(|namespace| old_segments(namespace).map(move |segment| (namespace, segment)));
-        let old = old.filter(|(_, segment)| !is_left_out(segment.id));
+        let old = old.filter(|(namespace, segment)| assignment.contains(namespace.id) && !is_left_out(segment.id));
         let (namespace, first) = old.min_by_key(|(_, segment)| (segment.definition_version, Reverse(segment.id)))?;
         let mut plan = Self { namespace, segments: vec![first.clone()] };
         let mut chunks = first.chunks.len();
@@ -77,11 +78,11 @@ impl Rebuilder {
 
     /// Builds until every segment is of today's version, and again where old ones come, until the group stops.
     pub async fn run(self: Arc<Self>, problems: Problems) {
-        let mut manifests = self.job.metadata().watch();
+        let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
             manifests.mark_unchanged();
             let begun = Instant::now();
-            match self.rebuild_one().await {
+            match self.rebuild_one(self.job.assignment()).await {
                 Ok(true) => {
                     tokio::time::sleep(begun.elapsed()).await;
                     continue;
@@ -92,8 +93,9 @@ impl Rebuilder {
                     tokio::time::sleep(self.job.patience().failure()).await;
                 }
             }
-            if manifests.changed().await.is_err() {
-                return;
+            tokio::select! {
+                changed = manifests.changed() => if changed.is_err() { return },
+                () = reassignments.next() => {}
             }
         }
     }
@@ -102,19 +104,21 @@ impl Rebuilder {
     ///
     /// # Errors
     /// [`SealError`]
-    pub async fn rebuild_all(&self) -> Result<(), SealError> {
-        while self.rebuild_one().await? {}
+    pub(crate) async fn rebuild_all(&self, assignment: &Assignment) -> Result<(), SealError> {
+        while self.rebuild_one(assignment).await? {}
         Ok(())
     }
 
     /// Carries out one plan. Whether there was one.
-    async fn rebuild_one(&self) -> Result<bool, SealError> {
+    async fn rebuild_one(&self, assignment: &Assignment) -> Result<bool, SealError> {
         let _round = self.round.lock().await;
         let manifest = &self.job.metadata().manifest();
         if self.chunks_max == 0 {
             return Ok(false);
         }
-        let Some(plan) = RebuildPlan::of(manifest, self.chunks_max, &|segment| self.given_up.lock().contains(&segment)) else { return Ok(false) };
+        let Some(plan) = RebuildPlan::of(manifest, assignment, self.chunks_max, &|segment| self.given_up.lock().contains(&segment)) else {
+            return Ok(false);
+        };
         let outcome = self.rebuild(manifest, &plan).await;
         if outcome.as_ref().is_err_and(|error| !error.kind().is_retryable()) {
             self.given_up.lock().extend(plan.segments.iter().map(|segment| segment.id));
@@ -171,7 +175,8 @@ mod tests {
 
     fn planned(segments: &[(u32, u64)], chunks_max: usize, left_out: &[u64]) -> Vec<u64> {
         let manifest = manifest(segments);
-        let plan = RebuildPlan::of(&manifest, chunks_max, &|segment| left_out.contains(&segment.0));
+        let all = Assignment::Listed(manifest.namespaces.keys().copied().collect());
+        let plan = RebuildPlan::of(&manifest, &all, chunks_max, &|segment| left_out.contains(&segment.0));
         plan.map_or_else(Vec::new, |plan| plan.segments.iter().map(|segment| segment.id.0).collect())
     }
 

@@ -14,6 +14,8 @@ pub(crate) struct Entries {
     results: IntCounterVec,
     body_bytes: IntCounter,
     refusals: IntCounterVec,
+    forwards: IntCounterVec,
+    maybe_written: IntCounter,
     flush_seconds: Histogram,
     flush_failures: IntCounter,
 }
@@ -25,7 +27,12 @@ impl Default for Entries {
         let counters = |name, help, label: &str| IntCounterVec::new(named(name, help), &[label]).expect("its name and label are constants");
         let results = counters("entries_total", "Entries that came with requests that were answered, by what became of them.", "result");
         let flush = HistogramOpts::new(format!("{PREFIX}_flush_seconds"), "From the beginning of a flush until its entries were committed.");
+        let forwards = counters("forwards_total", "Parts of requests that were sent to the writer of another member, by result.", "result");
+        // A family without a sample is not served.
+        forwards.with_label_values(&["written"]);
         Self {
+            forwards,
+            maybe_written: counter("uncertain_writes_total", "Requests that failed though some of their entries may have been taken in."),
             accepted: results.with_label_values(&["accepted"]),
             duplicates: results.with_label_values(&["duplicate"]),
             results,
@@ -40,6 +47,7 @@ impl Default for Entries {
 impl Entries {
     /// A request was answered.
     pub(crate) fn learn(&self, outcome: &Result<Receipt, IngestError>) {
+        self.maybe_written.inc_by(u64::from(matches!(outcome, Err(IngestError::MaybeWritten { .. } | IngestError::OutcomeUnknown { .. }))));
         let Ok(receipt) = outcome else { return };
         self.accepted.inc_by(receipt.accepted);
         self.duplicates.inc_by(receipt.duplicates);
@@ -52,6 +60,11 @@ impl Entries {
         }
     }
 
+    /// A forward has ended.
+    pub(crate) fn forwarded(&self, result: &str) {
+        self.forwards.with_label_values(&[result]).inc();
+    }
+
     /// A flush has ended.
     pub(crate) fn flushed(&self, took: Duration, is_committed: bool) {
         self.flush_seconds.observe(took.as_secs_f64());
@@ -59,8 +72,8 @@ impl Entries {
     }
 
     pub(crate) fn collect(&self) -> Vec<MetricFamily> {
-        let counters = [&self.results, &self.refusals].into_iter().flat_map(Collector::collect);
-        let more = [&self.body_bytes, &self.flush_failures].into_iter().flat_map(Collector::collect);
+        let counters = [&self.results, &self.refusals, &self.forwards].into_iter().flat_map(Collector::collect);
+        let more = [&self.body_bytes, &self.flush_failures, &self.maybe_written].into_iter().flat_map(Collector::collect);
         counters.chain(more).chain(self.flush_seconds.collect()).collect()
     }
 }

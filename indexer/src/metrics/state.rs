@@ -1,6 +1,7 @@
 //! What is known anyway, at the moment of a scrape: rows that wait to be sealed, what is held in memory.
 
 use crate::view::Held;
+use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_format::manifest::{ChunkState, Manifest};
 use siltstone_metrics::Families;
 
@@ -40,6 +41,12 @@ pub(crate) fn row_families(families: &mut Families, manifest: &Manifest, now_ms:
     families.gauges("live_chunks", "Chunks of the cluster that are not sealed yet: open, or closed and waiting for that.", "state", chunks);
     let age_ms = unsealed.opened_at_ms.map_or(0, |opened| now_ms.saturating_sub(opened).max(0));
     families.gauge("oldest_live_chunk_age_seconds", "How long ago the oldest of those chunks was opened.", age_ms as f64 / 1e3);
+    let (rows, chunks) = manifest
+        .namespaces
+        .values()
+        .fold((0, 0), |(rows, chunks), namespace| (rows + namespace.totals.rows, chunks + namespace.totals.chunks_sealed));
+    let fill_ratio = if chunks == 0 { 1.0 } else { rows.saturating_sub(unsealed.rows) as f64 / (chunks as f64 * CHUNK_ROWS_MAX as f64) };
+    families.gauge("chunk_fill_ratio", "Rows of the cluster's sealed chunks, as a share of what they could hold.", fill_ratio);
 }
 
 /// What is kept in memory, and how much that may be.

@@ -7,6 +7,7 @@ mod plan;
 
 pub use plan::{SealConfig, SealPlan, SealUnit};
 
+use crate::assignment::Assignment;
 use crate::commit::{CommitError, Committer, NewObject};
 use crate::job::JobLife;
 use crate::problems::Problems;
@@ -17,7 +18,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_core::{ErrorKind, ObjectId, PackId, SegmentId};
 use siltstone_format::command::{ChunkEnd, SealPart};
 use siltstone_format::container::SectionKind;
-use siltstone_format::manifest::Manifest;
+use siltstone_format::manifest::{Manifest, SliceRef};
 use siltstone_segment::SegmentError;
 use siltstone_store::ObjectStore;
 use std::collections::BTreeMap;
@@ -25,6 +26,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
+
+/// Slices that are read at once. A member that takes over a namespace may have none of them in memory, and a slow chunk has hundreds.
+const SLICES_AT_ONCE: usize = 16;
 
 /// Why a round of sealing did nothing.
 #[derive(Debug, thiserror::Error)]
@@ -84,16 +88,16 @@ impl Sealer {
 
     /// Seals as chunks are closed, until the group stops.
     pub async fn run(self: Arc<Self>, problems: Problems) {
-        let mut manifests = self.job.metadata().watch();
+        let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         let mut waiting_since: Option<Instant> = None;
         loop {
             let manifest = manifests.borrow_and_update().clone();
-            let plan = SealPlan::of(&manifest, &self.config);
-            let since = (!plan.is_empty()).then(|| *waiting_since.get_or_insert_with(Instant::now));
-            let due = since.map(|since| since + Duration::from_millis(self.config.wait_ms_max));
+            let plan = SealPlan::of(&manifest, &self.config, &|namespace| self.job.assignment().contains(namespace));
+            waiting_since = (!plan.is_empty()).then(|| waiting_since.unwrap_or_else(Instant::now));
+            let due = waiting_since.map(|since| since + Duration::from_millis(self.config.wait_ms_max));
             if plan.is_full || plan.body_bytes >= self.config.body_bytes_min || due.is_some_and(|due| due <= Instant::now()) {
                 waiting_since = None;
-                if let Err(error) = self.seal_round().await {
+                if let Err(error) = self.seal_round(self.job.assignment()).await {
                     problems.note(&error);
                     tokio::time::sleep(self.job.patience().failure()).await;
                 }
@@ -101,6 +105,7 @@ impl Sealer {
             }
             tokio::select! {
                 changed = manifests.changed() => if changed.is_err() { return },
+                () = reassignments.next() => {}
                 () = until(due) => {}
             }
         }
@@ -110,16 +115,16 @@ impl Sealer {
     ///
     /// # Errors
     /// [`SealError`]
-    pub async fn seal_all(&self) -> Result<(), SealError> {
-        while self.seal_round().await? {}
+    pub(crate) async fn seal_all(&self, assignment: &Assignment) -> Result<(), SealError> {
+        while self.seal_round(assignment).await? {}
         Ok(())
     }
 
     /// One object's worth of what is closed now. Whether there was any. One round at a time: two would build the same chunks, and one in vain.
-    async fn seal_round(&self) -> Result<bool, SealError> {
+    async fn seal_round(&self, assignment: &Assignment) -> Result<bool, SealError> {
         let _round = self.round.lock().await;
         let manifest = self.job.metadata().manifest();
-        let plan = SealPlan::of(&manifest, &self.config);
+        let plan = SealPlan::of(&manifest, &self.config, &|namespace| assignment.contains(namespace));
         if plan.is_empty() {
             return Ok(false);
         }
@@ -145,10 +150,11 @@ impl Sealer {
     async fn build(&self, manifest: &Manifest, unit: &SealUnit, object: ObjectId, pack: PackId, segment: SegmentId) -> Result<Built, SealError> {
         let mut chunks = Vec::with_capacity(unit.chunks.len());
         for (id, record) in &unit.chunks {
-            let mut slices = Vec::with_capacity(record.slices.len());
-            for slice in record.slices.iter() {
-                slices.push((slice.first_offset, self.packs.slice_rows(manifest, unit.namespace, &self.live, slice).await?));
-            }
+            let read = |slice: SliceRef| async move {
+                self.packs.slice_rows(manifest, unit.namespace, &self.live, &slice).await.map(|rows| (slice.first_offset, rows))
+            };
+            let reads: Vec<_> = record.slices.iter().copied().map(read).collect();
+            let slices: Vec<_> = stream::iter(reads).buffered(SLICES_AT_ONCE).try_collect().await?;
             chunks.push((*id, record.clone(), slices));
         }
         let namespace = unit.namespace;

@@ -46,11 +46,11 @@ pub struct SealPlan {
 }
 
 impl SealPlan {
-    /// The closed chunks of a manifest, in the order of the manifest, until an object is full.
+    /// The closed chunks of some namespaces, in the order of the manifest, until an object is full.
     #[must_use]
-    pub fn of(manifest: &Manifest, config: &SealConfig) -> Self {
+    pub fn of(manifest: &Manifest, config: &SealConfig, is_assigned: &dyn Fn(NamespaceId) -> bool) -> Self {
         let mut plan = Self::default();
-        for (chunks, (namespace, id, chunk)) in manifest.sealable().enumerate() {
+        for (chunks, (namespace, id, chunk)) in manifest.sealable().filter(|(namespace, ..)| is_assigned(namespace.id)).enumerate() {
             if plan.body_bytes >= config.body_bytes_max || chunks >= config.chunks_max {
                 plan.is_full = true;
                 break;

@@ -87,7 +87,7 @@ impl admin_server::Admin for AdminService {
 
     async fn list_models(&self, request: Request<ListModelsRequest>) -> Result<Response<ListModelsResponse>, Status> {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
-        Ok(Response::new(ListModelsResponse { models: models::list(&self.indexer, &self.readable(&caller).await?) }))
+        Ok(Response::new(ListModelsResponse { models: models::list(&self.indexer, &self.readable(&caller).await?).await }))
     }
 
     async fn add_model(&self, request: Request<AddModelRequest>) -> Result<Response<AddModelResponse>, Status> {

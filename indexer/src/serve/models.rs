@@ -28,9 +28,13 @@ pub(super) fn check_administers_all(scope: &CallerScope, manifest: &Manifest, wh
     }
 }
 
-pub(super) fn list(indexer: &Indexer, scope: &CallerScope) -> Vec<ModelStatus> {
+pub(super) async fn list(indexer: &Indexer, scope: &CallerScope) -> Vec<ModelStatus> {
     let manifest = indexer.views().metadata().manifest();
-    manifest.models.values().map(|model| status_of_model(indexer, &manifest, model, |name| scope.may_read(name))).collect()
+    let mut statuses = Vec::new();
+    for model in manifest.models.values() {
+        statuses.push(status_of_model(indexer, &manifest, model, |name| scope.may_read(name)).await);
+    }
+    statuses
 }
 
 pub(super) async fn add(indexer: &Indexer, path: &str) -> Result<ModelStatus, Status> {
@@ -47,7 +51,7 @@ pub(super) async fn add(indexer: &Indexer, path: &str) -> Result<ModelStatus, St
     let token = metadata.add_model(model.id(), dimension, path).await.map_err(refused)?;
     let manifest = metadata.wait_for(token.index).await.map_err(refused)?;
     let record = manifest.models.get(model.id()).ok_or_else(|| Status::aborted("add a model: it was removed at the same moment"))?;
-    Ok(status_of_model(indexer, &manifest, record, |_| true))
+    Ok(status_of_model(indexer, &manifest, record, |_| true).await)
 }
 
 pub(super) async fn serve(indexer: &Indexer, id: &str, is_forced: bool) -> Result<(), Status> {
@@ -59,8 +63,10 @@ pub(super) async fn serve(indexer: &Indexer, id: &str, is_forced: bool) -> Resul
         && !is_forced
     {
         // Only whoever makes the vectors knows whether they are all there.
-        indexer.roles().check(Role::Embed).map_err(|error| status_of(error.kind(), &error))?;
-        let status = status_of_model(indexer, &manifest, record, |_| true);
+        if indexer.cluster().members(Role::Embed).is_empty() {
+            indexer.roles().check(Role::Embed).map_err(|error| status_of(error.kind(), &error))?;
+        }
+        let status = status_of_model(indexer, &manifest, record, |_| true).await;
         if !status.is_complete {
             return Err(Status::failed_precondition(format!(
                 "use model {id}: {} patterns have no vector of it yet; wait (`siltstone model list` shows how far it is), or use --force",
@@ -94,7 +100,7 @@ fn refused(error: ClientError) -> Status {
     status_of(kind, &error)
 }
 
-fn status_of_model<F>(indexer: &Indexer, manifest: &Manifest, model: &ModelRecord, may_read: F) -> ModelStatus
+async fn status_of_model<F>(indexer: &Indexer, manifest: &Manifest, model: &ModelRecord, may_read: F) -> ModelStatus
 where
     F: Fn(&str) -> bool,
 {
@@ -107,7 +113,7 @@ where
             vector_bytes += u64::from(set.range.len);
         }
     }
-    let progress = indexer.embed_progress(&model.id, &readable);
+    let progress = indexer.embed_progress(&model.id, &readable).await;
     ModelStatus {
         id: model.id.to_string(),
         dimension: u32::from(model.dimension),

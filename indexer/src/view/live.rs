@@ -5,9 +5,13 @@
 
 use super::Held;
 use quick_cache::{Weighter, sync::Cache};
+use rustc_hash::FxHashSet;
 use siltstone_core::BatchId;
 use siltstone_format::Rows;
+use siltstone_format::manifest::Manifest;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
 
 /// A slice: its batch, and where its bytes begin in it.
 type SliceId = (BatchId, u64);
@@ -28,6 +32,9 @@ pub struct LiveRows {
 
 /// Slices that the cache's tables are made for: some 100 KB each in the bytes that it may hold.
 const SLICES_EXPECTED: usize = 4_096;
+
+/// The time between two looks for slices that nobody needs. A flush takes less from its push to its commit.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(3);
 
 impl LiveRows {
     /// An empty tier that holds so many bytes at most.
@@ -71,5 +78,25 @@ impl LiveRows {
     /// Drops the slices of a batch that no manifest names.
     pub fn remove_batch(&self, batch: BatchId) {
         self.cache.retain(|(other, _), _| *other != batch);
+    }
+
+    /// Drops what other members have sealed, and what was pushed and never committed, until the group stops.
+    pub(crate) async fn sweep(self: Arc<Self>, mut manifests: watch::Receiver<Manifest>) {
+        let mut unnamed = FxHashSet::default();
+        while !unnamed.is_empty() || manifests.changed().await.is_ok() {
+            tokio::time::sleep(SWEEP_INTERVAL).await;
+            let (live, manifest) = (self.clone(), manifests.borrow_and_update().clone());
+            unnamed = tokio::task::spawn_blocking(move || live.sweep_once(&manifest, &unnamed)).await.unwrap_or_default();
+        }
+    }
+
+    /// Drops slices that are unnamed for the second time, and returns those that are for the first: their commit may be on its way.
+    fn sweep_once(&self, manifest: &Manifest, unnamed_before: &FxHashSet<SliceId>) -> FxHashSet<SliceId> {
+        let mut unnamed: FxHashSet<SliceId> = self.cache.iter().map(|(slice, _)| slice).collect();
+        for slice in manifest.unsealed_namespaces().flat_map(|namespace| namespace.chunks.values()).flat_map(|chunk| chunk.slices.iter()) {
+            unnamed.remove(&(slice.batch, slice.range.offset));
+        }
+        unnamed.intersection(unnamed_before).for_each(|(batch, offset)| self.remove(*batch, *offset));
+        &unnamed - unnamed_before
     }
 }

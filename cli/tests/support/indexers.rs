@@ -1,0 +1,81 @@
+//! Several `siltstone indexer` processes under one metadata group and on one store.
+
+use super::group::Group;
+use super::{SILTSTONE, Server, get};
+use std::ops::Index;
+use std::process::Command;
+use tempfile::TempDir;
+
+/// Indexers by the number of their start, from 0: `indexers[0]` is a [`Server`]. All are killed when this goes out of scope.
+pub(crate) struct Indexers {
+    /// `None` for one that was killed.
+    servers: Vec<Option<Server>>,
+    pub(crate) group: Group,
+    store: String,
+    variables: Vec<(String, String)>,
+    dir: TempDir,
+}
+
+impl Indexers {
+    /// So many, all with these flags, on a directory.
+    pub(crate) fn start(count: usize, flags: &[&str]) -> Self {
+        Self::start_on(None, &[], count, flags)
+    }
+
+    /// As [`start`](Self::start), on the store with this URL and with variables of the environment, such as its credentials.
+    pub(crate) fn start_on(store: Option<&str>, variables: &[(&str, &str)], count: usize, flags: &[&str]) -> Self {
+        let dir = TempDir::new().unwrap();
+        let store = store.map_or_else(|| dir.path().join("objects").display().to_string(), str::to_owned);
+        let variables = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+        let mut indexers = Self { servers: Vec::new(), group: Group::start(), store, variables, dir };
+        for _ in 0..count {
+            indexers.add(flags);
+        }
+        indexers
+    }
+
+    /// Starts one more, on an empty directory and with these flags alone. Returns its number once it is ready.
+    pub(crate) fn add(&mut self, flags: &[&str]) -> usize {
+        let number = self.servers.len();
+        let mut command = Command::new(SILTSTONE);
+        command.args(["indexer", "--listen", "127.0.0.1:0", "--listen-metrics", "127.0.0.1:0", "--group", &self.group.addresses()]);
+        command.args(["--store", &self.store, "--data"]).arg(self.dir.path().join(format!("indexer-{number}")));
+        self.servers.push(Some(Server::spawn(command.args(flags).envs(self.variables.clone()))));
+        number
+    }
+
+    /// SIGKILL.
+    pub(crate) fn kill(&mut self, number: usize) {
+        self.servers[number].take().unwrap().kill();
+    }
+
+    /// Sends a signal by its name: `STOP`, `CONT`, `TERM`.
+    pub(crate) fn signal(&self, number: usize, signal: &str) {
+        assert!(Command::new("kill").args(["-s", signal, &self[number].id().to_string()]).status().unwrap().success());
+    }
+
+    /// The numbers of those that were not killed.
+    pub(crate) fn running(&self) -> impl Iterator<Item = usize> {
+        (0..self.servers.len()).filter(|number| self.servers[*number].is_some())
+    }
+
+    /// One sample of an indexer's metrics, named without their prefix: `store_requests_total{operation="put"}`.
+    pub(crate) fn metric(&self, number: usize, sample: &str) -> f64 {
+        let address = self[number].ready.split_whitespace().find_map(|word| word.strip_prefix("metrics=")).unwrap();
+        let (page, name) = (get(address, "/metrics"), format!("siltstone_indexer_{sample} "));
+        page.lines().find_map(|line| line.strip_prefix(&name)).unwrap_or_else(|| panic!("no {name}in\n{page}")).parse().unwrap()
+    }
+
+    /// The sum of a sample over all that run.
+    pub(crate) fn total(&self, sample: &str) -> f64 {
+        self.running().map(|number| self.metric(number, sample)).sum()
+    }
+}
+
+impl Index<usize> for Indexers {
+    type Output = Server;
+
+    fn index(&self, number: usize) -> &Server {
+        self.servers[number].as_ref().expect("it was not killed")
+    }
+}

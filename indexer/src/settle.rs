@@ -1,0 +1,135 @@
+//! Settling: all that is there is flushed, sealed, merged, indexed and embedded, by whichever members do that.
+//!
+//! The process that was asked leads all members through three steps. It names each one's namespaces, so that none is left out where they disagree
+//! about who is there.
+
+use crate::Patience;
+use crate::assignment::{Assignment, by_owner};
+use crate::build::Build;
+use crate::cluster::{self, Cluster, Member, Method};
+use crate::embed::EmbedJob;
+use crate::ingest::{Ingest, writer_of};
+use crate::node::{IndexerError, Shared};
+use crate::peer_handler::{refused, serve_with};
+use crate::roles::Role;
+use bytes::Bytes;
+use futures::future::try_join_all;
+use serde::{Deserialize, Serialize};
+use siltstone_core::{CommitToken, ErrorKind, NamespaceId};
+use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
+use std::sync::Arc;
+use tokio::time::Instant;
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+enum Step {
+    CloseChunks,
+    Build,
+    Embed,
+}
+
+impl Step {
+    const ALL: [Self; 3] = [Self::CloseChunks, Self::Build, Self::Embed];
+
+    const fn role(self) -> Role {
+        match self {
+            Self::CloseChunks => Role::Ingest,
+            Self::Build => Role::Build,
+            Self::Embed => Role::Embed,
+        }
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct SettleRequest {
+    step: Step,
+    /// Writers close all their chunks, whatever this says.
+    namespaces: Vec<NamespaceId>,
+}
+
+/// Settles the cluster, and does this process's part when another member does.
+pub(crate) struct Settler {
+    cluster: Cluster,
+    metadata: Arc<dyn MetadataClient>,
+    patience: Patience,
+    ingest: Option<Ingest>,
+    build: Option<Arc<Build>>,
+    embedder: Option<Arc<EmbedJob>>,
+}
+
+impl Settler {
+    pub(crate) fn start(shared: &Shared, ingest: Option<Ingest>, build: Option<Arc<Build>>, embedder: Option<Arc<EmbedJob>>) -> Arc<Self> {
+        let (cluster, metadata) = (shared.cluster.clone(), shared.metadata.clone());
+        let settler = Arc::new(Self { cluster, metadata, patience: shared.patience, ingest, build, embedder });
+        serve_with(&shared.cluster, Method::Settle, &settler, |settler, request| async move {
+            settler.answer(cluster::decode(&request)?).await.map_err(|error| refused(error.kind(), &error))?;
+            Ok(Bytes::new())
+        });
+        settler
+    }
+
+    pub(crate) async fn settle(&self) -> Result<CommitToken, IndexerError> {
+        if self.cluster.id().is_none() {
+            for step in Step::ALL {
+                self.run_here(step, &Assignment::Placed(self.cluster.clone(), step.role())).await?;
+            }
+            return Ok(self.metadata.manifest().token());
+        }
+        for step in Step::ALL {
+            // A member that has just died is asked until it is missed. Then its part falls to others.
+            let mut first_failure = None;
+            while let Err(error) = self.run_everywhere(step).await {
+                let is_passing = error.kind().is_retryable() || error.kind() == ErrorKind::Fenced;
+                if !is_passing || first_failure.get_or_insert_with(Instant::now).elapsed() >= self.patience.unknown_outcome_max() {
+                    return Err(error);
+                }
+                tokio::time::sleep(self.patience.retry()).await;
+            }
+        }
+        Ok(self.metadata.linearizable_manifest().await?.token())
+    }
+
+    async fn run_everywhere(&self, step: Step) -> Result<(), IndexerError> {
+        let manifest = self.metadata.linearizable_manifest().await?;
+        let mut asked = Vec::new();
+        if matches!(step, Step::CloseChunks) {
+            let members = self.cluster.members(Role::Ingest);
+            for (writer, epoch) in &manifest.writers {
+                // Only a fence closes the chunks of a writer that can't be asked.
+                let has_open_chunks = manifest.epochs.get(epoch).is_some_and(|record| !record.open_chunks.is_empty());
+                if has_open_chunks && !members.iter().any(|member| writer_of(member.id) == *writer) {
+                    self.metadata.fence_epoch(*epoch).await?;
+                }
+            }
+            asked.extend(members.into_iter().map(|member| (member, Vec::new())));
+        } else {
+            let namespaces: Vec<_> = manifest.namespaces.keys().copied().collect();
+            asked = by_owner(&self.cluster, step.role(), &namespaces);
+        }
+        try_join_all(asked.into_iter().map(|(member, namespaces)| self.ask(member, SettleRequest { step, namespaces }))).await?;
+        Ok(())
+    }
+
+    async fn ask(&self, member: Member, request: SettleRequest) -> Result<(), IndexerError> {
+        if self.cluster.is_me(&member) {
+            return self.answer(request).await;
+        }
+        self.cluster.call(&member, Method::Settle, cluster::encode(&request)?).await?;
+        Ok(())
+    }
+
+    async fn answer(&self, SettleRequest { step, namespaces }: SettleRequest) -> Result<(), IndexerError> {
+        // What others committed in the step before must be known here.
+        self.metadata.linearizable_manifest().await?;
+        self.run_here(step, &Assignment::Listed(namespaces.into_iter().collect())).await
+    }
+
+    async fn run_here(&self, step: Step, assignment: &Assignment) -> Result<(), IndexerError> {
+        match (step, self) {
+            (Step::CloseChunks, Self { ingest: Some(ingest), .. }) => _ = ingest.close_all().await?,
+            (Step::Build, Self { build: Some(build), .. }) => build.settle(assignment).await?,
+            (Step::Embed, Self { embedder: Some(embedder), .. }) => embedder.embed_all(assignment).await?,
+            _ => {}
+        }
+        Ok(())
+    }
+}
