@@ -73,7 +73,8 @@ pub(crate) enum Command {
 /// Where the server is.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct ServerArgs {
-    /// The server's gRPC address, as HOST:PORT; with https:// before it, it is called over TLS.
+    /// The server's gRPC address, as HOST:PORT; with https:// before it, it is called over TLS. Several with commas, or a name that has several
+    /// addresses: calls are spread over them, and go on where one fails.
     #[arg(long, env = "SILTSTONE_SERVER", default_value = "127.0.0.1:7070", global = false, value_name = "ADDR")]
     pub server: String,
     /// Speaks TLS, and trusts certificates of the authority in this PEM file. Left out: with https://, those that this system trusts.

@@ -3,7 +3,7 @@
 use crate::{ClientFiles, Protocol, ServerFiles, ServerStream, TlsError};
 use std::convert::Infallible;
 use tokio::net::TcpStream;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::{Channel, Endpoint, Uri};
 
 /// What a client trusts and shows, of which there can be nothing.
 #[derive(Clone, Debug)]
@@ -16,6 +16,12 @@ impl ClientTls {
     /// [`TlsError::LeftOut`], always.
     pub fn open(_: ClientFiles) -> Result<Self, TlsError> {
         Err(TlsError::LeftOut)
+    }
+
+    /// Never called.
+    #[must_use]
+    pub fn connect_lazy_at(&self, _: Endpoint, _: Uri) -> Channel {
+        match self.0 {}
     }
 
     /// Never called.

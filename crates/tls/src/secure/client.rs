@@ -68,7 +68,14 @@ impl ClientTls {
         endpoint.connect_with_connector_lazy(connector)
     }
 
-    /// The same, with a connection that is made at once.
+    /// The same at one of the addresses that its host has, given as `http://IP:PORT`.
+    #[must_use]
+    pub fn connect_lazy_at(&self, endpoint: Endpoint, address: Uri) -> Channel {
+        let (endpoint, connector) = self.prepare(endpoint);
+        endpoint.connect_with_connector_lazy(Connector { address: Some(address), ..connector })
+    }
+
+    /// As [`connect_lazy`](Self::connect_lazy), with a connection that is made at once.
     ///
     /// # Errors
     /// Why there is none.
@@ -89,7 +96,7 @@ impl ClientTls {
             Ok(origin) => endpoint.origin(origin),
             Err(_) => endpoint,
         };
-        (endpoint.connect_timeout(whole), Connector { tls: self.clone(), tcp })
+        (endpoint.connect_timeout(whole), Connector { tls: self.clone(), tcp, address: None })
     }
 }
 
@@ -130,6 +137,8 @@ fn system_authorities() -> Result<RootCertStore, TlsError> {
 struct Connector {
     tls: ClientTls,
     tcp: HttpConnector,
+    /// What is dialled in place of the host.
+    address: Option<Uri>,
 }
 
 impl Service<Uri> for Connector {
@@ -144,7 +153,7 @@ impl Service<Uri> for Connector {
     fn call(&mut self, uri: Uri) -> Self::Future {
         let name = self.tls.server_name.clone().map_or_else(|| name_of(&uri), Ok);
         let config = self.tls.config.clone();
-        let connecting = self.tcp.call(uri);
+        let connecting = self.tcp.call(self.address.clone().unwrap_or(uri));
         Box::pin(async move {
             let stream = connecting.await?.into_inner();
             let stream = TlsConnector::from(config.current()).connect(name?, stream).await?;

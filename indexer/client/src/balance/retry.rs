@@ -1,0 +1,131 @@
+//! One call, at as many servers as it takes.
+
+use super::send;
+use super::servers::{Chosen, Servers};
+use crate::client::{ANSWER_BYTES_MAX, CONNECT_TIMEOUT};
+use crate::error::innermost;
+use http_body_util::{BodyExt, Full, LengthLimitError, Limited, StreamBody};
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+use tonic::body::Body;
+use tonic::codegen::StdError;
+use tonic::codegen::http::{Request, Response};
+use tonic::{Code, ConnectError, Status};
+
+/// For so long after its first failure a call is repeated: servers take over each other's work within that time.
+const RETRY_FOR: Duration = Duration::from_secs(3);
+
+/// The pause after all servers were tried.
+const ROUND_PAUSE: Duration = Duration::from_millis(200);
+
+/// What can't be repeated waits so much longer for a silent server: one that shuts down answers no probe, and still ends its calls.
+const DRAIN: Duration = Duration::from_secs(1);
+
+/// What a call allows.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Repeat {
+    /// Twice is the same as once.
+    Always,
+    /// Until its stream of answers has begun.
+    BeforeStream,
+    /// Only where no server has begun with it.
+    IfNotSent,
+}
+
+impl Repeat {
+    fn of(path: &str, body: &[u8]) -> Self {
+        match path.strip_prefix("/siltstone.v1.").and_then(|name| name.split_once('/')) {
+            Some(("Search", "Tail" | "SearchStream")) => Self::BeforeStream,
+            Some(("Search", _) | ("Ingest", "GetReadPositions" | "GetProducer") | ("Admin", "Status" | "Settle" | "ListModels" | "GetRetention")) => {
+                Self::Always
+            }
+            // Not compressed, four bytes of length, and the tag of `producer`: prost writes field 1 first, and only where it is not empty.
+            Some(("Ingest", "Write")) if matches!(body, [0, _, _, _, _, 0x0a, ..]) => Self::Always,
+            _ => Self::IfNotSent,
+        }
+    }
+}
+
+pub(super) async fn call(servers: Arc<Servers>, request: Request<Body>) -> Result<Response<Body>, StdError> {
+    let (head, body) = request.into_parts();
+    let body = body.collect().await?.to_bytes();
+    let repeat = Repeat::of(head.uri.path(), &body);
+    let mut first_failure: Option<Instant> = None;
+    loop {
+        timeout(CONNECT_TIMEOUT, servers.ready()).await.map_err(|_| Status::unavailable("call a server: none of them answers"))?;
+        let (mut tried, mut failure, mut without_role) = (Vec::new(), None, None);
+        while let Some(server) = servers.choose(&tried) {
+            let address = server.address();
+            tried.push(address);
+            let request = Request::from_parts(head.clone(), Body::new(Full::new(body.clone())));
+            match attempt(server, request, repeat).await {
+                Ok(response) => match response.headers().get(Status::GRPC_STATUS).map(|code| Code::from_bytes(code.as_bytes())) {
+                    Some(Code::Unimplemented) => without_role = Some(response),
+                    Some(Code::Unavailable) if repeat != Repeat::IfNotSent && !is_over(&mut first_failure) => failure = Some(Ok(response)),
+                    _ => return Ok(response),
+                },
+                Err(error) if error.is::<LengthLimitError>() => return Err(Status::out_of_range("read an answer: it is too long").into()),
+                Err(error) => {
+                    let status = Status::unavailable(format!("call {address}: {}", innermost(error.as_ref())));
+                    if repeat == Repeat::IfNotSent && was_sent(error.as_ref()) {
+                        return Err(status.into());
+                    }
+                    failure = Some(Err(status.into()));
+                }
+            }
+        }
+        // A server with the role may not have answered its first probe yet, so its absence is waited out as well.
+        if let Some(outcome) = failure.or(without_role.map(Ok)).filter(|_| is_over(&mut first_failure)) {
+            return outcome;
+        }
+        sleep(ROUND_PAUSE).await;
+    }
+}
+
+/// Notes a failure, and says whether the time for repeats is over.
+fn is_over(first_failure: &mut Option<Instant>) -> bool {
+    first_failure.get_or_insert_with(Instant::now).elapsed() >= RETRY_FOR
+}
+
+fn was_sent(error: &(dyn Error + 'static)) -> bool {
+    !std::iter::successors(Some(error), |&error| error.source()).any(|error| error.is::<ConnectError>())
+}
+
+/// A single answer is read to its end here, since a server may die in the midst of it.
+async fn attempt(server: Chosen, request: Request<Body>, repeat: Repeat) -> Result<Response<Body>, StdError> {
+    let answered = async {
+        let response = send(server.channel(), request).await?;
+        if repeat == Repeat::BeforeStream {
+            return Ok::<_, StdError>(response);
+        }
+        let (head, body) = response.into_parts();
+        Ok(Response::from_parts(head, Body::new(Limited::new(body, ANSWER_BYTES_MAX).collect().await?)))
+    };
+    let lost = async {
+        server.lost().await;
+        if repeat == Repeat::IfNotSent {
+            sleep(DRAIN).await;
+            server.lost().await;
+        }
+    };
+    let response = tokio::select! {
+        biased;
+        response = answered => response?,
+        () = lost => return Err("it has stopped answering".into()),
+    };
+    Ok(if repeat == Repeat::BeforeStream { response.map(|body| until_lost(body, server)) } else { response })
+}
+
+/// A stream that fails, and does not hang, when its server falls silent.
+fn until_lost(body: Body, server: Chosen) -> Body {
+    Body::new(StreamBody::new(futures::stream::try_unfold((body, server), |(mut body, server)| async move {
+        let frame = tokio::select! {
+            biased;
+            frame = body.frame() => frame.transpose()?,
+            () = server.lost() => return Err(Status::unavailable(format!("read from {}: it has stopped answering", server.address()))),
+        };
+        Ok(frame.map(|frame| (frame, (body, server))))
+    })))
+}

@@ -1,0 +1,177 @@
+//! From the text of an address to connections.
+
+use crate::client::{CONNECT_TIMEOUT, ClientConfig};
+use crate::error::{ClientError, innermost};
+use crate::greeting::greet;
+use siltstone_core::with_causes;
+use siltstone_tls::{Authorities, ClientFiles, ClientTls, Fault};
+use std::net::{Ipv6Addr, SocketAddr};
+use std::time::Duration;
+use tonic::transport::{Channel, Endpoint};
+
+/// A connection on which nothing is heard is asked this often whether it lives.
+const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(20);
+
+/// Where servers listen unless they are told otherwise: what an address without a port is told to add.
+const PORT_DEFAULT: u16 = 7070;
+
+/// Makes connections to one `HOST:PORT`.
+#[derive(Clone)]
+pub(crate) struct Dialler {
+    address: String,
+    endpoint: Endpoint,
+    tls: Option<ClientTls>,
+}
+
+impl Dialler {
+    /// One for each address of a configuration. Where one of them speaks TLS all do, so that the token never travels in the clear by mistake.
+    pub(crate) fn all_of(config: &ClientConfig) -> Result<Vec<Self>, ClientError> {
+        let ClientConfig { address, authorities, server_name, .. } = config;
+        let addresses = || address.split(',').map(str::trim);
+        let prefers_tls = *authorities != Authorities::System;
+        let any_speaks_tls = addresses().any(|address| target_of(address, prefers_tls).is_ok_and(|target| target.speaks_tls));
+        let mut diallers = Vec::new();
+        for address in addresses() {
+            let wrong = |reason| ClientError::Address { address: address.to_owned(), reason };
+            let Target { uri, speaks_tls } = target_of(address, any_speaks_tls)?;
+            if speaks_tls != any_speaks_tls {
+                return Err(wrong("the other addresses are called over TLS".to_owned()));
+            }
+            let endpoint = endpoint_of(uri).map_err(|error| wrong(error.to_string()))?;
+            diallers.push(Self { address: address.to_owned(), endpoint, tls: None });
+        }
+        if any_speaks_tls {
+            let files = ClientFiles { authorities: authorities.clone(), identity: None, server_name: server_name.clone() };
+            let tls = ClientTls::open(files).map_err(|error| ClientError::Trust { reason: error.to_string() })?;
+            diallers.iter_mut().for_each(|dialler| dialler.tls = Some(tls.clone()));
+        }
+        Ok(diallers)
+    }
+
+    /// `HOST:PORT`
+    pub(crate) fn place(&self) -> &str {
+        self.endpoint.uri().authority().map_or("", |authority| authority.as_str())
+    }
+
+    /// Whether the host is a name, whose addresses may change.
+    pub(crate) fn is_name(&self) -> bool {
+        self.place().parse::<SocketAddr>().is_err()
+    }
+
+    /// Connects, trying once, and makes sure that a server answers.
+    pub(crate) async fn connect(&self, call_timeout: Option<Duration>) -> Result<Channel, ClientError> {
+        let Self { address, endpoint, tls } = self;
+        let endpoint = match call_timeout {
+            Some(timeout) => endpoint.clone().timeout(timeout),
+            None => endpoint.clone(),
+        };
+        let connected = match tls {
+            Some(tls) => tls.connect(endpoint).await,
+            None => endpoint.connect().await,
+        };
+        let channel = connected.map_err(|error| {
+            if let Some(fault) = Fault::of(&with_causes(&error)).filter(|fault| tls.is_some() && *fault != Fault::MereEnd) {
+                return ClientError::of_fault(address, fault, innermost(&error));
+            }
+            let cause = std::error::Error::source(&error).map_or_else(|| error.to_string(), innermost);
+            ClientError::Unreachable { address: address.clone(), cause }
+        })?;
+        greet(&channel, address, tls.is_some()).await?;
+        Ok(channel)
+    }
+
+    /// A way to one address of the host. Certificates and proxies still go by its name. `None` for an address that no URI can hold.
+    pub(crate) fn lazy_channel(&self, address: SocketAddr) -> Option<Channel> {
+        let direct = endpoint_of(format!("http://{address}")).ok()?;
+        Some(match &self.tls {
+            Some(tls) => tls.connect_lazy_at(self.endpoint.clone(), direct.uri().clone()),
+            None => direct.origin(self.endpoint.uri().clone()).connect_lazy(),
+        })
+    }
+}
+
+fn endpoint_of(uri: String) -> Result<Endpoint, tonic::transport::Error> {
+    Ok(Endpoint::from_shared(uri)?.connect_timeout(CONNECT_TIMEOUT).http2_keep_alive_interval(KEEP_ALIVE_EVERY))
+}
+
+/// What an address says.
+#[derive(PartialEq, Eq, Debug)]
+struct Target {
+    /// Always with `http://`: TLS comes from [`ClientTls`].
+    uri: String,
+    speaks_tls: bool,
+}
+
+fn target_of(address: &str, prefers_tls: bool) -> Result<Target, ClientError> {
+    let (scheme, place) = address.split_once("://").unwrap_or((if prefers_tls { "https" } else { "http" }, address));
+    let place = place.trim_end_matches('/');
+    let speaks_tls = scheme.eq_ignore_ascii_case("https");
+    if !speaks_tls && !scheme.eq_ignore_ascii_case("http") {
+        return Err(ClientError::Address { address: address.to_owned(), reason: format!("{scheme} is not spoken here") });
+    }
+    if let Some(right) = with_port(place) {
+        let before = &address[..address.find("://").map_or(0, |at| at + 3)];
+        return Err(ClientError::NoPort { address: address.to_owned(), right: format!("{before}{right}") });
+    }
+    Ok(Target { uri: format!("http://{place}"), speaks_tls })
+}
+
+/// The place with a port, where it has none: HTTP's own would be tried, at which no server listens.
+fn with_port(place: &str) -> Option<String> {
+    let is_port = |text: &str| text.parse::<u16>().is_ok_and(|port| port > 0);
+    let (host, port) = place.rsplit_once(':').unwrap_or((place, ""));
+    if place.parse::<Ipv6Addr>().is_ok() {
+        // Without brackets nobody can tell whether the last part is a port. One of four digits and more looks like one.
+        let is_meant = port.len() > 3 && is_port(port) && host.parse::<Ipv6Addr>().is_ok();
+        return Some(if is_meant { format!("[{host}]:{port}") } else { format!("[{place}]:{PORT_DEFAULT}") });
+    }
+    if is_port(port) && !host.is_empty() {
+        return None;
+    }
+    // The colons of an address of IPv6 stand in brackets.
+    let host = if place.ends_with(']') { place } else { host };
+    Some(format!("{}:{PORT_DEFAULT}", if host.is_empty() { "localhost" } else { host }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_a_host_and_a_port_and_says_whether_tls_is_spoken() {
+        for (address, uri, speaks_tls) in [
+            ("127.0.0.1:7070", "http://127.0.0.1:7070", false),
+            ("HTTP://[::1]:7070/", "http://[::1]:7070", false),
+            ("https://logs:7070", "http://logs:7070", true),
+            ("https://[::1]:7070", "http://[::1]:7070", true),
+        ] {
+            assert_eq!(target_of(address, false).expect("an address"), Target { uri: uri.to_owned(), speaks_tls }, "{address}");
+        }
+        let target = |address| target_of(address, true).expect("an address");
+        assert!(target("logs:7070").speaks_tls && !target("http://logs:7070").speaks_tls, "who names an authority means TLS");
+        assert!(matches!(target_of("ftp://logs:1", true), Err(ClientError::Address { reason, .. }) if reason.starts_with("ftp ")));
+    }
+
+    #[test]
+    fn an_address_without_a_port_is_told_the_right_one() {
+        for (address, expected) in [
+            ("logs", "logs:7070"),
+            ("localhost:", "localhost:7070"),
+            ("localhost:grpc", "localhost:7070"),
+            ("10.0.0.7/", "10.0.0.7:7070"),
+            ("http://logs", "http://logs:7070"),
+            ("https://logs.example.com/", "https://logs.example.com:7070"),
+            ("::1", "[::1]:7070"),
+            ("::1:7070", "[::1]:7070"),
+            ("[::1]", "[::1]:7070"),
+            ("https://[2001:db8::7]", "https://[2001:db8::7]:7070"),
+            ("2001:db8::7", "[2001:db8::7]:7070"),
+            (":7070", "localhost:7070"),
+            ("", "localhost:7070"),
+        ] {
+            let Err(ClientError::NoPort { right, .. }) = target_of(address, false) else { panic!("{address:?} is taken") };
+            assert_eq!(right, expected, "{address:?}");
+            assert!(target_of(&right, false).is_ok(), "{right}");
+        }
+    }
+}
