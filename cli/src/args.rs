@@ -1,9 +1,11 @@
 //! The command line: what `--help` teaches.
 
 mod dashes;
+mod limits;
 mod process;
 mod token;
 
+pub(crate) use limits::LimitArgs;
 pub(crate) use process::{AccessArg, DemoArgs, DevArgs, IndexerArgs, PortArgs, TuningArgs};
 pub(crate) use token::TokenArgs;
 

@@ -32,6 +32,7 @@ pub mod seal;
 pub mod serve;
 mod settle;
 mod storage;
+pub mod usage;
 pub mod view;
 
 pub use node::{Indexer, IndexerConfig, IndexerError, RequestConfig};

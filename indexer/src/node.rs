@@ -19,6 +19,7 @@ use crate::roles::{Role, RoleError, Roles};
 use crate::seal::{SealConfig, SealError};
 use crate::settle::Settler;
 use crate::storage::{Questions, ReadStore, StorageConfig, StorageHealth};
+use crate::usage::{Usage, UsageConfig};
 use crate::view::{LiveRows, ViewConfig, Views};
 use futures::future::BoxFuture;
 use siltstone_core::{Clock, CommitToken, ErrorKind, ModelId, NamespaceId};
@@ -46,6 +47,8 @@ pub struct IndexerConfig {
     pub embed: EmbedConfig,
     /// Removing what is older than the retention.
     pub expire: ExpireConfig,
+    /// Limits of queries, and how work is counted.
+    pub usage: UsageConfig,
     /// Garbage.
     pub gc: GcConfig,
     /// Reading.
@@ -155,6 +158,7 @@ pub(crate) struct Shared {
     pub(crate) problems: Problems,
     pub(crate) rivals: Rivals,
     pub(crate) counters: Arc<Counters>,
+    pub(crate) usage: Usage,
     pub(crate) patience: Patience,
     pub(crate) clock: Arc<dyn Clock>,
 }
@@ -218,6 +222,8 @@ impl Indexer {
         metadata: Arc<dyn MetadataClient>,
         clock: Arc<dyn Clock>,
     ) -> Result<Self, IndexerError> {
+        let usage = Usage::new(config.usage);
+        let store = usage.metered(store);
         let live = Arc::new(LiveRows::new(config.live.bytes_max));
         let storage = StorageHealth::new(config.storage);
         let reads = Arc::new(ReadStore::new(store.clone(), storage.clone()));
@@ -230,7 +236,7 @@ impl Indexer {
         let views = Views::new(config.view, metadata.clone(), reads, live.clone());
         let (models, problems, counters, patience) = (Arc::default(), Problems::default(), Arc::default(), config.patience);
         let rivals = Rivals::new(problems.clone());
-        let shared = Shared { store, storage, metadata, keeper, cluster, live, views, models, problems, rivals, counters, patience, clock };
+        let shared = Shared { store, storage, metadata, keeper, cluster, live, views, models, problems, rivals, counters, usage, patience, clock };
         if shared.cluster.id().is_some() {
             receive_slices(&shared.cluster, &shared.live);
             tasks.spawn(shared.live.clone().sweep(shared.metadata.watch()));
@@ -318,7 +324,13 @@ impl Indexer {
         if let Some(embedder) = embedder {
             families.gauge("patterns_waiting", "Patterns that have no vector of some model yet.", embedder.patterns_waiting() as f64);
         }
-        [families.into_vec(), shared.counters.collect()].concat()
+        [families.into_vec(), shared.counters.collect(), shared.usage.metrics()].concat()
+    }
+
+    /// The limits of queries, and what all work has cost.
+    #[must_use]
+    pub fn usage(&self) -> &Usage {
+        &self.inner.shared.usage
     }
 
     pub(crate) fn counters(&self) -> &Arc<Counters> {

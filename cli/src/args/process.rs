@@ -1,5 +1,6 @@
 //! The arguments of processes that serve: `dev`, `indexer` and `demo`.
 
+use super::LimitArgs;
 use crate::metadata::TlsArgs;
 use clap::{Args, ValueEnum};
 use siltstone_node::{Role, Roles};
@@ -104,6 +105,8 @@ pub(crate) struct PortArgs {
     /// The key of that certificate, in PEM.
     #[arg(long, env = "SILTSTONE_SERVE_KEY", value_name = "FILE", requires = "serve_cert")]
     pub serve_key: Option<PathBuf>,
+    #[command(flatten)]
+    pub limits: LimitArgs,
 }
 
 impl Default for PortArgs {
@@ -121,6 +124,7 @@ impl Default for PortArgs {
             access: None,
             serve_cert: None,
             serve_key: None,
+            limits: LimitArgs::default(),
         }
     }
 }

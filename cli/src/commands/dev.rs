@@ -23,6 +23,7 @@ pub(crate) async fn start(args: &DevArgs) -> Result<Process, Failure> {
 
 /// Starts the roles of a configuration and serves them on these ports.
 async fn start_on(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Result<Process, Failure> {
+    let node = ports.limits.applied_to(node);
     let access = match ports.access {
         Some(who) => Some(access(who).await?),
         None => None,

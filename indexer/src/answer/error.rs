@@ -5,6 +5,7 @@
 use super::request::LIMIT_MAX;
 use crate::embed::ModelError;
 use crate::query::QueryError;
+use crate::usage::LimitError;
 use crate::view::ViewError;
 use siltstone_core::ids::ParseCommitTokenError;
 use siltstone_core::model::ModelIdError;
@@ -97,6 +98,9 @@ pub enum AnswerError {
     /// A model does not run.
     #[error(transparent)]
     Model(#[from] ModelError),
+    /// The query was cancelled, or met a limit of the server.
+    #[error(transparent)]
+    Stopped(#[from] LimitError),
     /// The view can't be opened.
     #[error(transparent)]
     View(Box<ViewError>),
@@ -150,6 +154,7 @@ impl AnswerError {
             Self::UnknownModel { .. } => ErrorKind::NotFound,
             Self::NoModel => ErrorKind::Unavailable,
             Self::Model(error) => error.kind(),
+            Self::Stopped(error) => error.kind(),
             Self::View(error) => error.kind(),
             Self::Engine(error) => error.kind(),
             Self::Thread { .. } | Self::OtherNamespace => ErrorKind::Internal,
@@ -189,6 +194,7 @@ impl AnswerError {
             Self::NearWithoutOrder { .. } => ("near_without_order", &["query"]),
             Self::EntryVectorsHere { .. } => ("vector_not_here", &["vector"]),
             Self::UnknownModel { .. } => ("unknown_model", &["model"]),
+            Self::Stopped(error) => (error.code(), &[]),
             Self::NoModel => ("no_model", &[]),
             Self::View(error) if matches!(**error, ViewError::Behind { .. }) => ("behind", &["min_commit"]),
             Self::Engine(error) if matches!(**error, QueryError::EntryVectors { .. }) => ("vector", &["vector"]),

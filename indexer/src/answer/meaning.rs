@@ -5,6 +5,7 @@ use super::reading::Reading;
 use super::service::on_query_thread;
 use super::{Answer, AnswerError, Answers};
 use crate::query::{Near, QueryError, RowFilter};
+use crate::usage::{self, WorkContext};
 use crate::view::{NamespaceView, View};
 use siltstone_core::ModelId;
 use siltstone_embedder::query_text;
@@ -50,6 +51,12 @@ impl Meaning {
     }
 }
 
+/// Others run while a query waits for vectors.
+async fn pause() {
+    WorkContext::current().end_turn();
+    tokio::time::sleep(WAIT_PAUSE).await;
+}
+
 impl Answers {
     /// Answers by meaning, again and again where the caller waits for vectors. `waiting` says of an answer how many patterns have none.
     pub(super) async fn ask_near<T, F, W>(
@@ -70,7 +77,7 @@ impl Answers {
             let view = self.view(asked).await?;
             let Some(near) = self.near(&view, asked.model.as_ref(), meaning, is_collapsed).await? else {
                 if asked.wait_pattern_vectors && Instant::now() < until {
-                    tokio::time::sleep(WAIT_PAUSE).await;
+                    pause().await;
                     continue;
                 }
                 return Err(AnswerError::NoModel);
@@ -92,7 +99,7 @@ impl Answers {
                 }
                 return Ok((Answer { found, info }, view));
             }
-            tokio::time::sleep(WAIT_PAUSE).await;
+            pause().await;
         }
     }
 
@@ -110,7 +117,7 @@ impl Answers {
         };
         let Some(record) = record.cloned() else { return Ok(None) };
         let (models, text, model) = (self.models.clone(), query_text(&meaning.text), record.id.clone());
-        let embedded = tokio::task::spawn_blocking(move || models.get(&record)?.embed(&[&text]).map_err(Into::into));
+        let embedded = usage::spawn_blocking(move || models.get(&record)?.embed(&[&text]).map_err(Into::into));
         let vector = embedded.await.map_err(|_| AnswerError::Thread { what: "rank by meaning" })?.map_err(AnswerError::Model)?;
         let mut sets = Vec::with_capacity(view.namespaces.len());
         for namespace in &view.namespaces {

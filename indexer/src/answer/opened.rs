@@ -41,6 +41,7 @@ impl Answers {
         if !names.is_empty() {
             scope.check_read(names.iter().map(String::as_str))?;
         }
+        self.admit(&names, None).await?;
         let view = self.views.open(&names, None).await?;
         Ok(OpenedView { scope: scope.clone(), names: names.into_iter().collect(), view })
     }

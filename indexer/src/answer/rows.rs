@@ -35,11 +35,14 @@ impl Answers {
     /// # Errors
     /// [`AnswerError`]
     pub async fn search(&self, scope: &CallerScope, ask: SearchAsk) -> Result<Answer<Vec<FoundRow>>, AnswerError> {
-        let rows = self.rows_asked(scope, ask, None)?;
-        let (mut reader, info) = self.find(&rows).await?;
-        let mut found = on_query_thread(move || reader.read(PartSize::ALL)).await?;
-        rows.asked.let_out(&mut found, rows.with_entry_vectors)?;
-        Ok(Answer { found, info })
+        self.as_query(async {
+            let rows = self.rows_asked(scope, ask, None)?;
+            let (mut reader, info) = self.find(&rows).await?;
+            let mut found = on_query_thread(move || reader.read(PartSize::ALL)).await?;
+            rows.asked.let_out(&mut found, rows.with_entry_vectors)?;
+            Ok(Answer { found, info })
+        })
+        .await
     }
 
     /// One page of the same rows. All pages are of one view, as long as this server remembers it; else those by time still go on behind the last row.
@@ -47,20 +50,23 @@ impl Answers {
     /// # Errors
     /// [`AnswerError`]
     pub async fn search_page(&self, scope: &CallerScope, ask: SearchAsk, page: PageAsk) -> Result<Answer<Page>, AnswerError> {
-        let rows = self.rows_asked(scope, ask, page.after)?;
-        let (mut reader, info) = self.find(&rows).await?;
-        let (mut found, reader) = on_query_thread(move || Ok((reader.read(page.size)?, reader))).await?;
-        rows.asked.let_out(&mut found, rows.with_entry_vectors)?;
-        let last = found
-            .last()
-            .filter(|_| !reader.is_at_end())
-            .map(|row| Position { timestamp_ns: row.entry.timestamp_ns.unwrap_or_default(), address: row.address });
-        let next = last.map(|last| {
-            self.pages.keep(&reader.view.manifest, self.clock.now_ns());
-            let given = rows.page.map_or(0, |page| page.given.rows) + found.len();
-            PageToken { view: reader.view.token, now_ns: rows.asked.now_ns, given: Given { rows: given, last } }
-        });
-        Ok(Answer { found: Page { rows: found, next }, info })
+        self.as_query(async {
+            let rows = self.rows_asked(scope, ask, page.after)?;
+            let (mut reader, info) = self.find(&rows).await?;
+            let (mut found, reader) = on_query_thread(move || Ok((reader.read(page.size)?, reader))).await?;
+            rows.asked.let_out(&mut found, rows.with_entry_vectors)?;
+            let last = found
+                .last()
+                .filter(|_| !reader.is_at_end())
+                .map(|row| Position { timestamp_ns: row.entry.timestamp_ns.unwrap_or_default(), address: row.address });
+            let next = last.map(|last| {
+                self.pages.keep(&reader.view.manifest, self.clock.now_ns());
+                let given = rows.page.map_or(0, |page| page.given.rows) + found.len();
+                PageToken { view: reader.view.token, now_ns: rows.asked.now_ns, given: Given { rows: given, last } }
+            });
+            Ok(Answer { found: Page { rows: found, next }, info })
+        })
+        .await
     }
 
     /// The same rows, read while they are taken.
@@ -69,12 +75,16 @@ impl Answers {
     /// [`AnswerError`]; what goes wrong later comes through the stream.
     pub async fn search_stream(&self, scope: &CallerScope, ask: SearchAsk, size: PartSize) -> Result<RowStream, AnswerError> {
         let rows = self.rows_asked(scope, ask, None)?;
-        let (reader, info) = self.find(&rows).await?;
+        let (reader, info) = self.as_query(self.find(&rows)).await?;
+        let answers = self.clone();
         let (parts, stream) = mpsc::channel(PARTS_AHEAD);
         tokio::spawn(async move {
             let (mut reader, mut info) = (reader, Some(info));
             loop {
-                let read = on_query_thread(move || Ok((reader.read(size)?, reader))).await;
+                let read = tokio::select! {
+                    read = answers.as_step(&rows.asked.names, on_query_thread(move || Ok((reader.read(size)?, reader)))) => read,
+                    () = parts.closed() => return,
+                };
                 let part = read.and_then(|(mut found, reader)| {
                     rows.asked.let_out(&mut found, rows.with_entry_vectors)?;
                     Ok((found, reader))

@@ -7,8 +7,9 @@ use super::request::{LIMIT_DEFAULT, limit_of};
 use super::{Answer, AnswerError, Ask, Explanation, HistogramAsk, PatternsAsk};
 use crate::embed::Models;
 use crate::query::{self, Counts, Histogram, Patterns, QueryError, RowFilter};
+use crate::usage::{self, Usage, WorkContext};
 use crate::view::{NamespaceView, View, Views};
-use siltstone_core::{CallerScope, Clock};
+use siltstone_core::{CallerScope, Clock, CommitToken};
 use std::sync::Arc;
 
 /// Answers whoever asks. Cheap to clone.
@@ -18,13 +19,24 @@ pub struct Answers {
     pub(super) models: Arc<Models>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) pages: Arc<KeptViews>,
+    usage: Usage,
 }
 
 impl Answers {
     /// Answers from views, with these models.
     #[must_use]
     pub fn new(views: Views, models: Arc<Models>, clock: Arc<dyn Clock>) -> Self {
-        Self { views, models, clock, pages: Arc::default() }
+        Self { views, models, clock, pages: Arc::default(), usage: Usage::default() }
+    }
+
+    /// The same under the limits of a process, and counted there.
+    #[must_use]
+    pub fn with_usage(self, usage: Usage) -> Self {
+        Self { usage, ..self }
+    }
+
+    pub(crate) const fn usage(&self) -> &Usage {
+        &self.usage
     }
 
     /// How many rows match: as many as a search without a limit finds (CT-1).
@@ -32,14 +44,17 @@ impl Answers {
     /// # Errors
     /// [`AnswerError`]
     pub async fn count(&self, scope: &CallerScope, ask: Ask) -> Result<Answer<Counts>, AnswerError> {
-        let asked = self.asked(scope, ask, false)?;
-        asked.refuse_near("count")?;
-        let entry_vectors = asked.entry_vectors.clone();
-        let count = move |views: &[_], filter: &_| match &entry_vectors {
-            Some(ask) => query::count_entry_vectors(views, filter, ask),
-            None => query::count(views, filter),
-        };
-        Ok(self.ask(&asked, count, |counts: &Counts| counts.total() == 0).await?.0)
+        self.as_query(async {
+            let asked = self.asked(scope, ask, false)?;
+            asked.refuse_near("count")?;
+            let entry_vectors = asked.entry_vectors.clone();
+            let count = move |views: &[_], filter: &_| match &entry_vectors {
+                Some(ask) => query::count_entry_vectors(views, filter, ask),
+                None => query::count(views, filter),
+            };
+            Ok(self.ask(&asked, count, |counts: &Counts| counts.total() == 0).await?.0)
+        })
+        .await
     }
 
     /// How many rows match in each step of time.
@@ -47,17 +62,20 @@ impl Answers {
     /// # Errors
     /// [`AnswerError`]
     pub async fn histogram(&self, scope: &CallerScope, ask: HistogramAsk) -> Result<Answer<Histogram>, AnswerError> {
-        let HistogramAsk { ask, step_ns } = ask;
-        let asked = self.asked(scope, ask, false)?;
-        asked.refuse_near("draw a histogram")?;
-        asked.refuse_entry_vectors("draw a histogram")?;
-        let step_ns = u64::try_from(step_ns).map_err(|_| AnswerError::Step)?;
-        let ask = move |views: &[_], filter: &_| query::histogram(views, filter, step_ns);
-        let mut answer = self.ask(&asked, ask, |found: &Histogram| found.total == 0).await?.0;
-        if step_ns != 0 && answer.found.step_ns > step_ns {
-            answer.info.hints.push("a step as short as that gives too many bars: these are longer".to_owned());
-        }
-        Ok(answer)
+        self.as_query(async {
+            let HistogramAsk { ask, step_ns } = ask;
+            let asked = self.asked(scope, ask, false)?;
+            asked.refuse_near("draw a histogram")?;
+            asked.refuse_entry_vectors("draw a histogram")?;
+            let step_ns = u64::try_from(step_ns).map_err(|_| AnswerError::Step)?;
+            let ask = move |views: &[_], filter: &_| query::histogram(views, filter, step_ns);
+            let mut answer = self.ask(&asked, ask, |found: &Histogram| found.total == 0).await?.0;
+            if step_ns != 0 && answer.found.step_ns > step_ns {
+                answer.info.hints.push("a step as short as that gives too many bars: these are longer".to_owned());
+            }
+            Ok(answer)
+        })
+        .await
     }
 
     /// The patterns of matching rows: the most frequent ones, or those that are most like what is asked.
@@ -65,24 +83,27 @@ impl Answers {
     /// # Errors
     /// [`AnswerError`]
     pub async fn patterns(&self, scope: &CallerScope, ask: PatternsAsk) -> Result<Answer<Patterns>, AnswerError> {
-        let PatternsAsk { ask, limit } = ask;
-        let asked = self.asked(scope, ask, false)?;
-        asked.refuse_entry_vectors("show patterns")?;
-        let limit = limit_of(limit)?;
-        let (mut answer, _) = match &asked.meaning {
-            Some(meaning) => {
-                let ask = move |views: &[_], filter: &_, near: &_| query::patterns(views, filter, Some(near), limit);
-                self.ask_near(&asked, meaning, false, ask, |found: &Patterns| found.patterns_waiting).await?
+        self.as_query(async {
+            let PatternsAsk { ask, limit } = ask;
+            let asked = self.asked(scope, ask, false)?;
+            asked.refuse_entry_vectors("show patterns")?;
+            let limit = limit_of(limit)?;
+            let (mut answer, _) = match &asked.meaning {
+                Some(meaning) => {
+                    let ask = move |views: &[_], filter: &_, near: &_| query::patterns(views, filter, Some(near), limit);
+                    self.ask_near(&asked, meaning, false, ask, |found: &Patterns| found.patterns_waiting).await?
+                }
+                None => {
+                    let ask = move |views: &[_], filter: &_| query::patterns(views, filter, None, limit);
+                    self.ask(&asked, ask, |found: &Patterns| found.rows_total == 0).await?
+                }
+            };
+            for pattern in &mut answer.found.patterns {
+                asked.let_out(std::slice::from_mut(&mut pattern.example), false)?;
             }
-            None => {
-                let ask = move |views: &[_], filter: &_| query::patterns(views, filter, None, limit);
-                self.ask(&asked, ask, |found: &Patterns| found.rows_total == 0).await?
-            }
-        };
-        for pattern in &mut answer.found.patterns {
-            asked.let_out(std::slice::from_mut(&mut pattern.example), false)?;
-        }
-        Ok(answer)
+            Ok(answer)
+        })
+        .await
     }
 
     /// How a query is understood and would be answered.
@@ -90,32 +111,58 @@ impl Answers {
     /// # Errors
     /// [`AnswerError`]
     pub async fn explain(&self, scope: &CallerScope, ask: Ask) -> Result<Answer<Explanation>, AnswerError> {
-        let asked = self.asked(scope, ask, true)?;
-        let view = self.view(&asked).await?;
-        let (wording, entry_vectors) = (asked.wording.clone(), asked.entry_vectors.clone());
-        let explained = on_query_thread(move || {
-            let reading = wording.read(&view.namespaces)?;
-            let mut plan = query::explain(&view.namespaces, &reading.filter)?;
-            if let Some(ask) = entry_vectors {
-                plan = format!("{}\n{plan}", query::explain_entry_vectors(&view.namespaces, &reading.filter, &ask, LIMIT_DEFAULT as usize)?);
+        self.as_query(async {
+            let asked = self.asked(scope, ask, true)?;
+            let view = self.view(&asked).await?;
+            let (wording, entry_vectors) = (asked.wording.clone(), asked.entry_vectors.clone());
+            let explained = on_query_thread(move || {
+                let reading = wording.read(&view.namespaces)?;
+                let mut plan = query::explain(&view.namespaces, &reading.filter)?;
+                if let Some(ask) = entry_vectors {
+                    plan = format!("{}\n{plan}", query::explain_entry_vectors(&view.namespaces, &reading.filter, &ask, LIMIT_DEFAULT as usize)?);
+                }
+                Ok((reading, plan, view))
+            });
+            let (Reading { filter, hints }, mut plan, view) = explained.await?;
+            let mut canonical = filter.expr.to_string();
+            if let Some(meaning) = &asked.meaning {
+                canonical = format!("near:{:?} {canonical}", meaning.text);
+                plan = format!("{}\n{plan}", meaning.describe(&filter.expr, &view.manifest, asked.model.as_ref()));
             }
-            Ok((reading, plan, view))
-        });
-        let (Reading { filter, hints }, mut plan, view) = explained.await?;
-        let mut canonical = filter.expr.to_string();
-        if let Some(meaning) = &asked.meaning {
-            canonical = format!("near:{:?} {canonical}", meaning.text);
-            plan = format!("{}\n{plan}", meaning.describe(&filter.expr, &view.manifest, asked.model.as_ref()));
-        }
-        Ok(Answer { found: Explanation { canonical, plan }, info: asked.info(&view, hints) })
+            Ok(Answer { found: Explanation { canonical, plan }, info: asked.info(&view, hints) })
+        })
+        .await
     }
 
     pub(super) fn asked(&self, scope: &CallerScope, ask: Ask, may_be_question: bool) -> Result<Asked, AnswerError> {
         Asked::new(scope, ask, may_be_question, self.clock.now_ns())
     }
 
+    /// Runs work as one query: within the limits, and cancelled when this is dropped.
+    pub(super) async fn as_query<T>(&self, work: impl Future<Output = Result<T, AnswerError>>) -> Result<T, AnswerError> {
+        let context = self.usage.query();
+        let answer = context.run(work).await?;
+        context.end_turn();
+        answer
+    }
+
+    /// The same for one step of a stream. The time that its caller takes between two steps is not the query's.
+    pub(super) async fn as_step<T>(&self, names: &[String], work: impl Future<Output = Result<T, AnswerError>>) -> Result<T, AnswerError> {
+        let context = self.usage.query();
+        context.share_by_rows(&self.views.metadata().manifest(), names);
+        context.run(work).await?
+    }
+
+    /// Waits for a commit, and only then for the query's turn: waiting takes nobody's place.
+    pub(super) async fn admit(&self, names: &[String], min_commit: Option<CommitToken>) -> Result<(), AnswerError> {
+        let context = WorkContext::current();
+        context.share_by_rows(&self.views.manifest(min_commit).await?, names);
+        Ok(context.wait_for_turn().await?)
+    }
+
     /// The view that an answer goes on from, as long as it is remembered, else the newest.
     pub(super) async fn view(&self, asked: &Asked) -> Result<View, AnswerError> {
+        self.admit(&asked.names, asked.at_view.or(asked.min_commit)).await?;
         if let Some(manifest) = asked.at_view.and_then(|view| self.pages.get(view)) {
             return Ok(self.views.open_at(&manifest, &asked.names).await?);
         }
@@ -151,5 +198,5 @@ where
     T: Send + 'static,
     F: FnOnce() -> Result<T, QueryError> + Send + 'static,
 {
-    Ok(tokio::task::spawn_blocking(work).await.map_err(|_| AnswerError::Thread { what: "answer a query" })??)
+    Ok(usage::spawn_blocking(work).await.map_err(|_| AnswerError::Thread { what: "answer a query" })??)
 }

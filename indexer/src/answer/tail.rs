@@ -5,7 +5,7 @@ use super::request::LIMIT_MAX;
 use super::service::on_query_thread;
 use super::{AnswerError, Answers, TailAsk, TailFrame};
 use crate::query::{self, FoundRow, Order, RowFilter};
-use crate::view::{Cursor, NamespaceView, View, Views};
+use crate::view::{Cursor, NamespaceView, View};
 use rustc_hash::FxHashMap;
 use siltstone_core::CallerScope;
 use siltstone_segment::{ScanSource, Source};
@@ -36,9 +36,13 @@ impl Answers {
         asked.refuse_near("follow what arrives")?;
         asked.refuse_entry_vectors("follow what arrives")?;
         let (frames, stream) = mpsc::channel(FRAMES_MAX);
-        let views = self.views.clone();
+        let answers = self.clone();
         tokio::spawn(async move {
-            if let Err(error) = run(&views, &asked, backlog.min(LIMIT_MAX) as usize, &frames).await {
+            let ended = tokio::select! {
+                ended = run(&answers, &asked, backlog.min(LIMIT_MAX) as usize, &frames) => ended,
+                () = frames.closed() => Ok(()),
+            };
+            if let Err(error) = ended {
                 // The caller may have hung up: then nobody is there to be told.
                 let _ = frames.send(Err(error)).await;
             }
@@ -47,19 +51,28 @@ impl Answers {
     }
 }
 
-async fn run(views: &Views, asked: &Asked, backlog: usize, frames: &Frames) -> Result<(), AnswerError> {
+async fn run(answers: &Answers, asked: &Asked, backlog: usize, frames: &Frames) -> Result<(), AnswerError> {
+    let views = &answers.views;
     let mut manifests = views.metadata().watch();
     let mut cursors: FxHashMap<String, Cursor> = FxHashMap::default();
+    // Taken before the queue, so that what arrives meanwhile is shown.
     let first = views.manifest(asked.min_commit).await?;
-    let view = views.open_at(&first, &asked.names).await?;
-    for namespace in &view.namespaces {
-        cursors.insert(namespace.name().to_owned(), Cursor::at_end_of(namespace));
-    }
-    let wording = asked.wording.clone();
-    let (filter, view) = on_query_thread(move || Ok((wording.read_ahead(&view.namespaces)?, view))).await?;
+    let begun = answers.as_query(async {
+        answers.admit(&asked.names, None).await?;
+        let view = views.open_at(&first, &asked.names).await?;
+        for namespace in &view.namespaces {
+            cursors.insert(namespace.name().to_owned(), Cursor::at_end_of(namespace));
+        }
+        let wording = asked.wording.clone();
+        let read = on_query_thread(move || {
+            let filter = wording.read_ahead(&view.namespaces)?;
+            let rows = if backlog > 0 { query::search(&view.namespaces, &filter, Order::Newest, backlog)? } else { Vec::new() };
+            Ok((filter, rows))
+        });
+        read.await
+    });
+    let (filter, mut rows) = begun.await?;
     if backlog > 0 {
-        let filter = filter.clone();
-        let mut rows = on_query_thread(move || query::search(&view.namespaces, &filter, Order::Newest, backlog)).await?;
         rows.reverse();
         asked.let_out(&mut rows, false)?;
         if frames.send(Ok(TailFrame { rows, dropped: 0 })).await.is_err() {
@@ -68,17 +81,16 @@ async fn run(views: &Views, asked: &Asked, backlog: usize, frames: &Frames) -> R
     }
     let mut dropped = 0;
     loop {
-        tokio::select! {
-            changed = manifests.changed() => if changed.is_err() { return Ok(()) },
-            () = frames.closed() => return Ok(()),
+        if manifests.changed().await.is_err() {
+            return Ok(());
         }
         tokio::time::sleep(LOOK_PAUSE).await;
         let manifest = manifests.borrow_and_update().clone();
-        let View { namespaces, .. } = views.open_at(&manifest, &asked.names).await?;
+        let View { namespaces, .. } = answers.as_step(&asked.names, async { Ok(views.open_at(&manifest, &asked.names).await?) }).await?;
         for namespace in namespaces {
             let cursor = cursors.remove(namespace.name()).unwrap_or_default();
             let name = namespace.name().to_owned();
-            let (mut rows, cursor) = new_matches(namespace, cursor, &filter).await?;
+            let (mut rows, cursor) = answers.as_step(std::slice::from_ref(&name), new_matches(namespace, cursor, &filter)).await?;
             cursors.insert(name, cursor);
             if rows.is_empty() {
                 continue;

@@ -10,7 +10,6 @@ use siltstone_query::{Expr, Literal, Predicate, TimeRange};
 use siltstone_segment::Position;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Rows that are found at once: few to begin with, since many answers are short.
 const PAGE_ROWS_MIN: usize = 128;
@@ -28,30 +27,6 @@ pub(super) struct Asked {
     pub(super) is_plain: bool,
     /// Names of attributes; `None` where there are too many to know them all.
     pub(super) attributes: Option<BTreeSet<String>>,
-    pub(super) waiting: Waiting,
-}
-
-/// Whether somebody still waits for the answer.
-#[derive(Clone, Default)]
-pub(super) struct Waiting(Arc<AtomicBool>);
-
-/// Tells it to the thread that works, once it is dropped.
-pub(super) struct Waits(Waiting);
-
-impl Waiting {
-    pub(super) fn guard(&self) -> Waits {
-        Waits(self.clone())
-    }
-
-    pub(super) fn check(&self) -> Result<(), LogQlError> {
-        if self.0.load(Ordering::Relaxed) { Err(LogQlError::Gone) } else { Ok(()) }
-    }
-}
-
-impl Drop for Waits {
-    fn drop(&mut self) {
-        self.0.0.store(true, Ordering::Relaxed);
-    }
 }
 
 impl Asked {
@@ -84,7 +59,7 @@ impl Asked {
         loop {
             let hits = self.view.find(&filter, order, page_rows, after)?;
             for part in hits.chunks(PART_ROWS) {
-                self.waiting.check()?;
+                crate::usage::check()?;
                 self.view.begin_part();
                 for hit in part {
                     let row = self.view.read(hit)?;

@@ -2,6 +2,7 @@
 
 use crate::answer::AnswerError;
 use crate::query::QueryError;
+use crate::usage::LimitError;
 use siltstone_core::ErrorKind;
 use siltstone_logql::EvalError;
 
@@ -23,13 +24,16 @@ pub enum LogQlError {
         /// The limit.
         max: usize,
     },
-    /// Nobody waits for the answer any more.
-    #[error("answer a query: whoever asked is gone")]
-    Gone,
 }
 
 impl From<QueryError> for LogQlError {
     fn from(error: QueryError) -> Self {
+        Self::Answer(error.into())
+    }
+}
+
+impl From<LimitError> for LogQlError {
+    fn from(error: LimitError) -> Self {
         Self::Answer(error.into())
     }
 }
@@ -42,7 +46,6 @@ impl LogQlError {
             Self::Answer(error) => error.kind(),
             Self::Evaluate(error) => error.kind(),
             Self::LinesAtOneTime | Self::TooManyStreams { .. } => ErrorKind::InvalidInput,
-            Self::Gone => ErrorKind::Unavailable,
         }
     }
 }

@@ -152,7 +152,7 @@ impl Asked {
     }
 
     fn count(&self, view: &NamespaceView, expr: &Expr, columns: &[Column], cuts_ns: &[i64]) -> Result<Option<Counted>, LogQlError> {
-        self.waiting.check()?;
+        crate::usage::check()?;
         let mut counts = GroupCounts::new(columns.to_vec(), cuts_ns.to_vec(), CELLS_MAX);
         if *expr != Expr::Nothing {
             query::count_groups(view, expr, &mut counts)?;

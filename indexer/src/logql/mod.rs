@@ -19,7 +19,8 @@ pub use labels::entry_of;
 
 use crate::answer::{AnswerError, Answers};
 use crate::query;
-use asked::{Asked, Waiting, may_mean, range_of};
+use crate::usage::{self, WorkContext};
+use asked::{Asked, may_mean, range_of};
 use siltstone_core::CallerScope;
 use siltstone_logql::{Direction, Labels, LogLine, LogQuery, Metric, Query, Selector, Stage, Steps};
 use std::collections::{BTreeMap, BTreeSet};
@@ -290,33 +291,35 @@ impl LogQlAnswers {
             tenants.as_ref().is_none_or(|tenants| tenants.contains(name)) && selectors.iter().any(|selector| may_mean(selector, name))
         };
         let names = self.answers.readable_namespaces(scope).into_iter().filter(is_meant).collect();
-        let view = Arc::new(self.answers.open(scope, names).await?);
+        let context = self.answers.usage().query();
+        let view = Arc::new(context.run(self.answers.open(scope, names)).await??);
         let mut patterns = BTreeMap::new();
         for text in near {
-            let hashes = self.answers.nearest_patterns(&view, &text, NEAR_PATTERNS).await?;
+            let hashes = context.run(self.answers.nearest_patterns(&view, &text, NEAR_PATTERNS)).await??;
             patterns.insert(text, hashes);
         }
         // What attributes there are is found out on the query thread.
-        Ok(Opened(Asked { view, near: patterns, is_plain: self.is_plain, attributes: None, waiting: Waiting::default() }))
+        Ok(Opened(Asked { view, near: patterns, is_plain: self.is_plain, attributes: None }, context))
     }
 }
 
 /// What is asked next on a query thread, where fetchers may block.
-struct Opened(Asked);
+struct Opened(Asked, WorkContext);
 
 impl Opened {
-    async fn work<T, F>(mut self, work: F) -> Result<T, LogQlError>
+    async fn work<T, F>(self, work: F) -> Result<T, LogQlError>
     where
         T: Send + 'static,
         F: FnOnce(&Asked) -> Result<T, LogQlError> + Send + 'static,
     {
-        // Dropped with this call, if whoever asked hangs up.
-        let _waits = self.0.waiting.guard();
-        let worked = tokio::task::spawn_blocking(move || {
-            self.0.attributes = query::attribute_names(self.0.view.namespaces())?;
-            work(&self.0)
-        });
-        worked.await.map_err(|_| AnswerError::Thread { what: "answer a query of LogQL" })?
+        let Self(mut asked, context) = self;
+        let work = move || {
+            asked.attributes = query::attribute_names(asked.view.namespaces())?;
+            work(&asked)
+        };
+        let worked = context.run(async { usage::spawn_blocking(work).await }).await?;
+        context.end_turn();
+        worked.map_err(|_| AnswerError::Thread { what: "answer a query of LogQL" })?
     }
 }
 

@@ -1,6 +1,6 @@
 //! What an indexer tells of its work: counters that it keeps as it goes, and what it knows when somebody asks.
 //!
-//! Labels have few values, and a namespace is never one: a cluster has thousands. What is deliberately not here: the port (`siltstone-metrics`), and
+//! Labels have few values; what is told by namespace is in `usage`. What is deliberately not here: the port (`siltstone-metrics`), and
 //! the counters of the object store, which `siltstone-node` has.
 
 mod calls;

@@ -28,6 +28,7 @@ pub use step::choose_step_ns;
 
 pub use siltstone_vector::Metric;
 
+use crate::usage::LimitError;
 use crate::view::{NamespaceView, ViewError};
 use siltstone_core::{ErrorKind, with_causes};
 use siltstone_query::{Expr, TimeRange};
@@ -53,6 +54,12 @@ pub enum QueryError {
     /// Rows could not be had.
     #[error(transparent)]
     View(#[from] ViewError),
+}
+
+impl From<LimitError> for QueryError {
+    fn from(error: LimitError) -> Self {
+        Self::View(error.into())
+    }
 }
 
 impl QueryError {

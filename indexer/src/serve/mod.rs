@@ -193,7 +193,7 @@ fn services(
 ) -> (Routes, Router) {
     let refused = Refused::new(clock.clone());
     let metadata = indexer.views().metadata().clone();
-    let answers = Answers::new(indexer.views().clone(), indexer.models().clone(), clock.clone());
+    let answers = Answers::new(indexer.views().clone(), indexer.models().clone(), clock.clone()).with_usage(indexer.usage().clone());
     let asks = indexer.roles().check(Role::Search).map(|()| Loki {
         logql: LogQlAnswers::new(answers.clone()),
         answers: answers.clone(),

@@ -1,5 +1,6 @@
 //! Why a view can't be opened or read.
 
+use crate::usage::LimitError;
 use siltstone_core::{BatchId, ChunkId, CommitToken, ErrorKind, ModelId, NamespaceId, PackId, RowAddress, SegmentId, VectorIndexId, VectorSetId};
 use siltstone_format::vectors::PatternVectorsError;
 use siltstone_format::{DecodeError, RowsError};
@@ -43,6 +44,9 @@ pub enum ViewError {
         /// What they may have.
         bytes_max: u64,
     },
+    /// The query was stopped.
+    #[error(transparent)]
+    Limit(#[from] LimitError),
     /// Other queries hold the memory that this one needs.
     #[error("open a view: other queries take the {} MiB of memory that this one needs, for {waited_ms} ms now; try again", bytes >> 20)]
     Busy {
@@ -50,6 +54,12 @@ pub enum ViewError {
         bytes: u64,
         /// How long it waited.
         waited_ms: u64,
+    },
+    /// The answers that are being made take too much together.
+    #[error("answer: long answers take all of the {} MiB that the server has for them (--memory); try again, or ask for fewer entries", bytes_max >> 20)]
+    ManyAnswers {
+        /// What they may have.
+        bytes_max: u64,
     },
     /// An object can't be read.
     #[error("read {what}: {source}")]
@@ -214,7 +224,8 @@ impl ViewError {
             Self::Metadata(error) => error.kind(),
             Self::Behind { .. } | Self::Stopping => ErrorKind::Unavailable,
             Self::TooLarge { .. } | Self::LongAnswer { .. } => ErrorKind::Exhausted,
-            Self::Busy { .. } => ErrorKind::Throttled,
+            Self::Limit(error) => error.kind(),
+            Self::Busy { .. } | Self::ManyAnswers { .. } => ErrorKind::Throttled,
             Self::Store { source, .. } => match source.kind() {
                 // An object that the manifest names is gone: that is damage, not a wrong question.
                 ErrorKind::NotFound | ErrorKind::InvalidInput => ErrorKind::Corrupt,

@@ -4,6 +4,7 @@
 //! cache has a bound of its own.
 
 use super::{Held, ViewError};
+use crate::usage::WorkContext;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use siltstone_core::{Entry, NamespaceId, SegmentId};
@@ -25,6 +26,8 @@ pub(super) enum PinId {
 pub(super) struct Pins {
     bytes_max: u64,
     answer_bytes_max: u64,
+    /// Of all answers that are being made.
+    answer_bytes: AtomicU64,
     state: Mutex<State>,
     freed: Notify,
 }
@@ -40,36 +43,50 @@ struct State {
 pub(super) struct Pinned {
     pins: Arc<Pins>,
     ids: Vec<PinId>,
+    bytes: u64,
     read: AtomicU64,
 }
 
 impl Pinned {
     /// What was read is on its way: the next part of the answer has all the room.
     pub(super) fn begin_part(&self) {
-        self.read.store(0, Ordering::Relaxed);
+        self.pins.answer_bytes.fetch_sub(self.read.swap(0, Ordering::Relaxed), Ordering::Relaxed);
     }
 
     /// An entry becomes part of the answer.
     ///
     /// # Errors
-    /// [`ViewError::LongAnswer`] where that gets too long.
+    /// [`ViewError::LongAnswer`] where that gets too long, [`ViewError::ManyAnswers`] where all together do, [`ViewError::Limit`].
     pub(super) fn read(&self, entry: &Entry) -> Result<(), ViewError> {
         let bytes = (entry.body.len() + ENTRY_BYTES) as u64;
         let bytes_max = self.pins.answer_bytes_max;
-        if self.read.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes) > bytes_max {
+        let [of_all, own] = [&self.pins.answer_bytes, &self.read].map(|sum| sum.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes));
+        if own > bytes_max {
             return Err(ViewError::LongAnswer { bytes_max });
         }
-        Ok(())
+        let bytes_max = bytes_max.saturating_mul(LONG_ANSWERS_MAX);
+        if own > SHORT_ANSWER_BYTES && of_all > bytes_max {
+            return Err(ViewError::ManyAnswers { bytes_max });
+        }
+        let context = WorkContext::current();
+        context.check_memory(self.bytes.saturating_add(own))?;
+        Ok(context.read_rows(1)?)
     }
 }
 
 /// What an entry takes beside its body.
 const ENTRY_BYTES: usize = 256;
 
+/// All answers together may be as long as so many of the longest.
+const LONG_ANSWERS_MAX: u64 = 3;
+
+/// An answer up to this size is never refused for what others take: the queue bounds how many there are.
+const SHORT_ANSWER_BYTES: u64 = 2 << 20;
+
 impl Pins {
     /// Lets queries hold so many bytes open together, and each read entries of so many.
     pub(super) fn new(bytes_max: u64, answer_bytes_max: u64) -> Self {
-        Self { bytes_max, answer_bytes_max, state: Mutex::default(), freed: Notify::new() }
+        Self { bytes_max, answer_bytes_max, answer_bytes: AtomicU64::new(0), state: Mutex::default(), freed: Notify::new() }
     }
 
     /// What is held now.
@@ -86,6 +103,7 @@ impl Pins {
         if bytes > self.bytes_max {
             return Err(ViewError::TooLarge { bytes, bytes_max: self.bytes_max });
         }
+        WorkContext::current().check_memory(bytes)?;
         let room = async {
             loop {
                 // Before the look: what is freed after it wakes us.
@@ -98,7 +116,7 @@ impl Pins {
         };
         let waited_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
         tokio::time::timeout(wait, room).await.map_err(|_| ViewError::Busy { bytes, waited_ms })?;
-        Ok(Pinned { pins: self.clone(), ids: wanted.into_iter().map(|(id, _)| id).collect(), read: AtomicU64::new(0) })
+        Ok(Pinned { pins: self.clone(), ids: wanted.into_iter().map(|(id, _)| id).collect(), bytes, read: AtomicU64::new(0) })
     }
 }
 
@@ -118,6 +136,7 @@ impl State {
 
 impl Drop for Pinned {
     fn drop(&mut self) {
+        self.begin_part();
         let mut state = self.pins.state.lock();
         for id in &self.ids {
             if let Some((holders, bytes)) = state.held.get_mut(id) {
@@ -169,6 +188,20 @@ mod tests {
         let _held = pins.pin(segments(&[1, 2]), WAIT).await.expect("it fits");
         assert!(matches!(pins.pin(segments(&[3, 4]), WAIT).await, Err(ViewError::Busy { .. })));
         pins.pin(segments(&[1, 3]), WAIT).await.expect("what was refused holds nothing");
+    }
+
+    #[tokio::test]
+    async fn long_answers_are_bounded_together_and_short_ones_still_pass() {
+        let pins = Arc::new(Pins::new(30, 3 << 20));
+        let answer = async |bytes: usize| {
+            let pinned = pins.pin(Vec::new(), WAIT).await?;
+            pinned.read(&Entry { body: vec![0; bytes - ENTRY_BYTES], ..Entry::default() }).map(|()| pinned)
+        };
+        let mut held = vec![answer(3 << 20).await, answer(3 << 20).await, answer(3 << 20).await];
+        assert!(held.iter().all(Result::is_ok) && answer(1_000).await.is_ok());
+        assert!(matches!(answer(3 << 20).await, Err(ViewError::ManyAnswers { .. })));
+        held.pop();
+        assert!(answer(3 << 20).await.is_ok());
     }
 
     #[tokio::test]

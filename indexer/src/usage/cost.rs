@@ -1,0 +1,125 @@
+//! What work costs, in whole numbers: sums are exact, also of a cost that was split. Pure.
+
+use std::ops::{AddAssign, Index};
+
+/// What work is for.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub enum WorkKind {
+    /// Queries, their parts for peers, and tails.
+    Query,
+    /// Taking entries in, until they are durable.
+    Ingest,
+    /// Sealing.
+    Seal,
+    /// Merging, and building old segments anew.
+    Merge,
+    /// Indexes over vectors of entries.
+    Index,
+    /// Vectors of patterns.
+    Embed,
+    /// Retention.
+    Expire,
+    /// Garbage collection.
+    Gc,
+    /// Requests to the object store outside of all these, such as the probes of its health.
+    Other,
+}
+
+impl WorkKind {
+    /// Every kind.
+    pub const ALL: [Self; 9] = [Self::Query, Self::Ingest, Self::Seal, Self::Merge, Self::Index, Self::Embed, Self::Expire, Self::Gc, Self::Other];
+
+    /// As a label.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Query => "query",
+            Self::Ingest => "ingest",
+            Self::Seal => "seal",
+            Self::Merge => "merge",
+            Self::Index => "index",
+            Self::Embed => "embed",
+            Self::Expire => "expire",
+            Self::Gc => "gc",
+            Self::Other => "other",
+        }
+    }
+}
+
+/// What is counted. Requests are told apart as S3 prices them.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Resource {
+    /// Nanoseconds of a processor.
+    CpuNs,
+    /// Rows that queries read.
+    Rows,
+    /// GET and HEAD.
+    GetRequests,
+    /// PUT and LIST.
+    PutRequests,
+    /// DELETE.
+    DeleteRequests,
+    /// Bytes from the object store.
+    ReadBytes,
+    /// Bytes to the object store.
+    WrittenBytes,
+}
+
+impl Resource {
+    /// Every resource.
+    pub const ALL: [Self; 7] =
+        [Self::CpuNs, Self::Rows, Self::GetRequests, Self::PutRequests, Self::DeleteRequests, Self::ReadBytes, Self::WrittenBytes];
+}
+
+/// An amount of each resource: `cost[Resource::CpuNs]`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Cost(pub(super) [u64; Resource::ALL.len()]);
+
+impl Cost {
+    pub(super) fn of(resource: Resource, amount: u64) -> Self {
+        Self(Resource::ALL.map(|other| if other == resource { amount } else { 0 }))
+    }
+
+    /// Parts by weight whose sum is the whole. `phase`, a fraction of 2^64, decides who gets what can't be divided: over evenly spread phases
+    /// everybody pays their share of single requests, too.
+    pub(super) fn split(self, weights: impl Iterator<Item = u64> + Clone, phase: u64) -> impl Iterator<Item = Self> {
+        // Small enough that no product below overflows.
+        let weights = weights.map(|weight| u128::from(weight.clamp(1, 1 << 40)));
+        let total: u128 = weights.clone().sum();
+        let offset = (total * u128::from(phase)) >> 64;
+        let up_to = move |amount: u64, weight: u128| ((u128::from(amount) * weight + offset) / total) as u64;
+        weights.scan(0, move |sum, weight| {
+            let before = std::mem::replace(sum, *sum + weight);
+            Some(Self(self.0.map(|amount| up_to(amount, *sum) - up_to(amount, before))))
+        })
+    }
+}
+
+impl Index<Resource> for Cost {
+    type Output = u64;
+
+    fn index(&self, resource: Resource) -> &u64 {
+        &self.0[resource as usize]
+    }
+}
+
+impl AddAssign for Cost {
+    fn add_assign(&mut self, more: Self) {
+        self.0.iter_mut().zip(more.0).for_each(|(sum, more)| *sum = sum.saturating_add(more));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn the_parts_of_a_cost_add_up_to_it(cost: [u64; 7], weights in prop::collection::vec(prop_oneof![0..9u64, any::<u64>()], 1..20), phase: u64) {
+            let mut sum = Cost::default();
+            Cost(cost).split(weights.iter().copied(), phase).for_each(|part| sum += part);
+            prop_assert_eq!(sum, Cost(cost));
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! What a query may take, and what all work costs.
+//!
+//! Every query, write and step of a job runs under a [`WorkContext`], which the running task or thread carries (`current`). It stops a query at its
+//! `limits`, holds its turn in the `queue`, and sums up its [`Cost`], which goes to the `ledger` when the work has ended. What is deliberately not
+//! here: prices, and the memory that queries hold together (`view`).
+
+mod context;
+mod cost;
+mod current;
+mod ledger;
+mod limits;
+mod metrics;
+mod queue;
+mod store;
+
+pub use context::WorkContext;
+pub use cost::{Cost, Resource, WorkKind};
+pub use current::{charge, check, spawn, spawn_blocking};
+pub use ledger::{NamespaceUsage, UsageReport};
+pub use limits::{LimitError, QueryLimits};
+
+use ledger::Ledger;
+use parking_lot::Mutex;
+use queue::FairQueue;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How work is limited and counted.
+#[derive(Clone, Copy, Debug)]
+pub struct UsageConfig {
+    /// What a query may take.
+    pub limits: QueryLimits,
+    /// The pool of processes that this one belongs to.
+    pub pool: &'static str,
+    /// So many namespaces have metrics of their own.
+    pub metric_namespaces_max: usize,
+}
+
+impl Default for UsageConfig {
+    fn default() -> Self {
+        Self { limits: QueryLimits::default(), pool: "default", metric_namespaces_max: 100 }
+    }
+}
+
+/// The limits and the accounts of one process. Cheap to clone.
+#[derive(Clone)]
+pub struct Usage(Arc<Shared>);
+
+struct Shared {
+    config: UsageConfig,
+    queue: Arc<FairQueue>,
+    ledger: Mutex<Ledger>,
+}
+
+impl Default for Usage {
+    fn default() -> Self {
+        Self::new(UsageConfig::default())
+    }
+}
+
+impl Usage {
+    /// Nothing is counted yet.
+    #[must_use]
+    pub fn new(config: UsageConfig) -> Self {
+        let queue = FairQueue::new(config.limits.running_max, config.limits.waiting_max);
+        Self(Arc::new(Shared { config, queue, ledger: Mutex::new(Ledger::new(Instant::now())) }))
+    }
+
+    /// The context of a query whose time begins now.
+    #[must_use]
+    pub fn query(&self) -> WorkContext {
+        WorkContext::of_query(self, None)
+    }
+
+    /// Runs a part of a peer's query. It is not queued: the query has its turn at the peer, and two full queues would wait for each other.
+    ///
+    /// # Errors
+    /// [`LimitError`]
+    pub async fn run_part<F: Future>(&self, namespace: &str, time_left: Option<Duration>, part: F) -> Result<F::Output, LimitError> {
+        let context = WorkContext::of_query(self, time_left);
+        context.share_among([(namespace, 1)]);
+        context.run(part).await
+    }
+
+    /// What the work that has ended has cost since the process started.
+    #[must_use]
+    pub fn report(&self) -> UsageReport {
+        self.0.ledger.lock().report(self.0.config.pool, Instant::now())
+    }
+
+    fn book(&self, kind: WorkKind, shares: &[(String, u64)], cost: Cost) {
+        self.0.ledger.lock().book(kind, shares, cost, Instant::now());
+    }
+}
+
+#[cfg(test)]
+#[path = "usage_test.rs"]
+mod tests;

@@ -1,0 +1,73 @@
+//! Contexts over tasks and threads.
+
+use super::*;
+use cpu_time::ThreadTime;
+use tokio::sync::oneshot;
+
+/// Works until it is told to stop.
+fn spin() -> LimitError {
+    let began = std::time::Instant::now();
+    loop {
+        if let Err(reason) = check() {
+            return reason;
+        }
+        assert!(began.elapsed() < Duration::from_secs(60), "it was never stopped");
+        std::thread::yield_now();
+    }
+}
+
+#[tokio::test]
+async fn a_dropped_query_stops_its_thread_and_keeps_its_turn_until_then() {
+    let usage = Usage::default();
+    let ((began, has_begun), (go_on, may_go_on)) = (oneshot::channel(), oneshot::channel());
+    let query = usage.query().run(async move {
+        WorkContext::current().wait_for_turn().await.unwrap();
+        began.send(spawn_blocking(move || may_go_on.blocking_recv().map(|()| spin()))).unwrap();
+        std::future::pending::<()>().await;
+    });
+    let thread = tokio::select! {
+        ended = query => panic!("{ended:?}"),
+        thread = has_begun => thread.unwrap(),
+    };
+    assert_eq!(usage.0.queue.load(), (1, 0));
+    go_on.send(()).unwrap();
+    assert_eq!(thread.await.unwrap(), Ok(LimitError::Cancelled));
+    assert_eq!(usage.0.queue.load(), (0, 0));
+}
+
+#[tokio::test]
+async fn past_its_time_a_query_ends_whether_it_works_or_waits() {
+    let timeout = Duration::from_millis(20);
+    let usage = Usage::new(UsageConfig { limits: QueryLimits { timeout, ..QueryLimits::default() }, ..UsageConfig::default() });
+    assert_eq!(usage.query().enter(|| spawn_blocking(spin)).await.unwrap(), LimitError::Time { timeout });
+    assert_eq!(usage.run_part("shop", None, std::future::pending::<()>()).await, Err(LimitError::Time { timeout }));
+    assert_eq!(check(), Ok(()), "the thread is nobody's afterwards");
+}
+
+#[test]
+fn processor_time_goes_to_the_innermost_context_alone() {
+    const BURN: Duration = Duration::from_millis(5);
+    let usage = Usage::default();
+    let (outer, inner, began) = (usage.begin(WorkKind::Seal), usage.begin(WorkKind::Seal), ThreadTime::now());
+    outer.enter(|| {
+        inner.enter(|| {
+            let began = ThreadTime::now();
+            while began.elapsed() < BURN {}
+        });
+    });
+    let [outer, inner] = [outer, inner].map(|context| Duration::from_nanos(context.cost()[Resource::CpuNs]));
+    assert!(inner >= BURN && outer + inner <= began.elapsed(), "{outer:?} {inner:?}");
+    assert_eq!(Duration::from_nanos(usage.report().totals[&WorkKind::Seal][Resource::CpuNs]), outer + inner);
+}
+
+#[test]
+fn of_thousands_of_namespaces_the_busiest_have_series() {
+    let usage = Usage::default();
+    for number in 1..=3_000 {
+        usage.book(WorkKind::Query, &[(format!("team-{number}"), 1)], Cost::of(Resource::CpuNs, number));
+    }
+    let families = usage.metrics();
+    let series: Vec<_> = families.iter().filter(|family| family.name().contains("namespace_usage")).flat_map(|family| family.get_metric()).collect();
+    assert_eq!((series.len(), usage.report().namespaces.len()), (100, 3_000));
+    assert!(series.iter().all(|series| series.get_counter().get_value() > 2_900.0));
+}
