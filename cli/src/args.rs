@@ -5,7 +5,7 @@ mod limits;
 mod process;
 mod token;
 
-pub(crate) use limits::LimitArgs;
+pub(crate) use limits::{LimitArgs, parse_duration};
 pub(crate) use process::{AccessArg, DemoArgs, DevArgs, IndexerArgs, PortArgs, TuningArgs};
 pub(crate) use token::TokenArgs;
 
@@ -58,6 +58,8 @@ pub(crate) enum Command {
     Explain(CountArgs),
     /// Shows what a server holds, namespace by namespace.
     Status(StatusArgs),
+    /// Sends queries and writes at a rising rate, and shows how many a second are answered in time.
+    Load(crate::commands::load::LoadArgs),
     /// Shows and sets how long entries are kept: for all namespaces, and for single ones.
     Retention(crate::commands::retention::RetentionArgs),
     /// Shows and changes the models that search by meaning uses.

@@ -8,6 +8,7 @@ pub(crate) mod import;
 pub(crate) mod indexer;
 #[cfg(feature = "kubernetes")]
 pub(crate) mod kubectl;
+pub(crate) mod load;
 pub(crate) mod model;
 mod place;
 pub(crate) mod query;

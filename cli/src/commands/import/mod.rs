@@ -14,7 +14,7 @@ mod streams;
 pub(crate) use args::ImportArgs;
 pub(crate) use patience::{Patience, Stop};
 pub(crate) use progress::Progress;
-pub(crate) use send::{Ended, Sent, Way, send_source};
+pub(crate) use send::{Ended, Sent, Way, send_source, wire_entry};
 pub(crate) use shards::ImportCommand;
 
 use crate::args::ServerArgs;

@@ -304,7 +304,7 @@ async fn deliver(client: &Client, patience: &Patience, request: WriteRequest) ->
     })
 }
 
-fn wire_entry(entry: Entry) -> LogEntry {
+pub(crate) fn wire_entry(entry: Entry) -> LogEntry {
     let attribute = |(name, value): (String, Value)| {
         use v1::value::Kind;
         let kind = match value {

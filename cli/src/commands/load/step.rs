@@ -1,0 +1,153 @@
+//! One step: requests at a steady rate, and how late their answers come.
+
+use crate::output::printable;
+use hdrhistogram::Histogram;
+use std::time::Duration;
+use tokio::task::{JoinError, JoinSet};
+use tokio::time::{Instant, sleep_until, timeout_at};
+use tonic::Status;
+
+/// Requests that are under way at most. One that is due beyond these has failed: to wait for room would close the loop.
+const IN_FLIGHT_MAX: usize = 10_000;
+
+/// When requests are due, and what is expected of them.
+#[derive(Clone, Copy)]
+pub(super) struct Schedule {
+    pub(super) rate: f64,
+    pub(super) length: Duration,
+    pub(super) timeout: Duration,
+    pub(super) p99_max: Duration,
+}
+
+/// What became of the reads or of the writes of a step.
+pub(super) struct Measured {
+    pub(super) schedule: Schedule,
+    pub(super) requests: u64,
+    answered: u64,
+    /// Until the last answer: a backlog is not served for free.
+    elapsed: Duration,
+    latencies_us: Histogram<u64>,
+    /// How late this program itself was with a request, at worst.
+    pub(super) send_lag_max: Duration,
+    pub(super) first_error: Option<String>,
+}
+
+impl Measured {
+    /// Sends for the schedule's length, and waits for what is under way then. Ends within length and timeout, whatever the rate.
+    pub(super) async fn of<F>(schedule: Schedule, mut next_call: impl FnMut() -> F) -> Self
+    where
+        F: Future<Output = Result<(), Status>> + Send + 'static,
+    {
+        let Schedule { rate, length, timeout, .. } = schedule;
+        let requests = (rate * length.as_secs_f64()).ceil() as u64;
+        let latencies_us = Histogram::new_with_max(u64::MAX, 3).expect("three digits are within its range");
+        let mut measured = Self { schedule, requests, answered: 0, elapsed: length, latencies_us, send_lag_max: Duration::ZERO, first_error: None };
+        let (start, mut calls) = (Instant::now(), JoinSet::new());
+        let offset_of = |request: u64| Duration::from_secs_f64(request as f64 / rate);
+        for due in (0..requests).map(|request| start + offset_of(request)) {
+            sleep_until(due).await;
+            measured.send_lag_max = measured.send_lag_max.max(due.elapsed());
+            while let Some(ended) = calls.try_join_next() {
+                measured.record(ended);
+            }
+            if due.elapsed() >= timeout {
+                measured.note_error("this program can't send so fast");
+                break;
+            }
+            if calls.len() >= IN_FLIGHT_MAX {
+                measured.note_error("too many requests are under way");
+                continue;
+            }
+            let call = timeout_at(due + timeout, next_call());
+            calls.spawn(async move { (call.await.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer within --timeout"))), due.elapsed()) });
+        }
+        while let Some(ended) = calls.join_next().await {
+            measured.record(ended);
+        }
+        measured.elapsed = start.elapsed().max(offset_of(requests));
+        sleep_until(start + length).await;
+        measured
+    }
+
+    fn record(&mut self, ended: Result<(Result<(), Status>, Duration), JoinError>) {
+        let Ok((answer, latency)) = ended else { return self.note_error("the task of a request ended early") };
+        self.latencies_us.saturating_record(u64::try_from(latency.as_micros()).unwrap_or(u64::MAX));
+        match answer {
+            Ok(()) => self.answered += 1,
+            Err(status) if status.message().is_empty() => self.note_error(status.code().description()),
+            Err(status) => self.note_error(status.message()),
+        }
+    }
+
+    fn note_error(&mut self, message: &str) {
+        self.first_error.get_or_insert_with(|| printable(message.as_bytes()));
+    }
+
+    pub(super) const fn failed(&self) -> u64 {
+        self.requests - self.answered
+    }
+
+    pub(super) fn answered_per_s(&self) -> f64 {
+        self.answered as f64 / self.elapsed.as_secs_f64()
+    }
+
+    pub(super) fn latency(&self, quantile: f64) -> Duration {
+        Duration::from_micros(self.latencies_us.value_at_quantile(quantile))
+    }
+}
+
+/// One rate of the run.
+pub(super) struct Step {
+    pub(super) rate: f64,
+    pub(super) reads: Option<Measured>,
+    pub(super) writes: Option<Measured>,
+}
+
+impl Step {
+    /// What was sent, by name. The first is what rises.
+    pub(super) fn parts(&self) -> impl Iterator<Item = (&'static str, &Measured)> {
+        [("reads", &self.reads), ("writes", &self.writes)].into_iter().filter_map(|(name, part)| Some((name, part.as_ref()?)))
+    }
+
+    pub(super) fn holds(&self) -> bool {
+        self.parts().all(|(_, part)| part.failed() == 0 && part.latency(0.99) <= part.schedule.p99_max)
+    }
+
+    pub(super) fn first_error(&self) -> Option<&str> {
+        self.parts().find_map(|(_, part)| part.first_error.as_deref())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::Arc;
+
+    const SECOND: Duration = Duration::from_secs(1);
+    const SCHEDULE: Schedule = Schedule { rate: 100.0, length: SECOND, timeout: Duration::from_secs(5), p99_max: SECOND };
+
+    #[tokio::test(start_paused = true)]
+    async fn a_server_at_half_the_rate_shows_its_backlog_and_its_own_rate() {
+        let server = Arc::new(tokio::sync::Mutex::new(()));
+        let serve = async |server: Arc<tokio::sync::Mutex<()>>| {
+            let _one_at_a_time = server.lock().await;
+            tokio::time::sleep(SECOND / 50).await;
+            Ok(())
+        };
+        let measured = Measured::of(SCHEDULE, || serve(server.clone())).await;
+        assert_eq!((measured.requests, measured.failed()), (100, 0));
+        assert!((47.0..=50.0).contains(&measured.answered_per_s()) && measured.latency(0.5) >= SECOND / 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn latency_counts_from_when_a_request_was_due_though_the_sender_stalls() {
+        let (measured, ()) = tokio::join!(Measured::of(SCHEDULE, || async { Ok(()) }), tokio::time::advance(2 * SECOND));
+        assert!(measured.failed() == 0 && measured.latency(0.5) >= SECOND && measured.send_lag_max >= SECOND);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_step_ends_where_nothing_is_answered_and_holds_a_bounded_number_of_requests() {
+        let measured = Measured::of(Schedule { rate: 12_000.0, ..SCHEDULE }, std::future::pending).await;
+        assert_eq!((measured.failed(), measured.latencies_us.len()), (12_000, IN_FLIGHT_MAX as u64));
+    }
+}

@@ -1,0 +1,79 @@
+//! The entries of a run: the beginning of a file, again and again.
+
+use crate::client::Client;
+use crate::commands::import::wire_entry;
+use crate::failure::Failure;
+use siltstone_import::{ImportOptions, ImportSource, Input};
+use siltstone_proto::v1::{LogEntry, WriteRequest};
+use std::path::Path;
+use std::sync::Arc;
+use tokio::sync::Semaphore;
+use tonic::Status;
+
+/// So much of the file is kept in memory, and so much is under way at most.
+const FILE_BYTES_MAX: u64 = 64 << 20;
+const IN_FLIGHT_BYTES_MAX: usize = 256 << 20;
+
+/// Writes have keys, so that the client may repeat them. A producer may have 64 under way.
+const PRODUCERS: u64 = 32;
+
+/// Stands for the namespace of entries that name none, until they are sent. No namespace has such a name.
+const UNNAMED: &str = "--namespace";
+
+pub(super) struct Writes {
+    entries: Vec<LogEntry>,
+    namespaces: Vec<String>,
+    batch: usize,
+    /// Of this run alone: an earlier run's keys would make duplicates of everything.
+    producer: String,
+    sent: u64,
+    room: Arc<Semaphore>,
+    batch_bytes: u32,
+}
+
+impl Writes {
+    pub(super) fn open(path: &Path, namespaces: &[String], batch: usize, now_ns: i64) -> Result<Self, Failure> {
+        let wrong = |reason: &dyn std::fmt::Display| Failure::usage(format!("read --writes {}: {reason}", path.display()));
+        let options = ImportOptions { namespace: UNNAMED.to_owned(), now_ns: Some(now_ns), ..ImportOptions::default() };
+        let mut source = ImportSource::open(Input::File(path.to_owned()), &options, &mut |_| {}).map_err(|error| wrong(&error))?;
+        let (mut entries, mut bytes) = (Vec::new(), 0);
+        while bytes < FILE_BYTES_MAX
+            && let Some(read) = source.next_batch().map_err(|error| wrong(&error))?
+        {
+            bytes += read.bytes_read + (read.entries.len() * size_of::<LogEntry>()) as u64;
+            entries.extend(read.entries.into_iter().map(wire_entry));
+        }
+        if namespaces.is_empty() && entries.iter().any(|entry| entry.namespace == UNNAMED) {
+            return Err(wrong(&"it has entries without a namespace; name one with --namespace"));
+        }
+        let entry_bytes = bytes.checked_div(entries.len() as u64).ok_or_else(|| wrong(&"it has no entries"))?;
+        let (producer, room) = (format!("load-{now_ns:x}-{}", std::process::id()), Arc::new(Semaphore::new(IN_FLIGHT_BYTES_MAX)));
+        let batch_bytes = u32::try_from(entry_bytes * batch as u64).unwrap_or(u32::MAX);
+        Ok(Self { entries, namespaces: namespaces.to_vec(), batch, producer, sent: 0, room, batch_bytes })
+    }
+
+    pub(super) fn next_call(&mut self, client: &Client, now_ns: i64) -> impl Future<Output = Result<(), Status>> + use<> {
+        let request = self.room.clone().try_acquire_many_owned(self.batch_bytes).map(|room| (room, self.next_request(now_ns)));
+        let mut ingest = client.ingest();
+        async move {
+            let (_room, request) = request.map_err(|_| Status::resource_exhausted("too many bytes of writes are under way"))?;
+            let refusal = ingest.write(request).await?.into_inner().refusals.pop();
+            refusal.map_or(Ok(()), |refusal| Err(Status::invalid_argument(refusal.message)))
+        }
+    }
+
+    fn next_request(&mut self, now_ns: i64) -> WriteRequest {
+        let number = self.sent;
+        self.sent += 1;
+        let first = number as usize * self.batch;
+        let entries = (first..first + self.batch).map(|at| {
+            let mut entry = LogEntry { timestamp_ns: Some(now_ns), ..self.entries[at % self.entries.len()].clone() };
+            if entry.namespace == UNNAMED {
+                entry.namespace.clone_from(&self.namespaces[number as usize % self.namespaces.len()]);
+            }
+            entry
+        });
+        let producer = format!("{}-{}", self.producer, number % PRODUCERS);
+        WriteRequest { producer, sequence: number / PRODUCERS + 1, entries: entries.collect(), ..WriteRequest::default() }
+    }
+}

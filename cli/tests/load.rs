@@ -1,0 +1,40 @@
+//! `siltstone load` against a real server.
+
+use crate::support::{Server, text};
+use serde_json::Value;
+
+#[test]
+fn a_run_sends_what_it_says_and_ends_at_the_knee() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(&dir.path().join("data"), &[]);
+    let file = |name: &str, content: &str| {
+        std::fs::write(dir.path().join(name), content).unwrap();
+        dir.path().join(name).display().to_string()
+    };
+    let reads = file("reads", "order\n{\"call\": \"count\", \"since\": \"1h\"}\n{\"call\": \"histogram\"}\n{\"call\": \"patterns\"}\n");
+    let writes = file("writes.log", "order 1 placed\norder 2 placed\n");
+    let load = |files: &[&str], flags: &str| {
+        let flags = format!("load --step 250ms --rate 40 --batch 3 --timeout 1m --write-p99 1m {flags}");
+        server.cli(&flags.split(' ').chain(files.iter().copied()).collect::<Vec<_>>())
+    };
+
+    let drawn = load(&["--writes", &writes], "-n shop -n bank --steps 1");
+    assert!(drawn.status.success() && text(&drawn.stdout).contains('█') && text(&drawn.stdout).contains("writes a second"), "{drawn:?}");
+
+    let mixed = load(&["--reads", &reads, "--writes", &writes], "-n shop --write-rate 8 --steps 3 --p99 1m -o json");
+    let report: Value = serde_json::from_slice(&mixed.stdout).unwrap();
+    let sent = |part: &str| report["steps"].as_array().unwrap().iter().map(|step| step[part]["requests"].as_u64().unwrap()).collect::<Vec<_>>();
+    assert_eq!((sent("reads"), sent("writes")), (vec![10, 12, 15], vec![2, 2, 2]));
+    assert!(report["best"] == report["steps"][2] && report["past_knee"] == false, "{report}");
+    for (namespace, writes) in [("shop", 5 + 6), ("bank", 5)] {
+        let counted: Value = serde_json::from_str(&server.ok(&["count", "-n", namespace, "order", "-o", "json"])).unwrap();
+        assert_eq!(counted["count"], 3 * writes);
+    }
+
+    for (flags, reason) in [("-n shop --p99 1ns -o json", "lower --rate"), ("-n shpo --p99 1m -o json", "there is no namespace")] {
+        let missed = load(&["--reads", &reads], flags);
+        let report: Value = serde_json::from_slice(&missed.stdout).unwrap();
+        assert!(report["steps"].as_array().unwrap().len() == 2 && report["best"].is_null(), "{report}");
+        assert!(missed.status.code() == Some(1) && text(&missed.stderr).contains(reason), "{missed:?}");
+    }
+}
