@@ -1,0 +1,189 @@
+#!/usr/bin/env python3
+"""Queries a second of one indexer and of three, each held to a part of a core, by `siltstone load`.
+
+Needs Linux and the right to make control groups. SILTSTONE_PROGRAM names the program. Exits with 1 below the bar.
+"""
+
+import argparse
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.request
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+PROGRAM = os.environ.get("SILTSTONE_PROGRAM", "target/release/siltstone")
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("SILTSTONE_")} | {"AWS_EC2_METADATA_DISABLED": "true"}
+NAMESPACES = ["shop", "payments", "platform", "kube-system", "observability", "analytics"]
+RATIO_MIN = 2.5
+GROWTH = 1.19
+# The period that Kubernetes gives to a limit of CPU.
+PERIOD_US = 100_000
+ANY_PORT = "127.0.0.1:0"
+
+
+@dataclass
+class Indexer:
+    pid: int
+    grpc: str
+    metrics: str
+
+    def cpu_s(self) -> float:
+        fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+    def metric(self, name: str) -> float:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{self.metrics}/metrics", timeout=30) as answer:
+            lines = answer.read().decode().splitlines()
+        return sum(float(line.split()[-1]) for line in lines if line.replace("{", " ").startswith(f"siltstone_indexer_{name} "))
+
+
+def run(*arguments: object, check: bool = True) -> str:
+    ended = subprocess.run([PROGRAM, *map(str, arguments)], env=ENVIRONMENT, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    if ended.returncode != 0 and (check or not ended.stdout):
+        sys.exit(ended.stderr)
+    return ended.stdout
+
+
+@contextmanager
+def serving(*arguments: object, cgroup: Path | None = None) -> Iterator[tuple[int, str]]:
+    """A process that has printed its first line. It starts inside its control group, and sizes its threads by that, as in a pod."""
+    enter = ["sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', str(cgroup)] if cgroup else []
+    with subprocess.Popen([*enter, PROGRAM, *map(str, arguments)], env=ENVIRONMENT, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            assert process.stdout
+            yield process.pid, process.stdout.readline() or sys.exit(f"siltstone {arguments[0]} did not start")
+        finally:
+            process.terminate()
+            try:
+                process.wait(10)
+            except subprocess.TimeoutExpired:
+                process.kill()
+
+
+@contextmanager
+def cpu_group(name: str) -> Iterator[Path]:
+    root = Path("/sys/fs/cgroup")
+    group = (root if (root / "cgroup.controllers").exists() else root / "cpu") / f"siltstone-scaling-{os.getpid()}-{name}"
+    group.mkdir()
+    try:
+        yield group
+    finally:
+        group.rmdir()
+
+
+def hold(group: Path, cores: float) -> None:
+    quota_us = round(cores * PERIOD_US)
+    if (group / "cpu.cfs_quota_us").exists():
+        (group / "cpu.cfs_period_us").write_text(str(PERIOD_US))
+        (group / "cpu.cfs_quota_us").write_text(str(quota_us))
+    else:
+        (group / "cpu.max").write_text(f"{quota_us} {PERIOD_US}")
+
+
+@contextmanager
+def metadata_group(folder: Path, address: str) -> Iterator[None]:
+    with serving("metadata", "serve", "--id", 1, "--listen", address, "--members", f"1={address}", "--data", folder / "member"):
+        yield
+
+
+@contextmanager
+def indexer(folder: Path, name: str, group: str, *flags: object, cgroup: Path | None = None) -> Iterator[Indexer]:
+    places = ["--data", folder / name, "--store", folder / "objects", "--group", group, "--listen", ANY_PORT, "--listen-metrics", ANY_PORT]
+    with serving("indexer", *places, "--memory", "2GiB", *flags, cgroup=cgroup) as (pid, ready):
+        addresses = dict(word.split("=") for word in ready.split() if "=" in word)
+        yield Indexer(pid, addresses["grpc"], addresses["metrics"])
+
+
+def fill(folder: Path, group: str, sample: Path) -> None:
+    """Imports the sample, and waits until it is sealed and embedded and the jobs rest."""
+    with metadata_group(folder, group), indexer(folder, "filler", group, "--chunk-age-ms-max", 3000, "--seal-wait-ms-max", 1000) as filler:
+        run("import", sample, "--server", filler.grpc)
+        commits = -1.0
+        while filler.metric("live_rows") or filler.metric("patterns_waiting") or commits != filler.metric("job_commits_total"):
+            commits = filler.metric("job_commits_total")
+            time.sleep(2)
+
+
+def measure(count: int, folder: Path, group: str, writes: Path, options: argparse.Namespace) -> float:
+    with ExitStack() as stack:
+        stack.enter_context(metadata_group(folder, group))
+        cgroups = [stack.enter_context(cpu_group(str(number))) for number in range(count)]
+        # A whole core while they start and warm their caches gives the same number of threads.
+        for cgroup in cgroups:
+            hold(cgroup, max(1, options.cores))
+        indexers = [stack.enter_context(indexer(folder, cgroup.name, group, cgroup=cgroup)) for cgroup in cgroups]
+        flags = ["--server", ",".join(one.grpc for one in indexers), "--reads", options.reads, "--p99", f"{options.p99_ms}ms", "--output", "json"]
+        flags += [f"--namespace={name}" for name in NAMESPACES]
+        if options.write_rate:
+            flags += ["--writes", writes, "--write-rate", options.write_rate, "--batch", 20]
+
+        def load(rate: float, steps: int, is_shown: bool = True) -> tuple[Any, float]:
+            """The best step, if one held, and the seconds of processor time that a query took, with all that goes on beside it."""
+            before = [one.cpu_s() for one in indexers]
+            report = json.loads(run("load", *flags, "--rate", rate, "--steps", steps, "--step", f"{options.step_s}s", check=False))
+            used = [one.cpu_s() - cpu_s for one, cpu_s in zip(indexers, before)]
+            query_s = max(sum(used), 0.01) / sum(step["reads"]["requests"] for step in report["steps"])
+            if is_shown:
+                for step in report["steps"]:
+                    reads = step["reads"]
+                    note = "held" if step["held"] else reads["first_error"] or (step["writes"] or {}).get("first_error") or "missed"
+                    print(f"{count:8} {step['rate']:8.1f} {reads['answered_per_s']:8.1f} {reads['p50_ms']:8.1f} {reads['p99_ms']:8.1f}  {note}")
+                print(f"{'':9}CPU: {query_s * 1e3:.2f} ms a query; seconds by indexer: {' '.join(f'{cpu_s:.2f}' for cpu_s in used)}", flush=True)
+            return report["best"], query_s
+
+        load(40 * count, 1, is_shown=False)
+        _, query_s = load(40 * count, 1, is_shown=False)
+        for cgroup in cgroups:
+            hold(cgroup, options.cores)
+        # Half of what the processor time allows is well below the knee.
+        best, _ = load(count * options.cores / query_s / 2, 20)
+        if not best:
+            sys.exit(f"{count} indexers held no step")
+        # Whole steps would leave the ratio uncertain by a fifth.
+        for part in (1 / 2, 1 / 4):
+            best = load(best["rate"] * GROWTH**part, 1)[0] or best
+        return float(best["reads"]["answered_per_s"])
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
+    parser.add_argument("--lines", type=int, default=200_000, help="entries that are searched")
+    parser.add_argument("--cores", type=float, default=0.2, help="of each indexer")
+    parser.add_argument("--p99-ms", type=int, default=420, help="the bound of latency")
+    parser.add_argument("--step-s", type=int, default=4, help="the length of a step")
+    parser.add_argument("--write-rate", type=float, default=1, help="writes of 20 entries a second, beside the queries")
+    parser.add_argument("--reads", type=Path, default=Path(__file__).with_name("reads.ndjson"), help="the queries")
+    parser.add_argument("--timeout-s", type=int, default=600, help="the whole run is given up after so long")
+    options = parser.parse_args()
+    for number in (signal.SIGALRM, signal.SIGTERM):
+        signal.signal(number, lambda *_: sys.exit("the run was stopped, or took longer than --timeout-s"))
+    signal.alarm(options.timeout_s)
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        run("demo", "--once", "--lines", options.lines, "--listen", ANY_PORT, "--data", folder / "demo")
+        sample, writes = folder / "demo" / f"sample-{options.lines}.ndjson", folder / "writes.ndjson"
+        with sample.open("rb") as lines:
+            writes.write_bytes(b"".join(lines.readlines(1 << 20)))
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            group = f"127.0.0.1:{free.getsockname()[1]}"
+        fill(folder / "filled", group, sample)
+        print("indexers   sent/s answered   p50 ms   p99 ms")
+        # Both begin with the same bytes.
+        one, three = (measure(count, shutil.copytree(folder / "filled", folder / str(count)), group, writes, options) for count in (1, 3))
+    print(f"\n{options.lines:,} entries, {options.cores} cores an indexer, p99 within {options.p99_ms} ms")
+    print(f"1 indexer: {one:.1f} queries/s; 3 indexers: {three:.1f} queries/s; ratio {three / one:.2f} (bar {RATIO_MIN})")
+    sys.exit(three / one < RATIO_MIN)
+
+
+if __name__ == "__main__":
+    main()
