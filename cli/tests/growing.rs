@@ -83,6 +83,67 @@ fn a_log_is_read_on_and_equal_logs_are_both_kept() {
     assert_eq!(found(&server, "*"), 8);
 }
 
+/// Exit code, accepted and refused entries of a strict import.
+fn strict(server: &Server, log: &Path, args: &[&str]) -> (i32, u64, u64) {
+    let output = server.cli(&[&["import", "--json", "--strict", log.to_str().unwrap()], args].concat());
+    let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
+    (output.status.code().unwrap(), summary["accepted"].as_u64().unwrap(), summary["refused"].as_u64().unwrap())
+}
+
+fn line_of(namespace: &str) -> String {
+    format!("{{\"namespace\":\"{namespace}\",\"body\":\"paid\"}}\n")
+}
+
+#[test]
+fn a_strict_import_fails_for_as_long_as_a_line_of_its_file_is_missing() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::start(&folder.path().join("data"), &[]);
+    let (log, good) = (folder.path().join("app.log"), line_of("shop"));
+    let (half, rest) = good.split_at(20);
+    for (more, accepted, refused) in [
+        (format!("{good}{half}"), 1, 1),
+        // The line was only half written.
+        (rest.to_owned(), 1, 0),
+        // The reader refuses one and the server one, in the first of two batches.
+        (line_of("") + &line_of("No Name") + &good.repeat(2_500), 2_500, 2),
+        (line_of(""), 0, 3),
+        (line_of("No Name"), 0, 4),
+        (good.clone(), 1, 4),
+    ] {
+        append(&log, &more);
+        for accepted in [accepted, 0] {
+            assert_eq!(strict(&server, &log, &[]), (i32::from(refused > 0), accepted, refused), "{more:.80}");
+        }
+    }
+    assert_eq!(found(&server, "*"), 2_503);
+    assert!(server.ok(&["import", log.to_str().unwrap()]).contains("4 of them by an earlier import"));
+}
+
+#[test]
+fn a_repeated_import_adds_what_was_not_allowed_before() {
+    let folder = tempfile::tempdir().unwrap();
+    let [tokens, log, edited] = ["tokens.json", "app.log", "edited.log"].map(|name| folder.path().join(name));
+    let (narrow, wide) = (["--token", "narrow-narrow-narrow"], ["--token", "wide-wide-wide-wide"]);
+    let rights = serde_json::json!([
+        {"token": narrow[1], "principal": "agent", "read": ["*"], "write": ["shop"]},
+        {"token": wide[1], "principal": "agent", "read": ["*"], "write": ["*"]},
+    ]);
+    fs::write(&tokens, rights.to_string()).unwrap();
+    let server = Server::start(&folder.path().join("data"), &["--tokens", tokens.to_str().unwrap()]);
+    for refused in [1, 2] {
+        append(&log, &(line_of("shop") + &line_of("bank")));
+        assert_eq!(strict(&server, &log, &narrow), (1, 1, refused));
+    }
+    assert_eq!(strict(&server, &log, &wide), (0, 2, 0));
+    assert_eq!(strict(&server, &log, &wide), (0, 0, 0));
+
+    // A file that only begins like the one that is to be sent again is another.
+    fs::write(&edited, line_of("shop").repeat(50) + &line_of("bank")).unwrap();
+    assert_eq!(strict(&server, &edited, &narrow), (1, 50, 1));
+    fs::write(&edited, line_of("shop").repeat(51)).unwrap();
+    assert_eq!(strict(&server, &edited, &narrow), (0, 51, 0));
+}
+
 #[test]
 fn followed_files_are_found_while_they_grow_through_rotation() {
     let folder = tempfile::tempdir().unwrap();

@@ -2,7 +2,7 @@
 
 use crate::kind::LineKind;
 use crate::limits::{REFUSAL_DETAIL_BYTES_MAX, REFUSAL_SAMPLES_MAX};
-use crate::log::BatchEnd;
+use crate::log::{BatchEnd, RefusalCounts};
 use siltstone_core::Entry;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,6 +17,10 @@ pub struct Batch {
     pub entries: Vec<Entry>,
     /// What was refused in this batch.
     pub refused: Refusals,
+    /// Why its last line was refused, if it was.
+    pub last_refused: Option<RefusalReason>,
+    /// Whether it begins with a line that the batch before it had without its end.
+    pub has_grown_line: bool,
     /// Decompressed bytes that this batch took from the source, line ends included. For Parquet, the bytes of the values.
     pub bytes_read: u64,
     /// Lines, or rows of Parquet, in this batch, blank and refused ones included.
@@ -132,6 +136,12 @@ impl Refusals {
     #[must_use]
     pub const fn counts(&self) -> &BTreeMap<RefusalReason, u64> {
         &self.counts
+    }
+
+    /// The same by the reasons' names, as the server counts its own.
+    #[must_use]
+    pub fn counts_by_name(&self) -> RefusalCounts {
+        self.counts.iter().map(|(reason, count)| (reason.as_str().to_owned(), *count)).collect()
     }
 
     /// The first ones, in the order of the source.

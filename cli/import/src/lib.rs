@@ -56,7 +56,7 @@ pub use error::{ImportError, MappingError};
 pub use input::{Compression, Follow, Format, HashProgress, Input, PRODUCER_PREFIX, Pause, SourceFacts, SourceId, decompressed};
 pub use kind::LineKind;
 pub use limits::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, ENTRY_BYTES_MAX, LINE_BYTES_MAX, PARQUET_READER_VERSION, READER_VERSION};
-pub use log::{AnySource, BatchEnd, Ledger, LogSource, ReadOn};
+pub use log::{AnySource, BatchEnd, KeptRefusals, Ledger, LogSource, ReadOn, RefusalCounts, add_refusal_counts};
 pub use mapping::{Field, Mapping};
 pub use npy::{NpyRows, VectorsFile, read_vector};
 pub use options::ImportOptions;

@@ -274,9 +274,11 @@ impl ImportSource {
             }
             let Some(Step { outcome, place }) = first_step(&mut self.row, &mut self.reader) else { continue };
             let place = *place;
+            batch.last_refused = None;
             match outcome {
                 None => self.summary.lines_blank += place.lines,
                 Some(Err(Refused { reason, detail })) => {
+                    batch.last_refused = Some(*reason);
                     batch.refused.push(Refusal { line: place.number, offset: place.offset, reason: *reason, detail: std::mem::take(detail) });
                 }
                 Some(Ok(made)) => {
@@ -321,6 +323,7 @@ impl ImportSource {
             let tail_from = end.offset.saturating_sub(TAIL_BYTES as u64);
             end.tail = lines.bytes(tail_from, end.offset).map_or_else(Fingerprint::default, Fingerprint::of);
             end.head = Fingerprint::of(&self.head);
+            batch.has_grown_line = lines.grown() > self.summary.lines_grown;
             self.summary.lines_grown = lines.grown();
         }
         self.room = batch.entries.capacity();

@@ -93,6 +93,11 @@ impl EntryMaker {
         written_ns.or(self.reference_ns)
     }
 
+    /// Whether entries that bring no namespace get one.
+    pub(crate) const fn has_namespace(&self) -> bool {
+        !self.fallback.namespace.is_empty()
+    }
+
     /// An entry whose source is a body alone, with what that says of itself.
     pub(crate) fn entry_of_body(&self, body: &[u8], timestamp_ns: Option<i64>, severity: Option<Severity>, notes: Notes) -> Outcome {
         if self.fallback.namespace.is_empty() {
@@ -308,11 +313,12 @@ impl<'a> Gather<'a> {
         notes.severity_unreadable &= severity.is_none();
         notes.has_severity = severity.is_some();
         entry.severity = severity.unwrap_or(maker.fallback.severity);
+        let is_only_time_and_tags = !found.is_empty() && severity.is_none() && self.attributes.is_empty();
         entry.body = match (body, record) {
             (Some(body), _) => body,
             // What has a vector can be found by it: a reference to a shard of logs needs no body.
             (None, _) if maker.has_vectors || !self.vectors.is_empty() => Vec::new(),
-            (None, Record::Object(line)) if !maker.is_body_mapped => {
+            (None, Record::Object(line)) if !maker.is_body_mapped && !is_only_time_and_tags => {
                 self.attributes.clear();
                 line.as_bytes().to_vec()
             }

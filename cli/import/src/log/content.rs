@@ -87,6 +87,13 @@ impl Origin {
         }
     }
 
+    /// Whether these bytes stand before an offset, as far as that is known without using up a stream.
+    pub(super) fn may_have(&self, offset: u64, tail: Fingerprint) -> io::Result<bool> {
+        let Self::File { file, compression, .. } = self else { return Ok(true) };
+        let mut twin = Self::File { file: file.try_clone()?, follow: None, compression: *compression };
+        Ok(twin.at(&ReadPosition { offset, tail, ..ReadPosition::default() })?.is_some())
+    }
+
     /// Where the first release ended the first of its batches, up to the newest that the server took.
     pub(super) fn released_ends(&mut self, released: &Released<'_>, newest: usize, settled: usize) -> io::Result<Vec<ReleasedEnd>> {
         match self {

@@ -78,7 +78,7 @@ fn import(path: &Path, group: &mut Group, life: &mut Life) -> Option<Summary> {
     let known = group.known(&key);
     let names: Vec<&str> = known.iter().map(|(name, _)| name.as_str()).collect();
     let new_name = log.file_key(&names);
-    let positions: Vec<_> = known.iter().map(|(_, position)| position.clone()).collect();
+    let positions: Vec<_> = known.iter().map(|(_, position)| (position.clone(), KeptRefusals::default())).collect();
     let (file, mut source) = match log.read_on(&positions).unwrap() {
         ReadOn::Known(index, source) => (known[index].0.clone(), source),
         ReadOn::New(log) => {
@@ -87,7 +87,7 @@ fn import(path: &Path, group: &mut Group, life: &mut Life) -> Option<Summary> {
         }
     };
     let producer = source.producer().to_owned();
-    let mut ledger = Ledger::new(source.position().clone());
+    let mut ledger = Ledger::new(source.position().clone(), KeptRefusals::default());
     let mut sent: Vec<Batch> = Vec::new();
     loop {
         life.step()?;
@@ -105,7 +105,7 @@ fn import(path: &Path, group: &mut Group, life: &mut Life) -> Option<Summary> {
             let batch = sent.swap_remove(life.roll(sent.len()));
             let taken = group.write(&producer, &batch);
             life.step()?;
-            ledger.answered(batch.sequence, taken);
+            ledger.answered(batch.sequence, taken, &RefusalCounts::new());
         }
         if is_end {
             break;
@@ -209,13 +209,13 @@ fn a_stream_with_an_id_is_read_on_and_another_one_under_its_id_is_an_error() {
             ReadOn::Known(_, source) => source,
             ReadOn::New(log) => Box::new(log.read_all("p".to_owned()).unwrap()),
         };
-        let mut ledger = Ledger::new(source.position().clone());
+        let mut ledger = Ledger::new(source.position().clone(), KeptRefusals::default());
         while let Some(batch) = source.next_batch().unwrap() {
             ledger.read(&batch);
-            ledger.answered(batch.sequence, batch.entries.len() as u64);
+            ledger.answered(batch.sequence, batch.entries.len() as u64, &RefusalCounts::new());
         }
         assert_eq!(ledger.entries(), count as u64);
-        known = vec![ledger.position()];
+        known = vec![KeptRefusals::decode(&ledger.encode()).unwrap()];
     }
     let mut other = text;
     let middle = lines(4_990).len();
@@ -287,7 +287,7 @@ proptest! {
     /// Of requests that are on their way at once, none is so far ahead that the server would forget another.
     #[test]
     fn a_ledger_keeps_every_end_behind_the_oldest_answer(answers in prop::collection::vec(any::<prop::sample::Index>(), 1..200)) {
-        let mut ledger = Ledger::new(ReadPosition::default());
+        let mut ledger = Ledger::new(ReadPosition::default(), KeptRefusals::default());
         let (mut waiting, mut next) = (Vec::new(), 1);
         for answer in answers {
             while waiting.first().is_none_or(|oldest| next < oldest + SEQUENCE_WINDOW) {
@@ -296,12 +296,25 @@ proptest! {
                 waiting.push(next);
                 next += 1;
             }
-            ledger.answered(waiting.remove(answer.index(waiting.len())), 1);
+            ledger.answered(waiting.remove(answer.index(waiting.len())), 1, &RefusalCounts::new());
             let position = ledger.position();
             let oldest = waiting.first().copied().unwrap_or(next);
             prop_assert_eq!((position.sequence, position.offset), (oldest - 1, (oldest - 1) * 10));
             prop_assert_eq!(position.batch_ends.len() as u64, next - oldest);
             prop_assert!(position.encode().len() <= siltstone_format::manifest::READ_POSITION_LEN_MAX);
         }
+    }
+}
+
+#[test]
+fn a_batch_that_may_be_taken_later_holds_the_position_while_the_server_knows_its_sequence_and_is_counted_then() {
+    let mut ledger = Ledger::new(ReadPosition::default(), KeptRefusals::default());
+    let (denied, none) = (RefusalCounts::from([("not_allowed".to_owned(), 2)]), RefusalCounts::new());
+    for sequence in 1..=SEQUENCE_WINDOW {
+        let end = BatchEnd { offset: sequence * 10, ..BatchEnd::default() };
+        ledger.read(&Batch { sequence, end, entries: vec![siltstone_core::Entry::default()], ..Batch::default() });
+        ledger.answered(sequence, 1, if sequence == 1 { &denied } else { &none });
+        let (position, refusals) = KeptRefusals::decode(&ledger.encode()).unwrap();
+        assert_eq!((position.sequence, &refusals.counts), if sequence < SEQUENCE_WINDOW { (0, &none) } else { (sequence, &denied) });
     }
 }

@@ -6,8 +6,10 @@
 
 mod content;
 mod ledger;
+mod refused;
 
 pub use ledger::{BatchEnd, Ledger};
+pub use refused::{KeptRefusals, RefusalCounts, add_refusal_counts};
 
 use crate::error::ImportError;
 use crate::input::{
@@ -146,13 +148,19 @@ impl LogSource {
     ///
     /// # Errors
     /// When it cannot be read up to there; for a stream also when it is another one than its id was given to.
-    pub fn read_on(mut self, known: &[ReadPosition]) -> Result<ReadOn, ImportError> {
-        let mut fitting: Vec<usize> = (0..known.len()).filter(|&index| fits(&known[index], &self.sample, &self.date)).collect();
+    pub fn read_on(mut self, known: &[(ReadPosition, KeptRefusals)]) -> Result<ReadOn, ImportError> {
+        let mut fitting: Vec<usize> = (0..known.len()).filter(|&index| fits(&known[index].0, &self.sample, &self.date)).collect();
         // Files that begin alike are told apart by what stands before the position, so the longest one that fits is it.
-        fitting.sort_by_key(|&index| Reverse(known[index].offset));
+        fitting.sort_by_key(|&index| Reverse(known[index].1.read_to.map_or(known[index].0.offset, |(offset, _)| offset)));
         for index in fitting {
-            if let Some(content) = self.content_at(&known[index])? {
-                return Ok(ReadOn::Known(index, Box::new(self.source(content, &known[index]))));
+            let (position, refusals) = &known[index];
+            if let Some((offset, tail)) = refusals.read_to
+                && !self.origin.may_have(offset, tail).map_err(|error| fault_to_error(error, &self.name, 0))?
+            {
+                continue;
+            }
+            if let Some(content) = self.content_at(position)? {
+                return Ok(ReadOn::Known(index, Box::new(self.source(content, position))));
             }
         }
         Ok(ReadOn::New(Box::new(self)))

@@ -252,6 +252,10 @@ impl LineReader {
             if text[0] == b'{' && text.ends_with(b"}") && self.read_objects(text, outer, stream, place) {
                 return;
             }
+            // As text it would be refused for the namespace that it may well name: what is wrong with it is its JSON.
+            if text.starts_with(b"{\"") && !self.maker.has_namespace() {
+                return self.add_record(json::entry_from_json(text, &self.maker, outer.timestamp_ns), outer, LineKind::Json, stream, place);
+            }
             // The first line of an object over several, unless it stands within an entry of text.
             let written_ns = outer.timestamp_ns;
             if text == b"{" && !self.held.open(stream, place.number).is_some_and(|item| item.takes(line, line, written_ns)) {

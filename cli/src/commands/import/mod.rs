@@ -23,11 +23,11 @@ use crate::failure::Failure;
 use crate::output::{Screen, counted};
 use shards::ShardsArgs;
 use siltstone_core::Clock;
-use siltstone_import::{ImportOptions, Input, SourceId, Summary};
+use siltstone_import::{ImportOptions, Input, RefusalCounts, SourceId, Summary, add_refusal_counts};
 use siltstone_proto::v1::{CountRequest, QuerySpec};
 use source::Importer;
 use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
@@ -48,6 +48,8 @@ const NAMESPACES_ASKED: usize = 500;
 pub(crate) struct Outcome {
     pub sent: Sent,
     pub read: Vec<(String, Summary)>,
+    /// What earlier imports refused of lines that were not read again.
+    pub refused_earlier: RefusalCounts,
     pub remarks: Remarks,
 }
 
@@ -218,9 +220,10 @@ async fn wait_until_visible(client: &Client, sent: &Sent) -> Result<(), Failure>
 impl Outcome {
     /// Adds what came of another source.
     fn join(&mut self, done: Result<(Self, Result<(), Failure>), JoinError>) -> Result<(), Failure> {
-        let (Self { sent, read, remarks }, ended) = done.map_err(|error| Failure::failed(format!("import a source: {error}")))?;
+        let (Self { sent, read, refused_earlier, remarks }, ended) = done.map_err(|error| Failure::failed(format!("import a source: {error}")))?;
         self.sent.add(sent);
         self.read.extend(read);
+        add_refusal_counts(&mut self.refused_earlier, &refused_earlier);
         self.remarks.has_old_server |= remarks.has_old_server;
         self.remarks.perhaps_shorter.extend(remarks.perhaps_shorter);
         self.remarks.lines_grown += remarks.lines_grown;
@@ -234,15 +237,14 @@ impl Outcome {
     }
 
     fn refused(&self) -> u64 {
-        self.sent.refused_by_server() + self.sum(|summary| summary.refused.total())
+        self.reasons().into_values().fold(0, u64::saturating_add)
     }
 
-    fn reasons(&self) -> BTreeMap<String, u64> {
-        let mut reasons: BTreeMap<String, u64> = self.sent.refused.iter().map(|(reason, (count, _))| (reason.clone(), *count)).collect();
+    fn reasons(&self) -> RefusalCounts {
+        let mut reasons: RefusalCounts = self.sent.refused.iter().map(|(reason, (count, _))| (reason.clone(), *count)).collect();
+        add_refusal_counts(&mut reasons, &self.refused_earlier);
         for (_, summary) in &self.read {
-            for (reason, count) in summary.refused.counts() {
-                *reasons.entry(reason.as_str().to_owned()).or_default() += count;
-            }
+            add_refusal_counts(&mut reasons, &summary.refused.counts_by_name());
         }
         reasons
     }

@@ -4,7 +4,7 @@ use super::patience::Patience;
 use crate::client::Client;
 use crate::failure::Failure;
 use siltstone_format::manifest::ReadPosition;
-use siltstone_import::{Batch, Ledger};
+use siltstone_import::{Batch, KeptRefusals, Ledger};
 use siltstone_proto::v1::{self, GetReadPositionsRequest, PutReadPositionRequest};
 use std::collections::BTreeSet;
 use tonic::Code;
@@ -31,8 +31,8 @@ impl Known {
     }
 
     /// What they say.
-    pub(super) fn decode(&self) -> Result<Vec<ReadPosition>, Failure> {
-        let positions: Result<Vec<ReadPosition>, _> = self.positions.iter().map(|known| ReadPosition::decode(&known.position)).collect();
+    pub(super) fn decode(&self) -> Result<Vec<(ReadPosition, KeptRefusals)>, Failure> {
+        let positions: Result<Vec<_>, _> = self.positions.iter().map(|known| KeptRefusals::decode(&known.position)).collect();
         positions.map_err(|error| {
             Failure::failed(format!(
                 "find out how far the log was read: {error}\n  help: a newer version of this program read it: import it with that one"
@@ -45,14 +45,14 @@ impl Known {
     }
 
     /// The keeper of one of them.
-    pub(super) fn keeper(self, index: usize, start: &ReadPosition) -> Keeper {
+    pub(super) fn keeper(self, index: usize, start: &ReadPosition, refusals: KeptRefusals) -> Keeper {
         let v1::ReadPosition { file, position, version } = self.positions[index].clone();
-        Keeper::new(self.log, file, version, position, start)
+        Keeper::new(self.log, file, version, position, Ledger::new(start.clone(), refusals))
     }
 
     /// The keeper of one that is not there yet.
     pub(super) fn new_keeper(self, file: String, start: &ReadPosition) -> Keeper {
-        Keeper::new(self.log, file, 0, Vec::new(), start)
+        Keeper::new(self.log, file, 0, Vec::new(), Ledger::new(start.clone(), KeptRefusals::default()))
     }
 }
 
@@ -80,9 +80,9 @@ pub(crate) struct Keeper {
 }
 
 impl Keeper {
-    fn new(log: String, file: String, version: u64, value: Vec<u8>, start: &ReadPosition) -> Self {
+    fn new(log: String, file: String, version: u64, value: Vec<u8>, ledger: Ledger) -> Self {
         let first_value = value.clone();
-        Self { log, file, version, value, first_value, ledger: Ledger::new(start.clone()), namespaces: BTreeSet::new(), forgotten: 0 }
+        Self { log, file, version, value, first_value, ledger, namespaces: BTreeSet::new(), forgotten: 0 }
     }
 
     /// To be called before these batches are sent.
@@ -96,13 +96,13 @@ impl Keeper {
                 }
             }
         }
-        if is_new { self.write(client, patience, self.ledger.position().encode()).await } else { Ok(Kept::Yes) }
+        if is_new { self.write(client, patience, self.ledger.encode()).await } else { Ok(Kept::Yes) }
     }
 
     /// To be called at the end, when all that was sent is answered.
     pub(super) async fn finish(&mut self, client: &Client, patience: &Patience, was_all_refused: bool) -> Result<Kept, Failure> {
         // Whoever refused it may take it later: a namespace is created, a right is given. Nothing of it exists, so it may begin anew.
-        let value = if was_all_refused { self.first_value.clone() } else { self.ledger.position().encode() };
+        let value = if was_all_refused { self.first_value.clone() } else { self.ledger.encode() };
         if value == self.value || self.namespaces.is_empty() { Ok(Kept::Yes) } else { self.write(client, patience, value).await }
     }
 

@@ -120,6 +120,13 @@ fn refusals(screen: &mut Screen, outcome: &Outcome) -> Result<(), Failure> {
     for (_, example) in outcome.sent.refused.values() {
         screen.line(&format!("  {example}"))?;
     }
+    let earlier = outcome.refused_earlier.values().copied().fold(0, u64::saturating_add);
+    if earlier > 0 {
+        screen.line(&format!(
+            "  {} of them by an earlier import: those lines are not read again, so import them from a file of their own",
+            grouped(earlier)
+        ))?;
+    }
     screen.line(&format!("  help: {}", advice(outcome)))
 }
 

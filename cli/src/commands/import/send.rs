@@ -6,7 +6,7 @@ use super::positions::{Keeper, Kept};
 use crate::client::Client;
 use crate::failure::Failure;
 use siltstone_core::{Entry, Value};
-use siltstone_import::{Batch, Behind, ImportError, ImportSource, Summary};
+use siltstone_import::{Batch, Behind, ImportError, ImportSource, RefusalCounts, Summary};
 use siltstone_proto::v1::{self, Attribute, LogEntry, WriteRequest, WriteResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -79,17 +79,14 @@ impl Sent {
     fn take(&mut self, response: WriteResponse) -> u64 {
         self.accepted += response.accepted;
         self.duplicates += response.duplicates;
+        for (reason, count) in refusal_counts(&response) {
+            let first = response.refusals.iter().find(|refusal| refusal.reason == reason);
+            self.refused.entry(reason).or_insert_with(|| (0, first.map(|refusal| refusal.message.clone()).unwrap_or_default())).0 += count;
+        }
         for part in response.accepted_parts {
             self.body_bytes += part.body_bytes;
             self.timestamps_observed += part.timestamps_observed;
             self.namespaces.insert(part.namespace);
-        }
-        let told = response.refusals.len() as u64;
-        for refusal in response.refusals {
-            self.refused.entry(refusal.reason).or_insert((0, refusal.message)).0 += 1;
-        }
-        if response.refused > told {
-            self.refused.entry("other".to_owned()).or_insert((0, String::new())).0 += response.refused - told;
         }
         self.token = newest(self.token.take(), (!response.commit_token.is_empty()).then_some(response.commit_token));
         response.accepted + response.duplicates + response.refused
@@ -107,6 +104,19 @@ impl Sent {
         }
         self.token = newest(self.token.take(), other.token);
     }
+}
+
+/// What an answer refuses. It gives the reasons of the first entries only.
+fn refusal_counts(response: &WriteResponse) -> RefusalCounts {
+    let mut counts = RefusalCounts::new();
+    for refusal in &response.refusals {
+        *counts.entry(refusal.reason.clone()).or_default() += 1;
+    }
+    let untold = response.refused.saturating_sub(response.refusals.len() as u64);
+    if untold > 0 {
+        *counts.entry("other".to_owned()).or_default() += untold;
+    }
+    counts
 }
 
 /// Tokens of one incarnation: the one with the larger index covers the other.
@@ -225,7 +235,7 @@ impl Sender<'_> {
         let response = response?;
         self.requests.unanswered.remove(&sequence);
         if let Some(keeper) = keeper {
-            keeper.ledger.answered(sequence, response.accepted + response.duplicates);
+            keeper.ledger.answered(sequence, response.accepted + response.duplicates, &refusal_counts(&response));
         }
         self.progress.acknowledged(self.sent.take(response));
         Ok(())

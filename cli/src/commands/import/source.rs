@@ -7,7 +7,10 @@ use super::streams::Piped;
 use super::{Outcome, Progress};
 use crate::failure::Failure;
 use siltstone_format::manifest::ReadPosition;
-use siltstone_import::{AnySource, ImportError, ImportOptions, ImportSource, Input, LogSource, PRODUCER_PREFIX, ReadOn, SourceId, VectorsFile};
+use siltstone_import::{
+    AnySource, ImportError, ImportOptions, ImportSource, Input, KeptRefusals, LogSource, PRODUCER_PREFIX, ReadOn, SourceId, VectorsFile,
+    add_refusal_counts,
+};
 use siltstone_proto::v1::{GetProducerRequest, GetProducerResponse};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -109,6 +112,9 @@ impl Importer {
             outcome.sent.duplicates += keeper.ledger.entries();
         }
         let ended = send_source(&self.way, source, Some(&mut keeper), progress, &mut outcome.sent).await;
+        if is_first {
+            add_refusal_counts(&mut outcome.refused_earlier, keeper.ledger.refused_earlier());
+        }
         outcome.remarks.lines_grown += ended.read.lines_grown;
         outcome.remarks.positions_forgotten += keeper.forgotten;
         Ok(ended)
@@ -118,9 +124,10 @@ impl Importer {
     async fn read_on(&self, name: &str, log: Box<LogSource>, known: Known, outcome: &mut Outcome) -> Result<Begun, Failure> {
         let positions = known.decode()?;
         let file = log.file_key(&known.names());
-        let mut log = match self.blocking(name, move |_, _| log.read_on(&positions)).await?.0 {
+        let asked = positions.clone();
+        let mut log = match self.blocking(name, move |_, _| log.read_on(&asked)).await?.0 {
             ReadOn::Known(index, source) => {
-                let keeper = known.keeper(index, source.position());
+                let keeper = known.keeper(index, source.position(), positions[index].1.clone());
                 return Ok((*source, keeper));
             }
             ReadOn::New(log) => log,
@@ -132,7 +139,7 @@ impl Importer {
             log = back;
             match position {
                 Some(position) => {
-                    if let ReadOn::Known(_, source) = self.blocking(name, move |_, _| log.read_on(&[position])).await?.0 {
+                    if let ReadOn::Known(_, source) = self.blocking(name, move |_, _| log.read_on(&[(position, KeptRefusals::default())])).await?.0 {
                         let keeper = known.new_keeper(file, source.position());
                         return Ok((*source, keeper));
                     }
