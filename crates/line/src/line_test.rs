@@ -170,7 +170,20 @@ fn escaped(json: &str) -> String {
     out
 }
 
-/// Lines that are nearly JSON or logfmt.
+const ACCESS: &str = r#"192.0.2.7 - alice [02/Mar/2026:04:02:21 +0000] "GET /v1/cart?id=7 HTTP/1.1" 502 12 "https://shop.example/" "curl/8.0 (x)""#;
+
+#[test]
+fn access_logs_have_fields_by_their_places() {
+    let read = |line: &str| fields(line.as_bytes()).iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ");
+    let all =
+        "remote_addr=192.0.2.7 remote_user=alice method=GET path=/v1/cart status=502 bytes=12 referer=https://shop.example/ user_agent=curl/8.0 (x)";
+    assert_eq!(read(ACCESS), all);
+    assert_eq!(read(&format!("Mar  2 04:02:21 web nginx[7]: {ACCESS} 431 [shop-80] rt=0.5")), format!("{all} rt=0.5"));
+    assert_eq!(read(r#"::1 - - [02/Dec/2026:04:02:21 -0500] "\x16\x03 a" 400 -"#), "remote_addr=::1 status=400");
+    assert_eq!(read(r#"one of them [main] "GET /" 200 12"#), "");
+}
+
+/// Lines that are nearly JSON, logfmt or of an access log.
 fn line() -> impl Strategy<Value = Vec<u8>> {
     let piece = prop::sample::select(vec![
         "{",
@@ -212,6 +225,9 @@ fn line() -> impl Strategy<Value = Vec<u8>> {
     let pieces = prop::collection::vec(piece, 0..14).prop_map(|pieces| pieces.concat().into_bytes());
     prop_oneof![
         4 => pieces.clone(),
+        3 => (pieces.clone(), 0..ACCESS.len(), 0..4_usize).prop_map(|(inside, at, cut)| {
+            [&ACCESS.as_bytes()[..at], &inside, ACCESS.as_bytes().get(at + cut..).unwrap_or_default()].concat()
+        }),
         2 => pieces.prop_map(|inside| [b"{\"a\":\"1\",\"b\":\"", inside.as_slice(), b"\",\"a1\":7}"].concat()),
         2 => json().prop_map(|json| json.to_string().into_bytes()),
         1 => json().prop_map(|json| escaped(&json.to_string()).into_bytes()),
@@ -253,7 +269,7 @@ proptest! {
         let variables = parts.variables(&line).collect::<Vec<_>>();
         let names = names_of_pattern(parts.pattern());
         let names_of_line = fields(&line).into_iter().chain(fields(&other)).map(|(name, _)| name);
-        for name in names_of_line.chain(["a", "a1", "k8s.a", "é"].map(str::to_owned)) {
+        for name in names_of_line.chain(["a", "a1", "k8s.a", "é", "status", "path"].map(str::to_owned)) {
             let wanted = field(&line, &name);
             let wanted_name = FieldName::new(&name);
             let found = match wanted_name.in_pattern(parts.pattern()) {
@@ -268,9 +284,9 @@ proptest! {
             prop_assert_eq!(format!("{found:?}"), format!("{wanted:?}"), "{}", &name);
             if wanted.is_some() {
                 prop_assert!(names.has_more || names.known.contains(&name));
-                let mut runs = line.split(|byte| !byte.is_ascii_alphanumeric() && *byte < 0x80);
-                prop_assert!(wanted_name.runs().into_iter().flatten().all(|run| runs.clone().any(|other| other == run.as_bytes())), "{}", &name);
-                let _ = runs.next();
+                let has = |run: &str| line.split(|byte| !byte.is_ascii_alphanumeric() && *byte < 0x80).any(|other| other == run.as_bytes());
+                let is_named = wanted_name.runs().into_iter().flatten().all(has);
+                prop_assert!(is_named || wanted_name.words_of_unnamed().iter().copied().any(has), "{}", &name);
             }
         }
     }

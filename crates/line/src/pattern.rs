@@ -3,8 +3,8 @@
 //! A pattern (`siltstone_core::pattern`) keeps what tells where fields begin and end; letters and digits that vary stand in its slots. So the value
 //! of a field is the same text in every line, or stands in slots that are the same in every line.
 
-use crate::collect;
 use crate::written::{Form, is_plain};
+use crate::{access, collect};
 use siltstone_core::Value;
 use siltstone_core::pattern::{Piece, Split, pieces, split};
 use std::borrow::Cow;
@@ -19,7 +19,7 @@ pub struct FieldName {
     name: String,
     /// The name as patterns have it.
     shape: Vec<u8>,
-    /// A word that stands in every pattern whose lines may have the field.
+    /// A word that stands in every pattern whose lines name the field.
     word: Option<String>,
 }
 
@@ -94,7 +94,7 @@ impl FieldName {
         &self.name
     }
 
-    /// The runs of letters and digits of the name, which every line with the field has: those without a digit in its pattern, the others in
+    /// The runs of letters and digits of the name, which every line has that names the field: those without a digit in its pattern, the others in
     /// variables. `None` where a writer may have escaped a part of the name.
     #[must_use]
     pub fn runs(&self) -> Option<impl Iterator<Item = &str>> {
@@ -102,15 +102,22 @@ impl FieldName {
         is_whole.then(|| self.name.split(|character: char| !character.is_ascii_alphanumeric()).filter(|run| !run.is_empty()))
     }
 
+    /// Lines that have the field without naming it have one of these words in their pattern.
+    #[must_use]
+    pub fn words_of_unnamed(&self) -> &'static [&'static str] {
+        if access::NAMES.contains(&self.name.as_str()) { &access::MONTHS } else { &[] }
+    }
+
     /// What the lines of a pattern have of the field.
     #[must_use]
     pub fn in_pattern(&self, pattern: &[u8]) -> PatternField {
-        if self.word.as_ref().is_some_and(|word| memchr::memmem::find(pattern, word.as_bytes()).is_none()) {
+        let lacks = |text: &[u8]| memchr::memmem::find(pattern, text).is_none();
+        if self.word.as_ref().is_some_and(|word| lacks(word.as_bytes())) && (self.words_of_unnamed().is_empty() || lacks(access::BEHIND_TIME)) {
             return PatternField::Absent;
         }
         // What is no pattern of a splitter has no fields.
         let Some(shape) = shape_of(pattern) else { return PatternField::Absent };
-        let found = collect(&shape, |keys, value, form| {
+        let mut found = collect(&shape, |keys, value, form| {
             let name = match self.is_named(&shape, keys, form) {
                 Named::No => return None,
                 Named::Always => None,
@@ -123,6 +130,9 @@ impl FieldName {
             // Null is no value, and never a variable.
             (!place.text.is_constant() || form.value(&place.text.shape).is_some()).then_some((name, place))
         });
+        if let Some(place) = access::place(&shape, &self.name) {
+            found.insert(0, (None, FieldPlace { form: Form::Positional, text: TextTemplate::of(&shape, place) }));
+        }
         let always = found.iter().rposition(|(name, _)| name.is_none()).unwrap_or(0);
         let places = found.into_iter().skip(always).rev().collect::<Box<[_]>>();
         match &*places {
@@ -268,6 +278,7 @@ pub fn names_of_pattern(pattern: &[u8]) -> PatternNames {
         }
         form.name_of(texts(), &mut name).then(|| name.clone())
     });
+    names.known.extend(access::places(&shape).map(|(name, _)| name.to_owned()));
     names
 }
 

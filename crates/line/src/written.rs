@@ -16,6 +16,8 @@ pub enum Form {
     Pair,
     /// `key="value"`.
     PairText,
+    /// Known by its place in the line, as in an access log.
+    Positional,
 }
 
 impl Form {
@@ -38,7 +40,7 @@ impl Form {
         let text = String::from_utf8_lossy(raw);
         Some(match self {
             Self::JsonText | Self::PairText => Value::Str(unescaped(&text, false).into_owned()),
-            Self::JsonNested | Self::Pair => Value::Str(text.into_owned()),
+            Self::JsonNested | Self::Pair | Self::Positional => Value::Str(text.into_owned()),
             Self::JsonBare => match &*text {
                 "null" => return None,
                 "true" => Value::Bool(true),

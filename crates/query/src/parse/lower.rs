@@ -179,7 +179,10 @@ fn message_of_object(word: &Word) -> Option<Text> {
     if word.is_quoted || !word.text.starts_with('{') {
         return None;
     }
-    text_of(&siltstone_line::message(word.text.as_bytes())?.text)
+    let outer = siltstone_line::message(word.text.as_bytes())?;
+    // Docker puts its own object around that of the program.
+    let inner = siltstone_line::message(outer.text.as_bytes()).filter(|_| outer.text.starts_with('{'));
+    text_of(&inner.unwrap_or(outer).text)
 }
 
 /// Whether a part is a word without a letter or a digit. `&&`, `||` and `!` are operators elsewhere: whoever writes them is told ours.

@@ -1,6 +1,7 @@
 //! From a string to an expression.
 
 mod ast;
+mod container;
 mod error;
 mod help;
 mod hints;
@@ -66,9 +67,13 @@ pub fn parse(text: &str, options: &ParseOptions) -> Result<Query, ParseError> {
     if text.len() > TEXT_BYTES_MAX {
         return Err(failed((Problem::TooLong { bytes: text.len() }, Span { start: 0, end: 0 })));
     }
-    let tokens = lexer::lex(text).map_err(failed)?;
-    let tree = parser::parse_tokens(tokens, text.len()).map_err(failed)?;
-    let Lowered { expr, near, names, hints } = lower::lower(tree, options).map_err(failed)?;
+    let read = |text: &str| lower::lower(parser::parse_tokens(lexer::lex(text)?, text.len())?, options);
+    let pasted = container::prefix_of(text).and_then(|(length, prefix)| {
+        // Spaces in its place keep the spans of the rest.
+        let line = read(&(" ".repeat(length) + &text[length..])).ok()?;
+        Some(Lowered { expr: Expr::And(vec![prefix, line.expr]), ..line })
+    });
+    let Lowered { expr, near, names, hints } = pasted.map_or_else(|| read(text), Ok).map_err(failed)?;
     Ok(Query { expr: expr.simplify(), near, text: text.to_owned(), names, hints })
 }
 

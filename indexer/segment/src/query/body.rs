@@ -160,10 +160,12 @@ impl<'e> Evaluator<'_> {
         let Some(runs) = name.runs() else { return Ok(PatternSet::full(universe)) };
         let (words, tokens) = runs.partition::<Vec<_>, _>(|run| !has_digit(run));
         let mut found: Option<PatternSet> = None;
-        for word in &words {
+        let with_word = |word: &str| -> Result<PatternSet, SegmentError> {
             let entry = self.reader.token(&word.to_ascii_lowercase())?;
-            let patterns = self.reader.word_patterns(&entry.words)?.into_iter().map(|(pattern, _)| pattern).collect();
-            let patterns = PatternSet::from_sorted(patterns, universe);
+            Ok(PatternSet::from_sorted(self.reader.word_patterns(&entry.words)?.into_iter().map(|(pattern, _)| pattern).collect(), universe))
+        };
+        for word in &words {
+            let patterns = with_word(word)?;
             found = Some(found.map_or_else(|| patterns.clone(), |found| found.and(&patterns)));
         }
         if let (None, Some(token)) = (&found, tokens.first()) {
@@ -171,7 +173,8 @@ impl<'e> Evaluator<'_> {
             let rows = self.row_set(&entry.rows, Within::All)?;
             found = Some(PatternSet::from_sorted(super::found::patterns_of(&rows, self.reader)?, universe));
         }
-        Ok(found.unwrap_or_else(|| PatternSet::full(universe)))
+        let named = found.unwrap_or_else(|| PatternSet::full(universe));
+        name.words_of_unnamed().iter().try_fold(named, |found, word| Ok(found.or(&with_word(word)?)))
     }
 
     /// The rows that match. What lies outside `limits` may be missing.

@@ -1,0 +1,77 @@
+//! The fields of a web server's access log, in the common and the combined format of Apache and nginx:
+//! `192.0.2.7 - alice [02/Mar/2026:04:02:21 +0000] "GET /cart?id=7 HTTP/1.1" 502 12 "https://shop.example/" "curl/8.0"`.
+//!
+//! A number is any run of letters and digits that has a digit, as in patterns: so a line and its pattern are read alike.
+
+use crate::json::{is_run, text_end};
+use std::ops::Range;
+
+/// The names of the fields, in the order of the line.
+pub(crate) const NAMES: [&str; 8] = ["remote_addr", "remote_user", "method", "path", "status", "bytes", "referer", "user_agent"];
+
+/// Every such line has one of these words.
+pub(crate) const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+
+/// What stands between the time and the request.
+pub(crate) const BEHIND_TIME: &[u8] = b"] \"";
+
+/// The fields that a line has, and where their values lie. A dash is no value.
+pub(crate) fn places(line: &[u8]) -> impl Iterator<Item = (&'static str, Range<usize>)> {
+    NAMES.into_iter().zip(all_places(line).unwrap_or_default()).filter(|(_, place)| !matches!(line[place.clone()], [] | [b'-']))
+}
+
+/// Where a line has the value of one field.
+pub(crate) fn place(line: &[u8], name: &str) -> Option<Range<usize>> {
+    if NAMES.contains(&name) { places(line).find(|(own, _)| *own == name).map(|(_, place)| place) } else { None }
+}
+
+fn all_places(line: &[u8]) -> Option<[Range<usize>; NAMES.len()]> {
+    let time_end = memchr::memmem::find(line, BEHIND_TIME)?;
+    let bracket = memchr::memrchr(b'[', &line[..time_end]).filter(|bracket| is_time(&line[bracket + 1..time_end]))?;
+    let user = word_before(line, bracket)?;
+    let address = word_before(line, word_before(line, user.start)?.start)?;
+    let request = text_behind(line, time_end + 1)?;
+    let status = word_behind(line, request.end + 1).filter(|status| is_number(&line[status.clone()]))?;
+    let bytes = word_behind(line, status.end)?;
+    let referer = text_behind(line, bytes.end);
+    let agent = referer.as_ref().and_then(|referer| text_behind(line, referer.end + 1));
+    let (method, path) = method_and_path(&line[..request.end], request.start).unwrap_or_default();
+    Some([address, user, method, path, status, bytes, referer.unwrap_or_default(), agent.unwrap_or_default()])
+}
+
+/// Of the request that the text ends with. `None` where the client spoke no HTTP.
+fn method_and_path(text: &[u8], start: usize) -> Option<(Range<usize>, Range<usize>)> {
+    let method = start..start + text[start..].iter().take_while(|byte| byte.is_ascii_uppercase()).count();
+    let target = word_behind(text, method.end)?;
+    let end = memchr::memchr(b'?', &text[target.clone()]).map_or(target.end, |length| target.start + length);
+    Some((method, target.start..end))
+}
+
+/// Whether it begins like `02/Mar/2026`.
+fn is_time(text: &[u8]) -> bool {
+    let mut parts = text.splitn(3, |byte| *byte == b'/');
+    let is_month = |part: &[u8]| MONTHS.iter().any(|month| month.as_bytes() == part);
+    parts.next().is_some_and(is_number) && parts.next().is_some_and(is_month) && parts.next().is_some()
+}
+
+fn is_number(text: &[u8]) -> bool {
+    text.iter().all(|byte| is_run(*byte)) && text.iter().any(u8::is_ascii_digit)
+}
+
+/// The word that ends one space before `at`.
+fn word_before(line: &[u8], at: usize) -> Option<Range<usize>> {
+    let before = line[..at].strip_suffix(b" ")?;
+    Some(before.iter().rposition(u8::is_ascii_whitespace).map_or(0, |space| space + 1)..before.len())
+}
+
+/// The word behind the space at `at`.
+fn word_behind(line: &[u8], at: usize) -> Option<Range<usize>> {
+    let length = line[at..].strip_prefix(b" ")?.iter().take_while(|byte| !byte.is_ascii_whitespace()).count();
+    Some(at + 1..at + 1 + length)
+}
+
+/// What stands in quotes behind the space at `at`.
+fn text_behind(line: &[u8], at: usize) -> Option<Range<usize>> {
+    let end = text_end(line, at + 1).filter(|_| line[at] == b' ')?;
+    Some(at + 2..end - 1)
+}
