@@ -44,8 +44,8 @@ fn spawn(server: &Server, args: &[&str]) -> Running {
     Running(Some(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()))
 }
 
-fn interrupt(child: &mut Child) {
-    assert!(Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap().success());
+fn signal(child: &Child, signal: &str) {
+    assert!(Command::new("kill").args([signal, &child.id().to_string()]).status().unwrap().success());
 }
 
 fn append(path: &Path, lines: &str) {
@@ -169,7 +169,7 @@ fn followed_files_are_found_while_they_grow_through_rotation() {
     append(&late, "anew\n");
     wait("anew", 1);
     append(&log, "a line without an e");
-    interrupt(import.child());
+    signal(import.child(), "-INT");
     let output = import.end();
     assert!(output.status.success(), "{}", text(&output.stderr));
     let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -177,6 +177,22 @@ fn followed_files_are_found_while_they_grow_through_rotation() {
     append(&log, "nd\n");
     assert_eq!(accepted(&server, &[log.to_str().unwrap(), late.to_str().unwrap(), folder.path().join("app.log.1").to_str().unwrap()]), 1);
     assert_eq!((found(&server, "*"), found(&server, "\"without an end\"")), (7, 1));
+}
+
+#[test]
+fn a_followed_file_that_is_cut_and_filled_again_between_two_looks_is_read_from_its_start() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::start(&folder.path().join("data"), &[]);
+    let log = folder.path().join("app.log");
+    let mut import = spawn(&server, &["--follow", log.to_str().unwrap()]);
+    // As long as before, then longer.
+    for (word, lines) in [("monday", 2), ("friday", 2), ("saturday", 5)] {
+        signal(import.child(), "-STOP");
+        fs::write(&log, format!("{word}\n").repeat(lines)).unwrap();
+        signal(import.child(), "-CONT");
+        wait_until(word, || found(&server, word) == lines as u64);
+    }
+    assert_eq!(found(&server, "*"), 9);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use super::patience::Stop;
 use siltstone_import::Pause;
 use std::fs::{File, Metadata};
 use std::io::{self, Read, Seek};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,6 +26,9 @@ const RENAMED: Duration = Duration::from_secs(5);
 
 /// How long a stream may go on once the import is to stop: what is in the pipe was written.
 const LAST_WORDS: Duration = Duration::from_secs(1);
+
+/// So many bytes before the place of reading tell whether a file is still the one that was read.
+const RECENT_BYTES: usize = 1 << 10;
 
 /// Knows when to tell a pause.
 struct Pauses {
@@ -148,6 +151,11 @@ pub(super) struct Tail {
     path: PathBuf,
     /// Its device and number.
     id: (u64, u64),
+    /// Where it is read on, and what stood before that.
+    offset: u64,
+    recent: Vec<u8>,
+    /// It was cut and begins anew, as `copytruncate` of logrotate does it.
+    is_truncated: bool,
     looked_at: Instant,
     /// Set once another file has the name: whoever follows the path goes on there, while this one is read to its end.
     is_replaced: Arc<AtomicBool>,
@@ -156,21 +164,41 @@ pub(super) struct Tail {
 }
 
 impl Tail {
-    pub(super) fn new(file: File, path: PathBuf, is_replaced: Arc<AtomicBool>, stop: Stop) -> Self {
+    pub(super) fn new(mut file: File, path: PathBuf, is_replaced: Arc<AtomicBool>, stop: Stop) -> Self {
         let id = file.metadata().map_or((0, 0), |metadata| id_of(&metadata));
-        Self { file, path, id, looked_at: Instant::now(), is_replaced, pauses: Pauses::new(), stop }
+        let offset = file.stream_position().unwrap_or(0);
+        let mut recent = vec![0; offset.min(RECENT_BYTES as u64) as usize];
+        let from = offset - recent.len() as u64;
+        // What fails here fails at the first read too, which tells it.
+        let _ = file.read_exact_at(&mut recent, from);
+        Self { file, path, id, offset, recent, is_truncated: false, looked_at: Instant::now(), is_replaced, pauses: Pauses::new(), stop }
+    }
+
+    /// Reads what is new. `None` once the file was cut: its length does not tell that, since it may have been filled again.
+    fn read_on(&mut self, to: &mut [u8]) -> io::Result<Option<usize>> {
+        let read = self.file.read_at(to, self.offset)?;
+        // After the read, so that no byte of the new content passes for the old one's.
+        let before = &mut [0; RECENT_BYTES][..self.recent.len()];
+        self.is_truncated |= match self.file.read_exact_at(before, self.offset - self.recent.len() as u64) {
+            Ok(()) => *before != *self.recent,
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => true,
+            Err(error) => return Err(error),
+        };
+        if self.is_truncated {
+            self.is_replaced.store(true, Ordering::Relaxed);
+            return Ok(None);
+        }
+        self.offset += read as u64;
+        self.recent.extend_from_slice(&to[read.saturating_sub(RECENT_BYTES)..read]);
+        self.recent.drain(..self.recent.len().saturating_sub(RECENT_BYTES));
+        Ok(Some(read))
     }
 
     /// Whether nothing more will come.
-    fn is_at_end(&mut self) -> io::Result<bool> {
-        if self.file.metadata()?.len() < self.file.stream_position()? {
-            // It was cut, and begins anew.
-            self.is_replaced.store(true, Ordering::Relaxed);
-            return Ok(true);
-        }
+    fn is_at_end(&self) -> bool {
         let is_replaced = std::fs::metadata(&self.path).map_or(true, |metadata| id_of(&metadata) != self.id);
         self.is_replaced.store(is_replaced, Ordering::Relaxed);
-        Ok(is_replaced && self.pauses.came_at.elapsed() >= RENAMED)
+        is_replaced && self.pauses.came_at.elapsed() >= RENAMED
     }
 }
 
@@ -187,14 +215,14 @@ impl Read for Tail {
             if let Some(pause) = self.pauses.due() {
                 return Err(pause.into());
             }
-            let read = self.file.read(to)?;
+            let Some(read) = self.read_on(to)? else { return Ok(0) };
             if read > 0 {
                 self.pauses.came();
                 return Ok(read);
             }
             if self.looked_at.elapsed() >= SHORT {
                 self.looked_at = Instant::now();
-                if self.is_at_end()? {
+                if self.is_at_end() {
                     return Ok(0);
                 }
             }
