@@ -18,6 +18,7 @@ mod log_shards;
 mod meaning;
 mod memory;
 mod monitoring;
+mod ordinary_logs;
 mod pods;
 mod queries;
 mod released;

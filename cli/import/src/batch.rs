@@ -196,6 +196,8 @@ pub struct Summary {
     pub timestamps_unreadable: u64,
     /// Those of them that name a time zone which is not known, or which several countries have.
     pub zones_unknown: u64,
+    /// Entries dated more than a day after their source was last written.
+    pub timestamps_ahead: u64,
     /// Entries whose severity is a word or number that is not known: it became an attribute.
     pub severities_unreadable: u64,
     /// What the lines were recognised as, by entries.

@@ -18,6 +18,9 @@ use std::io::Read;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+/// A time without its zone is less than a day ahead. What is further ahead has a wrong clock, or got the wrong year.
+const AHEAD_NS_MAX: i64 = 86_400 * 1_000_000_000;
+
 /// A source that is being read, batch by batch.
 ///
 /// The boundaries of batches depend on the content, the options and the reader's version only: not on how the bytes arrive, nor on time. Two things
@@ -326,6 +329,8 @@ impl ImportSource {
             batch.has_grown_line = lines.grown() > self.summary.lines_grown;
             self.summary.lines_grown = lines.grown();
         }
+        let latest_ns = self.reader.maker().reference_ns(None).map_or(i64::MAX, |ns| ns.saturating_add(AHEAD_NS_MAX));
+        self.summary.timestamps_ahead += batch.entries.iter().filter(|entry| entry.timestamp_ns > Some(latest_ns)).count() as u64;
         self.room = batch.entries.capacity();
         batch.raw_bytes_read = self.raw_bytes_read();
         self.summary.raw_bytes_read = batch.raw_bytes_read;

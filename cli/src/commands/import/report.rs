@@ -50,6 +50,12 @@ pub(super) fn report(args: &ImportArgs, screen: &mut Screen, outcome: &Outcome, 
         };
         screen.line(&format!("{} a timestamp that is not understood{zones}", counted(unreadable, "line had", "lines had")))?;
     }
+    let ahead = outcome.sum(|summary| summary.timestamps_ahead);
+    if ahead > 0 {
+        let what = counted(ahead, "entry is", "entries are");
+        screen
+            .line(&format!("{what} dated more than a day after the input was last written: a time without a year gets the year nearest to that"))?;
+    }
     let severities = outcome.sum(|summary| summary.severities_unreadable);
     if severities > 0 {
         screen.line(&format!("{} a severity that is not understood: it is an attribute", counted(severities, "line had", "lines had")))?;
@@ -138,6 +144,7 @@ fn json_of(outcome: &Outcome, failure: Option<&Failure>, elapsed: Duration) -> s
         "body_bytes": sent.body_bytes, "elapsed_s": elapsed.as_secs_f64(), "commit_token": sent.token, "namespaces": sent.namespaces,
         "timestamps_observed": sent.timestamps_observed, "timestamps_missing": sum(|summary| summary.timestamps_missing),
         "timestamps_unreadable": sum(|summary| summary.timestamps_unreadable), "severities_unreadable": sum(|summary| summary.severities_unreadable),
+        "timestamps_ahead": sum(|summary| summary.timestamps_ahead),
     });
     if let Some(kinds) = kinds(outcome) {
         object["read_as"] = json!(kinds);
