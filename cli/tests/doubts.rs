@@ -1,11 +1,12 @@
 //! What somebody who trusts nothing tries: connections without end, wrong addresses, other people's volume, inputs of which nothing can be taken.
 
 use crate::support;
+use crate::support::group::Group;
 use crate::support::{PATIENCE, Server, cli_with, count, http, text, wait_until};
 use serde_json::Value;
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::{LogEntry, WriteRequest};
-use std::net::{TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 use tonic_health::pb::HealthCheckRequest;
@@ -39,14 +40,29 @@ fn connections_without_end_stop_no_write_for_good() {
     assert!(imported.status.success(), "{}", text(&imported.stderr));
 }
 
-async fn health(server: &Server, service: &str) -> ServingStatus {
-    let channel = tonic::transport::Endpoint::from_shared(format!("http://{}", server.grpc)).unwrap().connect().await.unwrap();
+async fn health(address: SocketAddr, service: &str) -> ServingStatus {
+    let channel = tonic::transport::Endpoint::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap();
     HealthClient::new(channel).check(HealthCheckRequest { service: service.to_owned() }).await.unwrap().into_inner().status()
+}
+
+#[tokio::test]
+async fn a_probe_that_names_no_service_passes_only_once_the_member_has_its_group() {
+    let mut group = Group::new();
+    group.spawn(1);
+    let first = group.addresses().split(',').next().unwrap().parse().unwrap();
+    assert_eq!(health(first, "").await, ServingStatus::NotServing);
+    group.spawn_all();
+    let serving = async {
+        while health(first, "").await != ServingStatus::Serving {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, serving).await.unwrap();
 }
 
 async fn wait_for_writes(server: &Server, wanted: ServingStatus) {
     let wait = async {
-        while health(server, "siltstone.v1.Ingest").await != wanted {
+        while health(server.grpc, "siltstone.v1.Ingest").await != wanted {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
@@ -63,12 +79,12 @@ async fn health_says_when_the_store_takes_no_writes_and_when_it_does_again() {
         ..WriteRequest::default()
     };
     ingest.write(request("before")).await.unwrap();
-    assert_eq!(health(&server, "siltstone.v1.Ingest").await, ServingStatus::Serving);
+    assert_eq!(health(server.grpc, "siltstone.v1.Ingest").await, ServingStatus::Serving);
     let (objects, aside) = (data.path().join("objects"), data.path().join("aside"));
     std::fs::rename(&objects, &aside).unwrap();
     assert!(ingest.write(request("lost volume")).await.is_err());
     wait_for_writes(&server, ServingStatus::NotServing).await;
-    assert_eq!(health(&server, "siltstone.v1.Search").await, ServingStatus::Serving, "questions are answered from what is in memory");
+    assert_eq!(health(server.grpc, "siltstone.v1.Search").await, ServingStatus::Serving, "questions are answered from what is in memory");
     std::fs::rename(&aside, &objects).unwrap();
     wait_for_writes(&server, ServingStatus::Serving).await;
     ingest.write(request("volume again")).await.unwrap();

@@ -1,4 +1,4 @@
-//! The files in `tests/data` were written by pyarrow, so that another implementation is the referee.
+//! The files in `tests/data` were written by pyarrow and DuckDB, so that another implementation is the referee.
 
 use super::*;
 use crate::batch::Refusals;
@@ -74,6 +74,14 @@ fn the_rows_of_another_writer_are_typed_entries() {
         );
         assert_eq!(entries.len(), 3);
     }
+}
+
+#[test]
+fn a_uuid_has_its_dashes_and_a_struct_is_flattened_although_it_has_a_map_and_a_list() {
+    let (entries, _) = read_all(Input::File(golden("duckdb.parquet")), &ImportOptions::default()).unwrap();
+    let attributes =
+        vec![text("request", "0f8fad5b-d9cb-469f-a165-70867728950e"), text("kubernetes.labels.team", "cart"), text("kubernetes.ports", "[80,443]")];
+    assert_eq!(entries, [Entry { namespace: "shop".into(), body: b"paid".to_vec(), attributes, ..Entry::default() }]);
 }
 
 #[test]
