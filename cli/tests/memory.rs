@@ -8,17 +8,21 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 /// Lines of the larger file; `cargo xtask soak memory` has more.
-const LINES: u64 = 60_000;
+const LINES: u64 = 100_000;
 
-/// Few requests on their way at once, so that small files have more than those. How many of them are at their largest at one moment is chance.
+/// With so many requests on their way, three copies of each, and 11 batches read ahead, an import holds 23 MiB. The smaller file has more.
 const IN_FLIGHT: &str = "4";
 
 /// Bytes that make a line long: what a file weighs shows, and not how many entries it has.
 const PADDING: usize = 900;
 
-/// A file that is read whole, or requests that gather, would show as far more than this: the files differ by 45 MB, and both have more than the
-/// requests that may be on their way.
-const GROWTH_BYTES_MAX: u64 = 22 << 20;
+/// More than all that an import holds, so it does not matter how much of that the smaller file happens to fill. A file that is read whole, or
+/// requests that gather, show as twice this: the files differ by 74 MiB.
+const GROWTH_BYTES_MAX: u64 = 36 << 20;
+
+/// Resident memory is to be what the import holds. Else the allocator adds tens of megabytes by chance: huge pages, for each thread that happens to
+/// run, and what was freed in the last second.
+const STEADY_ALLOCATOR: [(&str, &str); 3] = [("MIMALLOC_ALLOW_THP", "0"), ("MIMALLOC_PURGE_DELAY", "0"), ("TOKIO_WORKER_THREADS", "1")];
 
 fn write_lines(path: &Path, lines: u64) {
     let mut file = std::io::BufWriter::new(std::fs::File::create(path).unwrap());
@@ -46,6 +50,7 @@ fn peak_of_import(server: &Server, file: &Path, lines: u64) -> u64 {
     let mut child = Command::new(SILTSTONE)
         .args(["import", "--json", "--in-flight", IN_FLIGHT, "--server", &server.grpc.to_string()])
         .arg(file)
+        .envs(STEADY_ALLOCATOR)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
