@@ -59,7 +59,7 @@ fn the_shards_of_a_folder_are_entries_once_and_lead_to_files_only_where_these_ar
     assert_eq!(web["timestamp"], "2026-03-02T04:00:00.000000000Z");
     let attributes = &web["attributes"];
     assert_eq!((&attributes["shard.uri"], &attributes["shard.bytes"]), (&Value::from(uri.as_str()), &Value::from(1_500)));
-    assert_eq!((&attributes["shard.end"], &attributes["loki.labels"]), (&Value::from("2026-03-02T05:00:00Z"), &Value::from("region")));
+    assert_eq!((&attributes["shard.end"], &attributes["loki.labels"]), (&Value::from("2026-03-02T05:00:00Z"), &Value::from("namespace,region")));
     assert_eq!(found(&server, &["shard.start_ns>=1772427600000000000"]).len(), 2, "cart and db");
     let address = web["address"].as_str().unwrap();
     let like = found(&server, &["--like", address]);

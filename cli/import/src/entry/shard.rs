@@ -263,6 +263,10 @@ fn tags_of(columns: Vec<(String, Value)>) -> (Vec<(String, Value)>, String) {
         }
         tags.push((name, value));
     }
+    // Where labels are named, the namespace is one only if it is among them.
+    if !labels.is_empty() {
+        labels.insert("namespace".to_owned());
+    }
     (tags, labels.into_iter().collect::<Vec<_>>().join(","))
 }
 

@@ -52,7 +52,7 @@ fn a_row_becomes_a_line_that_people_read_and_attributes_that_queries_find() {
         number("shard.start_ns", 1_772_424_000_000_000_000),
         text("shard.end", "2026-03-02T05:00:00Z"),
         number("shard.end_ns", 1_772_427_600_000_000_000),
-        text("loki.labels", "region"),
+        text("loki.labels", "namespace,region"),
     ];
     assert_eq!(entry.attributes, wanted);
 }
@@ -78,7 +78,7 @@ fn columns_are_known_in_their_usual_spellings_and_by_the_mapping() {
 fn tags_with_a_column_of_their_own_are_the_labels() {
     let entry = one(r#"{"uri":"s3://logs/a","etag":"9f","tags":{"team":"pay","deployment":"web","a-b":"x","list":[1],"n":5}}"#, &[]);
     assert_eq!(entry.deployment, "web");
-    assert_eq!(attribute(&entry, "loki.labels"), Some(&Value::Str("team".to_owned())));
+    assert_eq!(attribute(&entry, "loki.labels"), Some(&Value::Str("namespace,team".to_owned())));
     assert_eq!((attribute(&entry, "team"), attribute(&entry, "a-b")), (Some(&Value::Str("pay".to_owned())), Some(&Value::Str("x".to_owned()))));
     assert_eq!(attribute(&entry, "etag"), Some(&Value::Str("9f".to_owned())));
 }
