@@ -151,7 +151,7 @@ async fn lines_are_kept_by_what_they_mean_and_by_who_asks() {
     let logql = LogQlAnswers::new(bed.answers.clone());
     let count = async |names: Option<&[&str]>, tenants: Option<&[&str]>, text: &str| {
         let (query, tenants) = (parse(text).unwrap(), tenants.map(|names| names.iter().map(|name| (*name).to_owned()).collect()));
-        match logql.query_at(&reader(names), tenants, &query, END_NS, 0, Direction::Backward).await {
+        match logql.query_at(&reader(names), tenants, &query, END_NS).await {
             Ok(LogQlAnswer::Metric(Answer::Vector(samples))) => Ok(samples.first().map_or(0.0, |sample| sample.value)),
             Ok(other) => panic!("{text}: {other:?}"),
             Err(error) => Err(error.kind()),

@@ -9,5 +9,6 @@ mod dropped;
 mod expire;
 mod lives;
 mod logql;
+mod logql_fields;
 mod otlp;
 mod store_away;

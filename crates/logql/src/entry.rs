@@ -3,7 +3,8 @@
 use crate::labels::Labels;
 use crate::line::Line;
 use crate::query::LogQuery;
-use std::collections::{HashMap, VecDeque};
+use rustc_hash::FxHashMap;
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// An entry as a query sees it.
@@ -83,7 +84,7 @@ impl LogQuery {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Stream {
     /// What all of its lines have.
-    pub labels: Labels,
+    pub labels: Arc<Labels>,
     /// The lines, in the order in which they were given.
     pub lines: Vec<StreamLine>,
 }
@@ -114,14 +115,14 @@ pub enum StreamForm {
 #[must_use]
 pub fn streams(lines: impl IntoIterator<Item = LogLine>, form: StreamForm) -> Vec<Stream> {
     let mut streams: Vec<Stream> = Vec::new();
-    let mut places: HashMap<Arc<Labels>, usize> = HashMap::new();
+    let mut places: FxHashMap<Arc<Labels>, usize> = FxHashMap::default();
     for line in lines {
         let (labels, metadata, parsed) = match form {
             StreamForm::Merged => (Arc::new(line.labels()), Labels::new(), Labels::new()),
             StreamForm::Categorized => (line.stream, line.metadata, line.parsed),
         };
         let place = *places.entry(labels).or_insert_with_key(|labels| {
-            streams.push(Stream { labels: Labels::clone(labels), lines: Vec::new() });
+            streams.push(Stream { labels: Arc::clone(labels), lines: Vec::new() });
             streams.len() - 1
         });
         streams[place].lines.push(StreamLine { timestamp_ns: line.timestamp_ns, line: line.line, metadata, parsed });

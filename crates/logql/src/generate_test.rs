@@ -63,6 +63,7 @@ fn stage() -> impl Strategy<Value = &'static str> {
         "| decolorize",
         r#"| line_format "{{.method}} {{.app}}""#,
         r#"| label_format method="{{.pod}}", verb=status"#,
+        r#"| shard_like="s3://logs/a""#,
         r#"| near="what it means""#,
     ])
 }

@@ -1,10 +1,11 @@
 //! Names with values, sorted by name.
 
+use compact_str::CompactString;
 use std::fmt;
 
-/// Labels: each name once, in the order of names.
+/// Labels: each name once, in the order of names. Most names and values are short enough to need no allocation of their own.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
-pub struct Labels(Vec<(String, String)>);
+pub struct Labels(Vec<(CompactString, CompactString)>);
 
 impl Labels {
     /// None at all.
@@ -20,8 +21,12 @@ impl Labels {
     }
 
     /// Sets a value, in place of what stood under the name.
-    pub fn set(&mut self, name: impl Into<String>, value: impl Into<String>) {
+    pub fn set(&mut self, name: impl Into<CompactString>, value: impl Into<CompactString>) {
         let name = name.into();
+        // Names mostly come in their order.
+        if self.0.last().is_none_or(|(last, _)| *last < name) {
+            return self.0.push((name, value.into()));
+        }
         match self.place(&name) {
             Ok(place) => self.0[place].1 = value.into(),
             Err(place) => self.0.insert(place, (name, value.into())),
@@ -30,7 +35,7 @@ impl Labels {
 
     /// Removes a name, and gives its value.
     pub fn remove(&mut self, name: &str) -> Option<String> {
-        self.place(name).ok().map(|place| self.0.remove(place).1)
+        self.place(name).ok().map(|place| self.0.remove(place).1.into())
     }
 
     /// Names and values, in the order of names.
@@ -53,13 +58,13 @@ impl Labels {
     /// Those of these names.
     #[must_use]
     pub fn only(&self, names: &[String]) -> Self {
-        Self(self.0.iter().filter(|(name, _)| names.contains(name)).cloned().collect())
+        Self(self.0.iter().filter(|(name, _)| names.iter().any(|other| other == name.as_str())).cloned().collect())
     }
 
     /// Those of all other names.
     #[must_use]
     pub fn without(&self, names: &[String]) -> Self {
-        Self(self.0.iter().filter(|(name, _)| !names.contains(name)).cloned().collect())
+        Self(self.0.iter().filter(|(name, _)| names.iter().all(|other| other != name.as_str())).cloned().collect())
     }
 
     /// Keeps those for which `is_kept` holds.
@@ -73,9 +78,10 @@ impl Labels {
 }
 
 /// Of values under the same name, the last one counts.
-impl<N: Into<String>, V: Into<String>> FromIterator<(N, V)> for Labels {
+impl<N: Into<CompactString>, V: Into<CompactString>> FromIterator<(N, V)> for Labels {
     fn from_iter<I: IntoIterator<Item = (N, V)>>(pairs: I) -> Self {
-        let mut labels = Self::new();
+        let pairs = pairs.into_iter();
+        let mut labels = Self(Vec::with_capacity(pairs.size_hint().0));
         for (name, value) in pairs {
             labels.set(name, value);
         }

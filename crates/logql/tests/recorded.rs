@@ -73,7 +73,9 @@ fn answer(query: &str, entries: &[Entry], start_ns: i64) -> Result {
     match parse(query).unwrap_or_else(|error| panic!("{query}: {error}")) {
         Query::Log(log) => {
             let streams = streams(log.lines(entries, 1_000, Direction::Forward), StreamForm::Merged).into_iter();
-            streams.map(|stream| (stream.labels, stream.lines.into_iter().map(|line| (line.timestamp_ns, line.line)).collect())).collect()
+            streams
+                .map(|stream| (Labels::clone(&stream.labels), stream.lines.into_iter().map(|line| (line.timestamp_ns, line.line)).collect()))
+                .collect()
         }
         Query::Metric(metric) => {
             let steps = Steps::aligned(start_ns, start_ns + 300 * NS_PER_S, 15 * NS_PER_S).unwrap();

@@ -13,6 +13,8 @@ const KEPT_BYTES_MAX: usize = 8 << 20;
 #[derive(Debug)]
 pub(crate) struct BodyField {
     pub(crate) name: Arc<str>,
+    /// What its columns are kept under.
+    pub(crate) key: Arc<str>,
     /// Values that every line of a pattern has.
     pub(crate) values: Vec<Value>,
     /// Patterns, ascending, and which of `values` their lines have.
@@ -41,7 +43,14 @@ pub(crate) struct BodyFieldBuilder {
 
 impl BodyFieldBuilder {
     pub(crate) fn new(name: &str) -> Self {
-        let field = BodyField { name: name.into(), values: Vec::new(), constants: Vec::new(), templates: Vec::new(), varying: Vec::new() };
+        let field = BodyField {
+            name: name.into(),
+            key: format!("field {name}").into(),
+            values: Vec::new(),
+            constants: Vec::new(),
+            templates: Vec::new(),
+            varying: Vec::new(),
+        };
         Self { field, values: FxHashMap::default(), templates: FxHashMap::default() }
     }
 

@@ -3,6 +3,7 @@
 //! A chunk's column is made of the few slots that have the field, without the rest of the rows, and is small enough to be kept. What is not here:
 //! where patterns have the field (`body_field`), and values that all lines of a pattern share, which need no column.
 
+use crate::parsed_column::{ColumnParser, ParsedColumn};
 use crate::predicate::is_matching;
 use crate::query::{equal_int, int_range};
 use crate::source::text_of;
@@ -19,14 +20,24 @@ use std::sync::Arc;
 #[derive(Clone, Debug)]
 pub struct ChunkField<'a> {
     pub(crate) name: &'a Arc<str>,
+    pub(crate) places: Places<'a>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Places<'a> {
     /// A row of each pattern whose lines have the field in variables.
-    pub(crate) places: Vec<(usize, &'a FieldTemplate)>,
+    Field(Vec<(usize, &'a FieldTemplate)>),
+    /// For what parsers of LogQL make of bodies: a row of each pattern, with the pattern.
+    Parsed(&'a ColumnParser, Vec<(usize, &'a [u8])>),
 }
 
 /// Variables of a chunk's rows: those of whole rows, or of single slots.
 pub trait Variables {
     /// Per row: a number of its pattern.
     fn pattern_ids(&self) -> &[u32];
+
+    /// The pattern of a row.
+    fn pattern_bytes(&self, row: usize) -> &[u8];
 
     /// The variable in a slot of a row; empty where there is none.
     fn variable(&self, row: usize, slot: u32) -> &[u8];
@@ -35,6 +46,10 @@ pub trait Variables {
 impl Variables for Rows {
     fn pattern_ids(&self) -> &[u32] {
         &self.pattern_ids
+    }
+
+    fn pattern_bytes(&self, row: usize) -> &[u8] {
+        &self.pattern(row).bytes
     }
 
     fn variable(&self, row: usize, slot: u32) -> &[u8] {
@@ -47,13 +62,17 @@ impl Variables for Bodies {
         self.pattern_ids()
     }
 
+    fn pattern_bytes(&self, row: usize) -> &[u8] {
+        &self.pattern(row).bytes
+    }
+
     fn variable(&self, row: usize, slot: u32) -> &[u8] {
         self.variable_of(row, slot).unwrap_or_default()
     }
 }
 
 impl ChunkField<'_> {
-    /// The field's name. The same name has the same column in the same chunk, whoever asks.
+    /// A name for the column. The same name has the same column in the same chunk, whoever asks.
     #[must_use]
     pub fn name(&self) -> &Arc<str> {
         self.name
@@ -62,7 +81,10 @@ impl ChunkField<'_> {
     /// The slots that are needed, each with a row that has their pattern.
     #[must_use]
     pub fn slots(&self) -> Vec<(usize, Vec<u32>)> {
-        self.places.iter().map(|(row, template)| (*row, template.slots().collect())).collect()
+        match &self.places {
+            Places::Field(places) => places.iter().map(|(row, template)| (*row, template.slots().collect())).collect(),
+            Places::Parsed(parser, places) => places.iter().map(|(row, pattern)| (*row, parser.template(pattern).slots())).collect(),
+        }
     }
 
     /// The column, from the chunk's variables.
@@ -72,8 +94,14 @@ impl ChunkField<'_> {
         V: Variables,
     {
         let ids = variables.pattern_ids();
+        let places = match &self.places {
+            Places::Field(places) => places,
+            Places::Parsed(parser, _) => {
+                return FieldColumn { chunk_rows: ids.len(), parsed: parser.column(variables, 0..ids.len()), ..FieldColumn::default() };
+            }
+        };
         let mut templates = vec![None; ids.iter().max().map_or(0, |last| *last as usize + 1)];
-        for (row, template) in &self.places {
+        for (row, template) in places {
             if let Some(id) = ids.get(*row) {
                 templates[*id as usize] = Some(*template);
             }
@@ -102,6 +130,8 @@ pub struct FieldColumn {
     /// All others: which of `values` a row has.
     others: Vec<(u16, u16)>,
     values: Vec<Value>,
+    /// In place of those values, where parsed labels were asked for.
+    pub(crate) parsed: ParsedColumn,
 }
 
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -148,7 +178,7 @@ impl FieldColumn {
         let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
         let numbers = self.numbers.rows.len() + self.number_texts.rows.len();
         let values = self.values.iter().map(|value| size_of::<Value>() + text(value)).sum::<usize>();
-        size_of::<Self>() + numbers * (size_of::<u16>() + size_of::<i64>()) + self.others.len() * 4 + values
+        size_of::<Self>() + numbers * (size_of::<u16>() + size_of::<i64>()) + self.others.len() * 4 + values + self.parsed.memory_bytes()
     }
 }
 

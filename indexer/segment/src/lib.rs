@@ -15,6 +15,7 @@ mod key;
 mod layout;
 mod merge;
 mod needle;
+mod parsed_column;
 mod pattern_tokens;
 mod patterns;
 mod postings;
@@ -38,5 +39,5 @@ pub use reader::{ChunkSummary, SegmentReader};
 pub use scan::scan_matches;
 pub use source::{
     Column, GroupCounts, GroupValues, Matches, OutdatedSegment, PatternCount, PatternLookup, PatternRows, Plan, Position, ScanSlice, ScanSource,
-    ScoredRow, ScoringTerms, SegmentSource, Source, SourcePatterns, TextStatistics, TimeBuckets, TimeOrder,
+    ScoredRow, ScoringTerms, SegmentSource, SelectedRow, SelectedRows, Selection, Source, SourcePatterns, TextStatistics, TimeBuckets, TimeOrder,
 };

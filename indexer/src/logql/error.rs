@@ -24,6 +24,12 @@ pub enum LogQlError {
         /// The limit.
         max: usize,
     },
+    /// `shard_like` names what is not there.
+    #[error("find log shards like {uri:?}: these namespaces have none with this URI")]
+    NoShard {
+        /// What it names.
+        uri: String,
+    },
 }
 
 impl From<QueryError> for LogQlError {
@@ -45,7 +51,7 @@ impl LogQlError {
         match self {
             Self::Answer(error) => error.kind(),
             Self::Evaluate(error) => error.kind(),
-            Self::LinesAtOneTime | Self::TooManyStreams { .. } => ErrorKind::InvalidInput,
+            Self::LinesAtOneTime | Self::NoShard { .. } | Self::TooManyStreams { .. } => ErrorKind::InvalidInput,
         }
     }
 }

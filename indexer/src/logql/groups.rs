@@ -12,6 +12,7 @@ use siltstone_logql::{Entry, Labels, Selector};
 use siltstone_query::{Expr, Literal, Predicate, TimeRange};
 use siltstone_segment::{Column, GroupCounts, GroupValues};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
 use std::sync::Arc;
 
 /// Counts that are held at once: 32 MB.
@@ -121,7 +122,10 @@ impl Asked {
         let mut groups = Groups::new();
         for view in self.view.namespaces().iter().filter(|view| may_mean(ask.selector, view.name())) {
             let expr = ask.expr.fold_namespace(view.name());
-            let Some(columns) = self.columns_of(ask, view)? else { return Ok(None) };
+            let has_sent = self.attributes.as_ref().is_some_and(|attributes| attributes.contains(SENT));
+            let sent = if has_sent && ask.names == Names::Stream { self.sent_names(view, &ask.cuts_ns)? } else { BTreeSet::new() };
+            let Some(mut columns) = self.columns_of(&ask.names, &sent) else { return Ok(None) };
+            columns.extend(ask.by_pattern.then_some(Column::Pattern));
             let Some(found) = self.count(view, &expr, &columns, &ask.cuts_ns)? else { return Ok(None) };
             let wants_level = columns.contains(&Column::Severity);
             let mut is_silent = false;
@@ -160,14 +164,11 @@ impl Asked {
         Ok(counts.finish())
     }
 
-    /// What tells entries apart that have other labels; `None` where that is too much.
-    fn columns_of(&self, ask: &GroupsAsk<'_>, view: &NamespaceView) -> Result<Option<Vec<Column>>, LogQlError> {
-        let Some(attributes) = &self.attributes else { return Ok(None) };
+    /// What tells entries apart that have other labels; `None` where that is too much. `sent` is what [`Names::Stream`] takes of attributes.
+    pub(super) fn columns_of(&self, names: &Names, sent: &BTreeSet<String>) -> Option<Vec<Column>> {
+        let attributes = self.attributes.as_ref()?;
         let mut columns = Vec::new();
-        if ask.by_pattern {
-            columns.push(Column::Pattern);
-        }
-        let is_asked = |name: &str| match &ask.names {
+        let is_asked = |name: &str| match names {
             Names::These(names) => names.iter().any(|other| other == name),
             Names::Stream => name != LEVEL,
             Names::All => true,
@@ -177,20 +178,18 @@ impl Asked {
         if is_asked(LEVEL) {
             columns.push(Column::Severity);
         }
-        let has_sent = attributes.contains(SENT);
-        let sent = if has_sent && ask.names == Names::Stream { self.sent_names(view, &ask.cuts_ns)? } else { BTreeSet::new() };
-        let is_wanted = |name: &String| match &ask.names {
+        let is_wanted = |name: &String| match names {
             Names::Stream => sent.contains(name),
             _ => is_asked(&label_name(name)),
         };
         let wanted: Vec<&String> = attributes.iter().filter(|name| *name != SENT && is_wanted(name)).collect();
         if wanted.len() > ATTRIBUTES_MAX {
-            return Ok(None);
+            return None;
         }
         columns.extend(wanted.into_iter().map(|name| Column::Attribute(name.clone())));
         // It tells which of them are labels of the stream.
-        columns.extend(has_sent.then(|| Column::Attribute(SENT.to_owned())));
-        Ok(Some(columns))
+        columns.extend(attributes.contains(SENT).then(|| Column::Attribute(SENT.to_owned())));
+        Some(columns)
     }
 
     /// The names of all labels that senders gave in a namespace in some time.
@@ -207,11 +206,11 @@ fn named(view: &NamespaceView) -> Expr {
 }
 
 /// What entries of a group have stored, as far as it was asked for.
-fn stored_of(namespace: &str, columns: &[Column], values: &[Option<Arc<str>>]) -> (Stored, Option<PatternHash>) {
+pub(super) fn stored_of(namespace: &str, columns: &[Column], values: &[Option<impl Deref<Target = str>>]) -> (Stored, Option<PatternHash>) {
     let mut stored = Stored { namespace: namespace.to_owned(), ..Stored::default() };
     let mut pattern = None;
     for (column, value) in columns.iter().zip(values) {
-        let Some(value) = value else { continue };
+        let Some(value) = value.as_deref() else { continue };
         match column {
             Column::Deployment => stored.deployment = value.to_string(),
             Column::Pod => stored.pod = value.to_string(),

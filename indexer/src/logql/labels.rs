@@ -4,9 +4,10 @@
 //! attributes are structured metadata, and so is `detected_level`.
 
 use crate::query::FoundRow;
-use siltstone_core::Severity;
+use rustc_hash::FxHashSet;
+use siltstone_core::{Severity, Value};
 use siltstone_logql::{Entry, Labels};
-use std::collections::HashSet;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// The attribute with the names of the labels that a sender gave: sorted, joined by commas. It is no label itself.
@@ -86,8 +87,11 @@ impl Stored {
 }
 
 /// An attribute's name as one of a label: letters, digits and `_`, and no digit first.
-pub(super) fn label_name(name: &str) -> String {
+pub(super) fn label_name(name: &str) -> Cow<'_, str> {
     let first = name.starts_with(|first: char| first.is_ascii_digit()).then_some('_');
+    if first.is_none() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
+        return name.into();
+    }
     first.into_iter().chain(name.chars().map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '_' })).collect()
 }
 
@@ -109,7 +113,7 @@ pub fn entry_of(row: FoundRow) -> Entry {
 
 /// Labels of streams, shared by all of their entries.
 #[derive(Default)]
-pub(super) struct Streams(HashSet<Arc<Labels>>);
+pub(super) struct Streams(FxHashSet<Arc<Labels>>);
 
 impl Streams {
     pub(super) fn entry_of(&mut self, row: FoundRow) -> Entry {
@@ -122,7 +126,11 @@ impl Streams {
             container: entry.container,
             severity: entry.severity,
             severity_of_line,
-            attributes: entry.attributes.into_iter().map(|(name, value)| (name, value.to_string())).collect(),
+            attributes: entry
+                .attributes
+                .into_iter()
+                .map(|(name, value)| (name, if let Value::Str(text) = value { text } else { value.to_string() }))
+                .collect(),
         };
         let (labels, metadata) = stored.labels();
         let line = String::from_utf8(entry.body).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned());
@@ -145,7 +153,7 @@ impl Streams {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use siltstone_core::{Entry as StoredEntry, EntryFlags, RowAddress, Value};
+    use siltstone_core::{Entry as StoredEntry, EntryFlags, RowAddress};
 
     fn entry(attributes: &[(&str, &str)], deployment: &str, severity: Severity, body: &str) -> Entry {
         let entry = StoredEntry {

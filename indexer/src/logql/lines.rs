@@ -1,6 +1,7 @@
 //! Lines, and the fields that they have.
 
 use super::asked::Asked;
+use super::labels::Streams;
 use super::{DetectedField, LogQlError};
 use crate::query::Order;
 use siltstone_logql::{
@@ -14,14 +15,26 @@ const VALUES_MAX: usize = 1_000;
 
 impl Asked {
     pub(super) fn lines(&self, query: &LogQuery, range: TimeRange, limit: usize, direction: Direction) -> Result<Vec<LogLine>, LogQlError> {
-        let narrowed = self.narrow(&query.needs());
+        let narrowed = self.narrow(&query.needs())?;
         let order = if direction == Direction::Forward { Order::Oldest } else { Order::Newest };
-        let mut lines = Vec::new();
-        if limit > 0 {
-            self.for_each_entry(&query.selector, &narrowed, (range, order), limit, |entry| {
-                lines.extend(query.line(&entry));
-                Ok(lines.len() < limit)
-            })?;
+        let (mut lines, mut streams) = (Vec::new(), Streams::default());
+        if limit == 0 {
+            return Ok(lines);
+        }
+        let mut wants_more = |entry: Entry| {
+            lines.extend(query.line(&entry));
+            lines.len() < limit
+        };
+        let rest = self.for_each_slice(query.column_plan(), &narrowed.expr, (range, order), |slice| {
+            for row in &slice.rows {
+                if !wants_more(self.read(row, &mut streams)?) {
+                    return Ok(false);
+                }
+            }
+            Ok(true)
+        })?;
+        if let Some(rest) = rest {
+            self.for_each_entry(&query.selector, &narrowed, (rest, order), limit, |entry| Ok(wants_more(entry)))?;
         }
         Ok(lines)
     }

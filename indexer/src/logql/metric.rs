@@ -1,10 +1,16 @@
-//! Numbers over time. What only counts is counted by the engine; for all else lines are read, in the order of time.
+//! Numbers over time. What only counts is counted by the engine, fields come from columns; for all else lines are read, in the order of time.
 
 use super::LogQlError;
 use super::asked::{Asked, PAGE_ROWS_MAX};
+use super::columns::Slice;
 use super::groups::{GroupsAsk, Names};
+use super::labels::Streams;
+use super::narrow::Narrowed;
 use crate::query::Order;
-use siltstone_logql::{Answer, Count, CountBy, Labels, Limits, LogQuery, Metric, MetricEvaluator, Pipeline, RangeAggregation, Stage, Steps};
+use siltstone_logql::{
+    Answer, ColumnPlan, Count, CountBy, Labels, Limits, LogQuery, Metric, MetricEvaluator, Pipeline, RangeAggregation, SeriesValue, Stage, Steps,
+    Verdict,
+};
 use siltstone_query::TimeRange;
 
 /// For each series the number of lines in the window of each step.
@@ -15,14 +21,17 @@ impl Asked {
         let mut evaluator = MetricEvaluator::new(metric, steps, Limits::default());
         let ranges: Vec<RangeAggregation> = evaluator.ranges().cloned().collect();
         for (index, range) in ranges.iter().enumerate() {
-            if let Some(counts) = self.counts(range, &steps)? {
+            let narrowed = self.narrow(&range.log.needs())?;
+            if let Some(counts) = self.counts(range, &narrowed, &steps)? {
                 evaluator.give_counts(index, counts)?;
                 continue;
             }
             let (after_ns, until_ns) = range.span_ns(&steps);
             let time = TimeRange { start_ns: after_ns.saturating_add(1), end_ns: until_ns.saturating_add(1) };
-            let narrowed = self.narrow(&range.log.needs());
-            self.for_each_entry(&range.log.selector, &narrowed, (time, Order::Oldest), PAGE_ROWS_MAX, |entry| {
+            let plan = column_plan_of(range, &narrowed);
+            let push = |slice| self.push_slice(&mut evaluator, index, &slice).map(|()| true);
+            let Some(rest) = self.for_each_slice(plan, &narrowed.expr, (time, Order::Oldest), push)? else { continue };
+            self.for_each_entry(&range.log.selector, &narrowed, (rest, Order::Oldest), PAGE_ROWS_MAX, |entry| {
                 evaluator.push_to(index, &entry)?;
                 Ok(true)
             })?;
@@ -30,18 +39,33 @@ impl Asked {
         Ok(evaluator.finish()?)
     }
 
-    /// What a range aggregation counts, by series and step; `None` where lines must be looked at.
-    fn counts(&self, range: &RangeAggregation, steps: &Steps) -> Result<Option<SeriesCounts>, LogQlError> {
-        // The engine knows no lengths of texts.
-        let Some(count) = range.as_count().filter(|count| !self.is_plain && !count.is_bytes) else { return Ok(None) };
-        let narrowed = self.narrow(&count.needs);
-        if !narrowed.is_exact {
-            return Ok(None);
+    /// Feeds a range aggregation with values, and in between with the lines whose columns do not tell theirs.
+    fn push_slice(&self, evaluator: &mut MetricEvaluator, index: usize, slice: &Slice) -> Result<(), LogQlError> {
+        let (mut values, mut streams) = (Vec::with_capacity(slice.rows.len()), Streams::default());
+        for row in &slice.rows {
+            if let Verdict::Sample(series, value) = row.verdict {
+                values.push(SeriesValue { timestamp_ns: row.position.timestamp_ns, series, value });
+                continue;
+            }
+            evaluator.push_values(index, &slice.series, &mut values)?;
+            values.clear();
+            evaluator.push_to(index, &self.read(row, &mut streams)?)?;
         }
+        Ok(evaluator.push_values(index, &slice.series, &mut values)?)
+    }
+
+    /// The count that a range aggregation is, where the index can answer it. That knows no lengths of texts.
+    pub(super) fn count_of<'q>(&self, range: &'q RangeAggregation, narrowed: &Narrowed) -> Option<Count<'q>> {
+        range.as_count().filter(|count| !self.is_plain && narrowed.is_exact && !count.is_bytes)
+    }
+
+    /// What a range aggregation counts, by series and step; `None` where lines must be looked at.
+    fn counts(&self, range: &RangeAggregation, narrowed: &Narrowed, steps: &Steps) -> Result<Option<SeriesCounts>, LogQlError> {
+        let Some(count) = self.count_of(range, narrowed) else { return Ok(None) };
         let windows = Windows::new(range, steps);
         let ask = GroupsAsk {
             selector: &range.log.selector,
-            expr: narrowed.expr,
+            expr: narrowed.expr.clone(),
             names: names_of(&count),
             by_pattern: false,
             cuts_ns: windows.cuts_ns.clone(),
@@ -61,6 +85,11 @@ impl Asked {
         });
         Ok(Some(series.collect()))
     }
+}
+
+/// What of a range aggregation runs on columns. They make samples only where the index has done all that is asked of texts.
+pub(super) fn column_plan_of<'q>(range: &'q RangeAggregation, narrowed: &Narrowed) -> Option<ColumnPlan<'q>> {
+    range.column_plan().filter(|_| narrowed.is_exact).or_else(|| range.log.column_plan())
 }
 
 /// The labels that a count asks about.

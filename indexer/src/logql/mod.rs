@@ -1,20 +1,24 @@
 //! LogQL on views: what Grafana asks, answered from indexes where they know it, and line by line where they do not.
 //!
 //! The way of a query: the namespaces that its selectors mean, the caller may read and the tenants keep to are opened together; `narrow` makes an
-//! expression of what the query needs; `groups` counts without a look at rows, else `asked` reads those that match, a few at a time, and the
-//! evaluator of `siltstone_logql` does the rest. Which labels an entry has stands in `labels`. What is deliberately not here: the language, HTTP, and
-//! how rows are found.
+//! expression of what the query needs; `groups` counts without a look at rows; `columns` filters and unwraps fields in the slots of patterns; `asked`
+//! reads the rows that are left, a few at a time, and the evaluator of `siltstone_logql` does the rest. Which labels an entry has stands in `labels`.
+//! What is deliberately not here: the language, HTTP, and how rows are found.
 
 mod asked;
+mod columns;
 mod error;
+mod explain;
 mod groups;
 mod labels;
 mod lines;
 mod metric;
 mod narrow;
+mod shards;
 mod streams;
 
 pub use error::LogQlError;
+pub use explain::LogQlPlan;
 pub use labels::entry_of;
 
 use crate::answer::{AnswerError, Answers};
@@ -118,6 +122,8 @@ impl LogQlAnswers {
     ) -> Result<LogQlAnswer, LogQlError> {
         match query {
             Query::Metric(metric) => self.metric(scope, tenants, metric, Steps::aligned(start_ns, end_ns, step_ns)?).await,
+            // Whoever pages through a range may have nothing left of it.
+            Query::Log(_) if start_ns == end_ns => Ok(LogQlAnswer::Lines(Vec::new())),
             Query::Log(log) => {
                 let (range, log) = (range_of(start_ns, end_ns)?, log.clone());
                 let asked = self.open(scope, tenants, &query.selectors(), near_of(&log)).await?;
@@ -130,15 +136,7 @@ impl LogQlAnswers {
     ///
     /// # Errors
     /// [`LogQlError`]; for a query for lines too.
-    pub async fn query_at(
-        &self,
-        scope: &CallerScope,
-        tenants: Option<Vec<String>>,
-        query: &Query,
-        time_ns: i64,
-        _limit: usize,
-        _direction: Direction,
-    ) -> Result<LogQlAnswer, LogQlError> {
+    pub async fn query_at(&self, scope: &CallerScope, tenants: Option<Vec<String>>, query: &Query, time_ns: i64) -> Result<LogQlAnswer, LogQlError> {
         match query {
             Query::Metric(metric) => self.metric(scope, tenants, metric, Steps::instant(time_ns)).await,
             Query::Log(_) => Err(LogQlError::LinesAtOneTime),
@@ -151,6 +149,19 @@ impl LogQlAnswers {
         let asked = self.open(scope, tenants, &selectors, near).await?;
         let metric = metric.clone();
         asked.work(move |asked| Ok(LogQlAnswer::Metric(asked.metric(&metric, steps)?))).await
+    }
+
+    /// How a query would be answered.
+    ///
+    /// # Errors
+    /// [`LogQlError`]
+    pub async fn explain(&self, scope: &CallerScope, tenants: Option<Vec<String>>, query: &Query) -> Result<Vec<LogQlPlan>, LogQlError> {
+        let near = match query {
+            Query::Log(log) => near_of(log),
+            Query::Metric(metric) => metric.ranges().into_iter().flat_map(|range| near_of(&range.log)).collect(),
+        };
+        let (asked, query) = (self.open(scope, tenants, &query.selectors(), near).await?, query.clone());
+        asked.work(move |asked| asked.explain(&query)).await
     }
 
     /// The names of labels.

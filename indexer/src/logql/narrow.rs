@@ -3,6 +3,7 @@
 //! All entries that the query wants match it. Of texts it says all there is to say where it can, and then nobody need look at a line; of labels it
 //! says what is sure, and leaves the rest to whoever looks at them. What is not sure is left out.
 
+use super::LogQlError;
 use super::asked::Asked;
 use super::labels::{CONTAINER, DEPLOYMENT, LEVEL, NAMESPACE, POD, SERVICE, UNKNOWN_SERVICE, label_name, severity_of_word};
 use siltstone_core::Severity;
@@ -23,11 +24,14 @@ const UNSURE: Part = (Expr::All, false);
 
 impl Asked {
     /// The expression of what a query needs.
-    pub(super) fn narrow(&self, needs: &Needs<'_>) -> Narrowed {
+    pub(super) fn narrow(&self, needs: &Needs<'_>) -> Result<Narrowed, LogQlError> {
         // Nobody looks again at what a text means.
         let mut parts: Vec<Expr> = needs.near.iter().map(|text| self.of_near(text)).collect();
+        for uri in &needs.shards_like {
+            parts.push(self.shards_like(uri, Expr::And(needs.matchers.iter().map(|matcher| self.of_matcher(matcher)).collect()))?);
+        }
         if self.is_plain {
-            return Narrowed { expr: Expr::And(parts), is_exact: false };
+            return Ok(Narrowed { expr: Expr::And(parts), is_exact: false });
         }
         let mut is_exact = true;
         for filter in &needs.lines {
@@ -37,7 +41,7 @@ impl Asked {
         }
         parts.extend(needs.matchers.iter().map(|matcher| self.of_matcher(matcher)));
         parts.extend(needs.labels.iter().filter(|need| !need.passes_errors).map(|need| self.of_need(need)));
-        Narrowed { expr: Expr::And(parts).simplify(), is_exact }
+        Ok(Narrowed { expr: Expr::And(parts).simplify(), is_exact })
     }
 
     fn of_near(&self, text: &str) -> Expr {

@@ -24,7 +24,7 @@ const PLACE: &str = "<_>";
 impl Asked {
     /// The streams that a selector selects, by some of their labels.
     fn streams(&self, selector: &Selector, range: TimeRange, names: Names) -> Result<Groups, LogQlError> {
-        let expr = self.narrow(&Needs { matchers: &selector.matchers, ..Needs::default() }).expr;
+        let expr = self.narrow(&Needs { matchers: &selector.matchers, ..Needs::default() })?.expr;
         let ask = GroupsAsk { selector, expr, names, by_pattern: false, cuts_ns: vec![range.start_ns, range.end_ns] };
         let groups = self.groups(&ask)?.filter(|groups| groups.len() <= STREAMS_MAX);
         let mut groups = groups.ok_or(LogQlError::TooManyStreams { max: STREAMS_MAX })?;
@@ -81,7 +81,7 @@ impl Asked {
 
     /// The most frequent patterns over time, by level.
     pub(super) fn patterns(&self, selector: &Selector, range: TimeRange, step_ns: i64) -> Result<Vec<LogPattern>, LogQlError> {
-        let expr = Expr::And(vec![Expr::Time(range), self.narrow(&Needs { matchers: &selector.matchers, ..Needs::default() }).expr]);
+        let expr = Expr::And(vec![Expr::Time(range), self.narrow(&Needs { matchers: &selector.matchers, ..Needs::default() })?.expr]);
         let steps = Steps::aligned(range.start_ns, range.end_ns, step_ns)?;
         let mut cuts_ns: Vec<i64> = (0..steps.len()).map(|step| steps.time_ns(step)).collect();
         cuts_ns.extend(cuts_ns.last().map(|last| last.saturating_add(step_ns)));

@@ -1,11 +1,12 @@
-//! Counts by what rows have, and what there is to count by.
+//! Counts by what rows have, columns of rows, and what there is to count by.
 
-use super::{QueryError, in_namespace};
+use super::{Hit, QueryError, RowFilter, in_namespace};
 use crate::view::NamespaceView;
 use rustc_hash::FxHashMap;
+use siltstone_core::RowAddress;
 use siltstone_core::pattern::PatternHash;
 use siltstone_query::{Expr, TimeRange};
-use siltstone_segment::{GroupCounts, SourcePatterns};
+use siltstone_segment::{GroupCounts, SelectedRows, Selection, SourcePatterns};
 use std::collections::BTreeSet;
 use std::collections::hash_map::Entry;
 
@@ -21,6 +22,35 @@ pub fn count_groups(view: &NamespaceView, expr: &Expr, counts: &mut GroupCounts)
         }
     }
     Ok(())
+}
+
+/// Columns of the rows of a namespace that match, source by source; `None` where they are too many. The selection is left with the room that they
+/// did not take.
+///
+/// # Errors
+/// [`QueryError`]
+pub fn select(view: &NamespaceView, filter: &RowFilter, selection: &mut Selection) -> Result<Option<Vec<SelectedRows>>, QueryError> {
+    let (expr, mut found) = (filter.for_namespace(view.name()), Vec::new());
+    for source in view.sources().iter().filter(|source| !source.is_outside(&filter.range)) {
+        let Some(selected) = source.select(&expr, selection).map_err(in_namespace(view))? else { return Ok(None) };
+        selection.rows_max = selection.rows_max.saturating_sub(selected.rows.len());
+        found.push(selected);
+    }
+    Ok(Some(found))
+}
+
+/// A row that was selected in the namespace at a place of the view, to be read.
+#[must_use]
+pub const fn hit_at(namespace: usize, address: RowAddress) -> Hit {
+    Hit::new(namespace, address, 0.0)
+}
+
+/// The time that the sources span which reach into a range, and how many rows they have; `None` where there is none.
+pub fn extent<'v>(views: impl Iterator<Item = &'v NamespaceView>, range: &TimeRange) -> Option<(TimeRange, u64)> {
+    let sources = views.flat_map(NamespaceView::sources).filter(|source| !source.is_outside(range));
+    let extents = sources.filter_map(|source| source.time_bounds_ns().map(|(first_ns, last_ns)| (first_ns, last_ns, source.row_count())));
+    let (start_ns, last_ns, rows) = extents.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1), all.2 + one.2))?;
+    Some((TimeRange { start_ns, end_ns: last_ns.saturating_add(1) }, rows))
 }
 
 /// The names of all attributes; `None` where there are too many.

@@ -18,7 +18,7 @@ pub use count::{Counts, count};
 pub use entry_vectors::{EntryVectorAsk, EntryVectorRows, Like, Way, count_entry_vectors, explain_entry_vectors, search_entry_vectors};
 pub use explain::explain;
 pub use fields::{field_names, has_field, meant_instead, missing_part};
-pub use groups::{attribute_names, count_groups, pattern_bytes};
+pub use groups::{attribute_names, count_groups, extent, hit_at, pattern_bytes, select};
 pub use histogram::{Histogram, histogram};
 pub use near::{Near, NearRows, Ranks, search_near};
 pub use nearest::nearest_patterns;

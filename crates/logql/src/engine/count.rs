@@ -59,7 +59,7 @@ impl RangeAggregation {
         let mut filters = 0;
         for stage in &self.log.pipeline.stages {
             match stage {
-                Stage::Line(_) | Stage::Near(_) => {}
+                Stage::Line(_) | Stage::Near(_) | Stage::ShardLike(_) => {}
                 Stage::Labels(filter) => filters += filter.conjuncts().into_iter().filter(|filter| !filter.is_no_error()).count(),
                 Stage::Drop(picks) => by.drop(&names(picks)?),
                 Stage::Keep(picks) => by.keep(&names(picks)?),

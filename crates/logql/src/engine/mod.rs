@@ -1,10 +1,16 @@
 //! What an engine with indexes can take over from the evaluator.
 
+mod columns;
 mod count;
 mod needs;
+mod records;
+mod slots;
 
+pub use columns::{ColumnPlan, ColumnRun, Verdict};
 pub use count::{Count, CountBy};
 pub use needs::{LabelNeed, LabelOrigin, Needs};
+pub use records::{RecordId, Records};
+pub use slots::{SlotParser, SlotTemplate, WantedLabels};
 
 #[cfg(test)]
 #[path = "engine_test.rs"]

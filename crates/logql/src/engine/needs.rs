@@ -18,6 +18,8 @@ pub struct Needs<'q> {
     pub labels: Vec<LabelNeed<'q>>,
     /// What the text means (`near="…"`). Nobody looks at it again.
     pub near: Vec<&'q str>,
+    /// The log shards that it is like (`shard_like="…"`). Nobody looks at that again either.
+    pub shards_like: Vec<&'q str>,
 }
 
 /// A filter that labels pass.
@@ -93,6 +95,7 @@ impl<'q> Walk<'q> {
                 self.needs.texts.extend(filter.needed());
             }
             Stage::Line(_) => {}
+            Stage::ShardLike(uri) => self.needs.shards_like.push(uri),
             Stage::Near(text) => self.needs.near.push(text),
             Stage::Labels(filter) => filter.conjuncts().into_iter().for_each(|filter| self.filter(filter)),
             Stage::LineFormat(_) | Stage::Decolorize => self.is_changed = true,

@@ -41,7 +41,7 @@ impl Stage {
         match self {
             Self::Line(filter) => return filter.passes(&line.text),
             Self::Labels(filter) => return filter.passes(line),
-            Self::Near(_) => {}
+            Self::Near(_) | Self::ShardLike(_) => {}
             Self::Parse(parser) => {
                 // The text is put back below, so that labels can be set while it is read.
                 let text = std::mem::take(&mut line.text);
@@ -151,7 +151,7 @@ impl LabelFormat {
 
 impl Parser {
     /// Makes labels of a text. Gives the text anew where it held another one.
-    fn run(&self, text: &str, line: &mut Line<'_>) -> Option<String> {
+    pub(crate) fn run(&self, text: &str, line: &mut Line<'_>) -> Option<String> {
         match self {
             Self::Json(fields) => read_json(fields, text, line),
             Self::Logfmt(options) => read_logfmt(options, text, line),

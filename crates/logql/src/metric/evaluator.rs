@@ -4,7 +4,7 @@ use super::aggregate::aggregate;
 use super::binary::{Value, join};
 use super::range::RangeState;
 use super::simplify::simplified;
-use super::{EvalError, Sample, Steps};
+use super::{EvalError, Sample, SeriesValue, Steps};
 use crate::entry::Entry;
 use crate::labels::Labels;
 use crate::query::{LabelReplace, Metric, RangeAggregation};
@@ -50,7 +50,7 @@ pub enum Answer {
 /// Evaluates a query for numbers, whose range aggregations are fed one by one or all at once.
 ///
 /// Each takes lines in the order of time ([`push`](Self::push), [`push_to`](Self::push_to)), or what an engine made of them: numbers
-/// ([`push_value`](Self::push_value)) or counts ([`give_counts`](Self::give_counts)). Steps are answered as soon as all range aggregations are past
+/// ([`push_values`](Self::push_values)) or counts ([`give_counts`](Self::give_counts)). Steps are answered as soon as all range aggregations are past
 /// them, so it holds no more than the windows and the answer. Where several are fed one after another, the results of the first wait for the others.
 pub struct MetricEvaluator {
     metric: Metric,
@@ -104,17 +104,20 @@ impl MetricEvaluator {
         self.advance()
     }
 
-    /// Gives one range aggregation the number of a line that an engine read by itself, in the order of time: the value of the label to unwrap, in
-    /// seconds or bytes where it has a conversion. `labels` are those of its series.
+    /// Gives one range aggregation the numbers of lines that an engine read by itself, in the order of time. No two of `series` are the same.
     ///
     /// # Errors
     /// [`EvalError`] where the query has no answer, or reaches a limit.
     ///
     /// # Panics
     /// Where there is no such place.
-    pub fn push_value(&mut self, range: usize, timestamp_ns: i64, labels: Labels, value: f64) -> Result<(), EvalError> {
-        self.ranges[range].push_value(timestamp_ns, labels, value);
-        self.advance()
+    pub fn push_values(&mut self, range: usize, series: &[Labels], mut values: &mut [SeriesValue]) -> Result<(), EvalError> {
+        while !values.is_empty() {
+            let taken = self.ranges[range].push_values(series, values);
+            values = &mut values[taken..];
+            self.advance()?;
+        }
+        Ok(())
     }
 
     /// Gives one range aggregation what an engine counted, in place of lines: for each series the number of lines, or of their bytes, in the window

@@ -113,9 +113,8 @@ fn an_engine_may_read_the_numbers_itself() {
     let metric = metric(r#"max by (app) (quantile_over_time(0.5, {app="a"} | logfmt | unwrap n [4s]) by (app))"#);
     let steps = Steps::range(0, 12 * S, 3 * S).unwrap();
     let mut given = MetricEvaluator::new(&metric, steps, Limits::default());
-    for n in 1..=12 {
-        given.push_value(0, n * S, Labels::from_iter([("app", "a")]), n as f64).unwrap();
-    }
+    let mut values: Vec<_> = (1..=12).map(|n| crate::SeriesValue { timestamp_ns: n * S, series: 0, value: n as f64 }).collect();
+    given.push_values(0, &[Labels::from_iter([("app", "a")])], &mut values).unwrap();
     assert_eq!(given.finish(), evaluate(&metric, steps, Limits::default(), &log(12)));
 }
 

@@ -25,6 +25,17 @@ pub struct Sample {
     pub value: f64,
 }
 
+/// The number of a line that an engine read by itself.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct SeriesValue {
+    /// The time of the line.
+    pub timestamp_ns: i64,
+    /// The place of its series in a list that comes with it.
+    pub series: u32,
+    /// The value of the label to unwrap, in seconds or bytes where it has a conversion; 1 where lines count.
+    pub value: f64,
+}
+
 /// A number as Prometheus and Loki write it into their answers: all of its digits, and never an exponent.
 #[must_use]
 pub fn write_number(value: f64) -> String {

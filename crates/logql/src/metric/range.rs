@@ -1,7 +1,7 @@
 //! A range aggregation over lines that come in the order of time.
 
 use super::summary::Summary;
-use super::{EvalError, Sample, Steps};
+use super::{EvalError, Sample, SeriesValue, Steps};
 use crate::entry::Entry;
 use crate::labels::Labels;
 use crate::line::{ERROR_DETAILS_LABEL, ERROR_LABEL, Line, LineError};
@@ -63,31 +63,42 @@ impl RangeState {
             return Err(EvalError::Line { error: error.to_owned(), details, labels: entry.labels.to_string() });
         }
         let labels = series_labels(&self.aggregation, &line);
-        self.add(entry.timestamp_ns, labels, value, (first_step, last_step));
+        self.add(&labels, [(entry.timestamp_ns, value)], (first_step, last_step));
         Ok(())
     }
 
-    /// Takes the number of a line that was read elsewhere.
-    pub(super) fn push_value(&mut self, timestamp_ns: i64, labels: Labels, value: f64) {
-        let time_ns = i128::from(timestamp_ns) + i128::from(self.aggregation.offset_ns);
-        if let Some(steps) = self.steps.windows_with(time_ns, self.aggregation.range_ns) {
-            self.end_windows(steps.0);
-            self.add(timestamp_ns, labels, value, steps);
+    /// Takes the first of some numbers that were read elsewhere, and those behind it that lie in the same windows. Tells how many that are.
+    pub(super) fn push_values(&mut self, series: &[Labels], values: &mut [SeriesValue]) -> usize {
+        let (steps, offset_ns, range_ns) = (self.steps, self.aggregation.offset_ns, self.aggregation.range_ns);
+        let windows_of = |value: &SeriesValue| steps.windows(i128::from(value.timestamp_ns) + i128::from(offset_ns), range_ns);
+        let Some(windows) = values.first().map(windows_of) else { return 0 };
+        let taken = 1 + values[1..].partition_point(|value| windows_of(value) == windows);
+        if !windows.is_empty() {
+            self.end_windows(windows.start);
+            values[..taken].sort_by_key(|value| value.series);
+            for same in values[..taken].chunk_by(|left, right| left.series == right.series) {
+                let values = same.iter().map(|value| (value.timestamp_ns, value.value));
+                self.add(&series[same[0].series as usize], values, (windows.start, windows.end - 1));
+            }
         }
+        taken
     }
 
-    fn add(&mut self, timestamp_ns: i64, labels: Labels, value: f64, (first_step, last_step): (usize, usize)) {
-        let summary = Summary::new(timestamp_ns.saturating_add(self.aggregation.offset_ns), value, self.aggregation.op);
-        self.held += summary.held();
-        let buckets = match self.series.get_mut(&labels) {
+    fn add(&mut self, labels: &Labels, values: impl IntoIterator<Item = (i64, f64)>, (first_step, last_step): (usize, usize)) {
+        let (op, offset_ns) = (self.aggregation.op, self.aggregation.offset_ns);
+        let buckets = match self.series.get_mut(labels) {
             Some(buckets) => buckets,
-            None => self.series.entry(Arc::new(labels)).or_default(),
+            None => self.series.entry(Arc::new(labels.clone())).or_default(),
         };
-        match buckets.back_mut() {
-            Some(last) if last.first_step >= first_step && last.last_step >= last_step => last.summary.join(&summary),
-            _ => {
-                buckets.push_back(Bucket { first_step, last_step, summary });
-                self.held += 1;
+        for (timestamp_ns, value) in values {
+            let time_ns = timestamp_ns.saturating_add(offset_ns);
+            self.held += usize::from(op == RangeOp::Quantile);
+            match buckets.back_mut() {
+                Some(last) if last.first_step >= first_step && last.last_step >= last_step => last.summary.push(time_ns, value, op),
+                _ => {
+                    buckets.push_back(Bucket { first_step, last_step, summary: Summary::new(time_ns, value, op) });
+                    self.held += 1;
+                }
             }
         }
     }
@@ -164,7 +175,7 @@ fn value(aggregation: &RangeAggregation, line: &mut Line<'_>) -> Option<f64> {
 }
 
 impl Conversion {
-    fn read(self, text: &str) -> Option<f64> {
+    pub(crate) fn read(self, text: &str) -> Option<f64> {
         match self {
             Self::Number => text.trim().parse().ok(),
             Self::Duration | Self::DurationSeconds => parse_duration_ns(text).map(|ns| ns as f64 / 1e9),

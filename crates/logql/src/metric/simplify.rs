@@ -66,7 +66,7 @@ fn remove_unseen(range: &mut RangeAggregation) {
     let mut kept = Vec::new();
     while let Some(stage) = range.log.pipeline.stages.pop() {
         let is_needed = match &stage {
-            Stage::Near(_) => true,
+            Stage::Near(_) | Stage::ShardLike(_) => true,
             Stage::Line(_) => {
                 needs_text = true;
                 true

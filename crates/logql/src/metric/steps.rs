@@ -1,6 +1,7 @@
 //! The times for which a query has numbers.
 
 use super::EvalError;
+use std::ops::Range;
 
 /// More numbers than a screen has pixels are not shown by anybody. Prometheus has the same limit.
 const STEPS_MAX: usize = 11_000;
@@ -76,13 +77,18 @@ impl Steps {
     /// The first and the last step whose windows of a length have a time in them: each window ends at its step, which belongs to it, and its begin
     /// does not. `None` where there is none.
     pub(super) fn windows_with(&self, time_ns: i128, range_ns: i64) -> Option<(usize, usize)> {
+        let windows = self.windows(time_ns, range_ns);
+        (!windows.is_empty()).then(|| (windows.start, windows.end - 1))
+    }
+
+    /// The same steps as a range. Both of its ends ascend with the time, also where it is empty.
+    pub(super) fn windows(&self, time_ns: i128, range_ns: i64) -> Range<usize> {
         let index = |time_ns: i128| {
             let past_ns = time_ns - i128::from(self.start_ns);
             // Rounded up: the first step at or behind the time.
-            -(-past_ns).div_euclid(i128::from(self.step_ns))
+            (-(-past_ns).div_euclid(i128::from(self.step_ns))).clamp(0, self.count as i128) as usize
         };
-        let (first, last) = (index(time_ns).max(0), (index(time_ns + i128::from(range_ns)) - 1).min(self.count as i128 - 1));
-        (first <= last).then_some((first as usize, last as usize))
+        index(time_ns)..index(time_ns + i128::from(range_ns))
     }
 }
 

@@ -32,7 +32,14 @@ impl Summary {
         self.values.len()
     }
 
+    /// Adds a value that came later. A quantile needs nothing but the values.
+    #[inline]
+    pub(super) fn push(&mut self, time_ns: i64, value: f64, op: RangeOp) {
+        if op == RangeOp::Quantile { self.values.push(value) } else { self.join(&Self::new(time_ns, value, op)) }
+    }
+
     /// Adds what came later.
+    #[inline]
     pub(super) fn join(&mut self, later: &Self) {
         let (count, distance) = (self.count + later.count, later.mean - self.mean);
         self.squares += later.squares + distance * distance * self.count * later.count / count;
@@ -90,7 +97,6 @@ impl Summary {
 
 /// The value below which a part of the values lies, between two of them where need be.
 fn of_quantile(values: &mut [f64], quantile: f64) -> f64 {
-    values.sort_by(f64::total_cmp);
     let last = values.len().saturating_sub(1);
     match quantile {
         _ if values.is_empty() || quantile.is_nan() => f64::NAN,
@@ -100,7 +106,8 @@ fn of_quantile(values: &mut [f64], quantile: f64) -> f64 {
             let place = quantile * last as f64;
             let below = place.floor() as usize;
             let part = place - place.floor();
-            values[below] * (1.0 - part) + values[(below + 1).min(last)] * part
+            let (_, low, above) = values.select_nth_unstable_by(below, f64::total_cmp);
+            *low * (1.0 - part) + above.iter().copied().min_by(f64::total_cmp).unwrap_or(*low) * part
         }
     }
 }

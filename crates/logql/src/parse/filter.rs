@@ -9,6 +9,9 @@ use crate::query::{Comparison, LabelFilter, LabelTest, Stage, TextTest};
 /// The label under which a query says what lines are to mean.
 const NEAR: &str = "near";
 
+/// The label under which it names a log shard that others are to be like.
+const SHARD_LIKE: &str = "shard_like";
+
 /// Reads a filter, and puts what only an engine can answer into stages of its own.
 pub(super) fn stages(cursor: &mut Cursor<'_>, stages: &mut Vec<Stage>) -> Result<(), ParseError> {
     let whole = filter(cursor)?;
@@ -23,8 +26,12 @@ pub(super) fn stages(cursor: &mut Cursor<'_>, stages: &mut Vec<Stage>) -> Result
                 TextTest::Is(text) => stages.push(Stage::Near(text)),
                 _ => return Err(cursor.error_before("near takes = and a text, such as near=\"the database refuses connections\"")),
             },
+            LabelFilter::Test { name, test: LabelTest::Text(TextTest::Is(uri)) } if name == SHARD_LIKE => stages.push(Stage::ShardLike(uri)),
             part => rest.push(part),
         }
+    }
+    if rest.iter().flat_map(LabelFilter::tests).any(|(name, _)| name == SHARD_LIKE) {
+        return Err(cursor.error_before("shard_like takes = and the URI of a log shard, and does not stand within or"));
     }
     let is_near = |(name, test): (&str, &LabelTest)| name == NEAR && matches!(test, LabelTest::Text(_));
     if rest.iter().flat_map(LabelFilter::tests).any(is_near) {

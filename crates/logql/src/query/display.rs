@@ -81,6 +81,7 @@ impl Display for Stage {
             Self::Line(filter) => filter.fmt(f),
             Self::Parse(parser) => parser.fmt(f),
             Self::Labels(filter) => write!(f, "| {filter}"),
+            Self::ShardLike(uri) => write!(f, "| shard_like={}", Quoted(uri)),
             Self::Near(text) => write!(f, "| near={}", Quoted(text)),
             Self::LineFormat(template) => write!(f, "| line_format {}", Quoted(template.as_str())),
             Self::LabelFormat(formats) => {

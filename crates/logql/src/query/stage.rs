@@ -24,6 +24,8 @@ pub enum Stage {
     Labels(LabelFilter),
     /// `| near="the database refuses connections"`: lines of patterns that mean this. Only an engine can tell: the evaluator lets all lines through.
     Near(String),
+    /// `| shard_like="s3://logs/web/07.log.zst"`: log shards with vectors near to that of this one. That, too, only an engine can tell.
+    ShardLike(String),
     /// `| line_format "{{.message}}"`: makes the line anew.
     LineFormat(Template),
     /// `| label_format host=instance, path="{{.url}}"`: makes labels anew.

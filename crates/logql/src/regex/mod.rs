@@ -8,6 +8,7 @@ pub use needed::{AnyText, NeededText};
 
 use regex::{Captures, RegexBuilder};
 use std::fmt;
+use std::sync::{Arc, OnceLock};
 
 /// The memory that a compiled expression may take: so much for itself, and so much for each byte of its text. Repetitions need the first, long lists
 /// of names the second. Together this bounds a query, whose length is bounded too.
@@ -17,7 +18,7 @@ const COMPILED_BYTES_MAX: (usize, usize) = (1 << 20, 256);
 #[derive(Clone)]
 pub struct Regex {
     text: String,
-    compiled: regex::Regex,
+    compiled: Arc<regex::Regex>,
     needed: Vec<AnyText>,
 }
 
@@ -35,7 +36,15 @@ impl Regex {
     /// # Errors
     /// What is wrong with it, as a sentence without a full stop.
     pub fn whole(text: &str) -> Result<Self, String> {
-        Self::compile(text, |translated| format!(r"\A(?s:{translated})\z"))
+        // Most queries of dashboards have one of these, for a variable that is set to "All".
+        static ANY: OnceLock<Result<Regex, String>> = OnceLock::new();
+        static NOT_EMPTY: OnceLock<Result<Regex, String>> = OnceLock::new();
+        let compile = || Self::compile(text, |translated| format!(r"\A(?s:{translated})\z"));
+        match text {
+            ".*" => ANY.get_or_init(compile).clone(),
+            ".+" => NOT_EMPTY.get_or_init(compile).clone(),
+            _ => compile(),
+        }
     }
 
     fn compile(text: &str, surround: impl FnOnce(String) -> String) -> Result<Self, String> {
@@ -47,7 +56,7 @@ impl Regex {
             // The last line says what is wrong; those before it show the translated text, which nobody wrote.
             error => format!("the regular expression {text:?} is wrong: {}", error.to_string().lines().last().unwrap_or_default().trim()),
         })?;
-        Ok(Self { text: text.to_owned(), compiled, needed: tree.needed() })
+        Ok(Self { text: text.to_owned(), compiled: Arc::new(compiled), needed: tree.needed() })
     }
 
     /// As it was written.
@@ -59,7 +68,8 @@ impl Regex {
     /// Whether it matches.
     #[must_use]
     pub fn is_match(&self, text: &str) -> bool {
-        self.compiled.is_match(text)
+        // These two match any text that is one line, as a whole or anywhere.
+        (matches!(self.text.as_str(), ".*" | ".+") && !text.is_empty() && !text.contains('\n')) || self.compiled.is_match(text)
     }
 
     /// What every text has that it matches: of each of these sets, at least one text. None where nothing is known.
@@ -69,7 +79,7 @@ impl Regex {
     }
 
     /// The compiled expression.
-    pub(crate) const fn compiled(&self) -> &regex::Regex {
+    pub(crate) fn compiled(&self) -> &regex::Regex {
         &self.compiled
     }
 

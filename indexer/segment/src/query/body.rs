@@ -10,7 +10,7 @@ use super::{Evaluator, Found, PatternSet, Within, equal_int};
 use crate::body_field::{BodyField, BodyFieldBuilder};
 use crate::dictionary::KeyEntry;
 use crate::error::SegmentError;
-use crate::field_column::{ChunkField, FieldColumn};
+use crate::field_column::{ChunkField, FieldColumn, Places};
 use crate::layout::BURNED;
 use crate::postings::{TokenChunk, TokenRows};
 use crate::predicate::is_matching;
@@ -225,8 +225,12 @@ impl<'e> Evaluator<'_> {
                 places.push((row, template));
             }
         }
+        self.fetch_column(ordinal, &ChunkField { name: &field.key, places: Places::Field(places) })
+    }
+
+    pub(super) fn fetch_column(&self, ordinal: u32, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, SegmentError> {
         let chunk = self.reader.chunks()[ordinal as usize];
-        let column = self.fetcher.field(chunk.id, &ChunkField { name: &field.name, places });
+        let column = self.fetcher.field(chunk.id, field);
         let column = column.map_err(|source| SegmentError::Fetch { what: "a field", chunk: chunk.id, source })?;
         if column.chunk_rows == chunk.rows as usize { Ok(column) } else { Err(SegmentError::Mismatch { chunk: chunk.id, what: "a field" }) }
     }

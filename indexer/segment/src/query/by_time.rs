@@ -29,7 +29,12 @@ impl Evaluator<'_> {
             }
             let Some(block) = self.block_of(&found, ordinal, &mut is_chosen)? else { continue };
             let times = self.timestamps(ordinal)?;
-            for offset in &block {
+            // Rows lie nearly in the order of time: begun at the right end, few of them push another out.
+            let mut offsets: Vec<u16> = block.iter().collect();
+            if order == TimeOrder::Newest {
+                offsets.reverse();
+            }
+            for offset in offsets {
                 let timestamp_ns = self.time_of(ordinal, offset, &times)?;
                 let position = order.turn(Position { timestamp_ns, address: RowAddress::new(chunk.id, usize::from(offset)) });
                 if after.is_none_or(|after| position < after) {

@@ -10,14 +10,18 @@ use crate::postings::GroupRef;
 use crate::source::{Column, GroupCounts, Grouper, Parts, text_of};
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::address::CHUNK_ROWS_BITS;
+use siltstone_core::bitmap::{Block, Run};
 use siltstone_query::{Expr, Field};
 use std::sync::Arc;
 
 /// What NaN is called: it has no key of its own.
 const NOT_A_NUMBER: &str = "NaN";
 
+/// To make the bitmap of a value is taken to cost as much as to count so many rows one by one.
+const BITMAP_COST_ROWS: usize = 16;
+
 /// Where a column's values come from.
-enum Opened<'a> {
+pub(super) enum Opened<'a> {
     /// All rows have the same.
     Fixed,
     /// The rows of each value, by chunk; and the first that was not looked at.
@@ -29,7 +33,7 @@ enum Opened<'a> {
 }
 
 /// Rows of one chunk that have a value.
-struct ValueRows<'a> {
+pub(super) struct ValueRows<'a> {
     chunk: u32,
     number: u32,
     rows: ChunkRows<'a>,
@@ -49,10 +53,7 @@ impl<'a> Evaluator<'a> {
         }
         let columns = counts.columns().to_vec();
         let mut grouper = Grouper::new(counts);
-        let mut opened = Vec::with_capacity(columns.len());
-        for (index, column) in columns.iter().enumerate() {
-            opened.push(self.open_column(index, column, &mut grouper)?);
-        }
+        let mut opened = self.open_columns(&columns, &mut grouper)?;
         let mut is_chosen = Vec::new();
         for (ordinal, chunk) in (0_u32..).zip(self.reader.chunks()) {
             let part = match grouper.parts_of(chunk.first_ns, chunk.last_ns) {
@@ -62,26 +63,69 @@ impl<'a> Evaluator<'a> {
                 Parts::Several => None,
             };
             if let Some(part) = part.filter(|_| grouper.is_fixed()) {
-                grouper.add_alike(part, self.count_in_chunk(&found, ordinal, &mut is_chosen)?);
+                grouper.add_rows(0, part, self.count_in_chunk(&found, ordinal, &mut is_chosen)?);
                 continue;
             }
             let Some(block) = self.block_of(&found, ordinal, &mut is_chosen)? else { continue };
-            grouper.begin();
-            for (index, column) in opened.iter_mut().enumerate() {
-                self.number_rows(index, column, ordinal, &mut grouper)?;
-            }
-            if let Some(part) = part {
-                block.iter().for_each(|offset| grouper.add(offset, part));
-                continue;
-            }
-            let times = self.timestamps(ordinal)?;
-            for offset in &block {
-                if let Some(part) = grouper.part_of(self.time_of(ordinal, offset, &times)?) {
-                    grouper.add(offset, part);
+            let runs = match part {
+                Some(part) => vec![(Run { start: 0, last: CHUNK_ROWS_MAX as u16 - 1 }, part)],
+                None => self.runs_of(ordinal, &mut grouper)?,
+            };
+            match only_values(&opened, ordinal) {
+                Some(values) if values.len() * (runs.len() + BITMAP_COST_ROWS) <= CHUNK_ROWS_MAX => {
+                    self.count_bitmaps(block, values, &runs, &mut grouper)?;
+                }
+                _ => {
+                    self.number_chunk(&mut opened, ordinal, &mut grouper)?;
+                    for (run, part) in runs {
+                        (run.start..run.last + 1).filter(|offset| block.contains(*offset)).for_each(|offset| grouper.add(offset, part));
+                    }
                 }
             }
         }
         Ok(())
+    }
+
+    /// The offsets of a chunk by the parts of time that they lie in. Rows come nearly in the order of time, so runs are long.
+    fn runs_of(&self, chunk: u32, grouper: &mut Grouper<'_>) -> Result<Vec<(Run, usize)>, SegmentError> {
+        let (times, chunks) = (self.timestamps(chunk)?, &self.reader.layout.chunks);
+        let (mut runs, mut rank) = (Vec::new(), 0);
+        while let Some((first_ns, later)) = times[rank..].split_first() {
+            let (part, rows) = grouper.run_of(*first_ns, later);
+            let run = Run { start: chunks.offset_of_rank(chunk, rank), last: chunks.offset_of_rank(chunk, rank + rows - 1) };
+            runs.extend(part.map(|part| (run, part)));
+            rank += rows;
+        }
+        Ok(runs)
+    }
+
+    /// Counts rows by the values of one column, 64 at a time.
+    fn count_bitmaps(&self, mut rest: Block, values: &[ValueRows<'a>], runs: &[(Run, usize)], grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
+        let mut count = |number, rows: &Block| runs.iter().for_each(|(run, part)| grouper.add_rows(number, *part, u64::from(rows.count_run(*run))));
+        // From the last on, so that NaN gets the rows that no other value has.
+        for value in values.iter().rev() {
+            let mut rows = match &value.rows {
+                ChunkRows::One(offset) => Block::from_iter([*offset]),
+                ChunkRows::Many(group) => group.block(&self.reader.layout)?,
+            };
+            for (rows, rest) in rows.0.iter_mut().zip(&mut rest.0) {
+                *rows &= *rest;
+                *rest ^= *rows;
+            }
+            count(value.number, &rows);
+        }
+        count(0, &rest);
+        Ok(())
+    }
+
+    pub(super) fn open_columns(&self, columns: &[Column], grouper: &mut Grouper<'_>) -> Result<Vec<Opened<'a>>, SegmentError> {
+        columns.iter().enumerate().map(|(index, column)| self.open_column(index, column, grouper)).collect()
+    }
+
+    /// Says what the rows of a chunk have in all columns. Chunks come in ascending order.
+    pub(super) fn number_chunk(&self, opened: &mut [Opened<'a>], chunk: u32, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
+        grouper.begin();
+        opened.iter_mut().enumerate().try_for_each(|(index, column)| self.number_rows(index, column, chunk, grouper))
     }
 
     fn open_column(&self, index: usize, column: &Column, grouper: &mut Grouper<'_>) -> Result<Opened<'a>, SegmentError> {
@@ -221,5 +265,17 @@ impl<'a> Evaluator<'a> {
             }
         }
         Ok(())
+    }
+}
+
+/// The values in a chunk, where postings of one column at most tell rows apart.
+fn only_values<'o, 'a>(opened: &'o [Opened<'a>], chunk: u32) -> Option<&'o [ValueRows<'a>]> {
+    let mut varying = opened.iter().filter(|column| !matches!(column, Opened::Fixed));
+    match (varying.next(), varying.next()) {
+        (None, _) => Some(&[]),
+        (Some(Opened::Rows(values, _)), None) => {
+            Some(&values[values.partition_point(|value| value.chunk < chunk)..values.partition_point(|value| value.chunk <= chunk)])
+        }
+        _ => None,
     }
 }

@@ -16,6 +16,7 @@ mod phrase;
 mod plan;
 mod prose;
 mod ranker;
+mod select;
 mod time;
 mod top_k;
 

@@ -97,6 +97,13 @@ impl GroupCounts {
         }
     }
 
+    /// The groups in the order of their places.
+    pub(crate) fn into_groups(self) -> Vec<Vec<Option<String>>> {
+        let mut groups = vec![Vec::new(); self.places.len()];
+        self.places.into_iter().for_each(|(values, place)| groups[place] = values.iter().map(|value| value.as_deref().map(str::to_owned)).collect());
+        groups
+    }
+
     fn parts(&self) -> usize {
         self.cuts_ns.len().saturating_sub(1)
     }
@@ -227,6 +234,13 @@ impl<'c> Grouper<'c> {
         self.counts.part_of(time_ns)
     }
 
+    /// The part that the first of some times lies in, and how many from it on are known to lie there too: one at least.
+    pub(crate) fn run_of(&mut self, first_ns: i64, later: &[i64]) -> (Option<usize>, usize) {
+        let part = self.counts.part_of(first_ns);
+        let times = part.map_or(0..0, |part| self.counts.cuts_ns[part]..self.counts.cuts_ns[part + 1]);
+        (part, 1 + later.iter().position(|time_ns| !times.contains(time_ns)).unwrap_or(later.len()))
+    }
+
     pub(crate) fn parts_of(&mut self, first_ns: i64, last_ns: i64) -> Parts {
         let (start_ns, end_ns) = self.counts.bounds_ns();
         match (self.counts.part_of(first_ns), self.counts.part_of(last_ns)) {
@@ -239,30 +253,45 @@ impl<'c> Grouper<'c> {
     /// Counts a row of the chunk at hand.
     #[inline]
     pub(crate) fn add(&mut self, row: u16, part: usize) {
+        let group = self.group_of(row);
+        self.add_rows(group, part, 1);
+    }
+
+    /// The place of the group of a row of the chunk at hand.
+    #[inline]
+    pub(crate) fn place_of_row(&mut self, row: u16) -> Option<usize> {
+        let group = self.group_of(row);
+        self.place_of(group)
+    }
+
+    #[inline]
+    fn group_of(&mut self, row: u16) -> u32 {
         let mut group = None;
         for column in self.columns.iter_mut().filter(|column| column.fixed.is_none()) {
             let number = column.of_rows[usize::from(row)];
             group = Some(group.map_or(number, |before| column.pair(before, number)));
         }
-        self.add_rows(group.unwrap_or(0), part, 1);
+        group.unwrap_or(0)
     }
 
-    /// Counts rows where all have the same.
-    pub(crate) fn add_alike(&mut self, part: usize, rows: u64) {
-        if rows > 0 {
-            self.add_rows(0, part, rows);
+    /// Counts rows of a group. Where all columns are fixed its number is 0, and where one is not, that of the value there.
+    #[inline]
+    pub(crate) fn add_rows(&mut self, group: u32, part: usize, rows: u64) {
+        if rows > 0
+            && let Some(place) = self.place_of(group)
+        {
+            let parts = self.counts.parts();
+            self.counts.counts[place * parts + part] += rows;
         }
     }
 
-    fn add_rows(&mut self, group: u32, part: usize, rows: u64) {
-        let known = self.places.get(group as usize).copied().flatten();
-        let Some(place) = known.or_else(|| self.place_of(group)) else { return };
-        let parts = self.counts.parts();
-        self.counts.counts[place * parts + part] += rows;
+    #[inline]
+    fn place_of(&mut self, group: u32) -> Option<usize> {
+        self.places.get(group as usize).copied().flatten().or_else(|| self.first_place_of(group))
     }
 
     #[cold]
-    fn place_of(&mut self, group: u32) -> Option<usize> {
+    fn first_place_of(&mut self, group: u32) -> Option<usize> {
         let first = self.columns.iter().position(|column| column.fixed.is_none());
         let (mut values, mut rest) = (vec![None; self.columns.len()], group);
         for (index, column) in self.columns.iter().enumerate().rev() {

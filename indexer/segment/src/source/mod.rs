@@ -11,6 +11,7 @@ mod outdated;
 mod patterns;
 mod scan;
 mod segment;
+mod select;
 
 pub use answer::{PatternCount, Plan, Position, ScoredRow, ScoringTerms, TextStatistics, TimeOrder};
 pub use buckets::TimeBuckets;
@@ -21,6 +22,8 @@ pub use outdated::OutdatedSegment;
 pub use patterns::{PatternLookup, PatternRows, SourcePatterns};
 pub use scan::{ScanSlice, ScanSource};
 pub use segment::SegmentSource;
+pub(crate) use select::Collector;
+pub use select::{SelectedRow, SelectedRows, Selection};
 
 use crate::error::SegmentError;
 use siltstone_core::pattern::PatternHash;
@@ -103,6 +106,14 @@ pub trait Source: Send + Sync {
     /// # Errors
     /// As [`rows`](Self::rows).
     fn count_groups(&self, expr: &Expr, counts: &mut GroupCounts) -> Result<(), SegmentError>;
+
+    /// Some columns of the matching rows; `None` where they are too many, or can't be had but by reading each.
+    ///
+    /// # Errors
+    /// As [`rows`](Self::rows).
+    fn select(&self, _expr: &Expr, _selection: &Selection) -> Result<Option<SelectedRows>, SegmentError> {
+        Ok(None)
+    }
 
     /// The names of all attributes; `None` where there are some thousand.
     ///

@@ -2,8 +2,8 @@
 //! chunk, so that answers are those of today's rules. What does not depend on words is answered by the segment.
 
 use super::{
-    Column, GroupCounts, Matches, PatternCount, Plan, Position, ScanSlice, ScanSource, ScoredRow, ScoringTerms, SegmentSource, Source,
-    SourcePatterns, TextStatistics, TimeBuckets, TimeOrder,
+    Column, GroupCounts, Matches, PatternCount, Plan, Position, ScanSlice, ScanSource, ScoredRow, ScoringTerms, SegmentSource, SelectedRows,
+    Selection, Source, SourcePatterns, TextStatistics, TimeBuckets, TimeOrder,
 };
 use crate::error::SegmentError;
 use crate::fetch::ChunkFetcher;
@@ -214,6 +214,13 @@ impl Source for OutdatedSegment {
             return self.segment.count_groups(expr, counts);
         }
         self.scan_all(expr, |chunk| chunk.scan.count_groups(expr, counts))
+    }
+
+    fn select(&self, expr: &Expr, selection: &Selection) -> Result<Option<SelectedRows>, SegmentError> {
+        if is_wordless(expr) && !selection.columns.iter().any(|column| matches!(column, Column::InBody(_))) {
+            return self.segment.select(expr, selection);
+        }
+        selection.collect(|collector| self.scan_all(expr, |chunk| chunk.scan.collect(expr, collector, |scanned| chunk.address(scanned))))
     }
 
     fn attribute_names(&self) -> Result<Option<BTreeSet<String>>, SegmentError> {

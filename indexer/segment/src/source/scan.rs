@@ -1,8 +1,8 @@
 //! Live rows, answered by looking at them.
 
 use super::{
-    GroupCounts, Grouper, Matches, PatternCount, Plan, Position, ScoredRow, ScoringTerms, Source, SourcePatterns, TextStatistics, TimeBuckets,
-    TimeOrder,
+    Collector, GroupCounts, Grouper, Matches, PatternCount, Plan, Position, ScoredRow, ScoringTerms, SelectedRows, Selection, Source, SourcePatterns,
+    TextStatistics, TimeBuckets, TimeOrder,
 };
 use crate::error::SegmentError;
 use crate::rank::{Bm25, Top};
@@ -67,6 +67,15 @@ impl ScanSource {
             }
         }
         Ok(())
+    }
+
+    /// Adds the matching rows while there is room, under the addresses that `moved` makes of theirs.
+    pub(super) fn collect(&self, expr: &Expr, collector: &mut Collector<'_>, moved: impl Fn(RowAddress) -> RowAddress) -> Result<(), SegmentError> {
+        self.for_each_match(expr, |slice, found| {
+            if collector.reserve(found.count() as usize) {
+                collector.scan(&slice.rows, found, |row| moved(slice.position(row as u16).address));
+            }
+        })
     }
 
     /// The patterns of the matching rows, in no order.
@@ -180,6 +189,10 @@ impl Source for ScanSource {
                 }
             }
         })
+    }
+
+    fn select(&self, expr: &Expr, selection: &Selection) -> Result<Option<SelectedRows>, SegmentError> {
+        selection.collect(|collector| self.collect(expr, collector, |address| address))
     }
 
     fn attribute_names(&self) -> Result<Option<BTreeSet<String>>, SegmentError> {

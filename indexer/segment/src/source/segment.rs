@@ -1,6 +1,9 @@
 //! A segment and the fetcher of what it does not hold.
 
-use super::{GroupCounts, Matches, Plan, Position, ScoredRow, ScoringTerms, Source, SourcePatterns, TextStatistics, TimeBuckets, TimeOrder};
+use super::{
+    GroupCounts, Matches, Plan, Position, ScoredRow, ScoringTerms, SelectedRows, Selection, Source, SourcePatterns, TextStatistics, TimeBuckets,
+    TimeOrder,
+};
 use crate::error::SegmentError;
 use crate::fetch::ChunkFetcher;
 use crate::query::Evaluator;
@@ -89,6 +92,10 @@ impl Source for SegmentSource {
 
     fn count_groups(&self, expr: &Expr, counts: &mut GroupCounts) -> Result<(), SegmentError> {
         self.evaluator().count_groups(expr, counts)
+    }
+
+    fn select(&self, expr: &Expr, selection: &Selection) -> Result<Option<SelectedRows>, SegmentError> {
+        selection.collect(|collector| self.evaluator().select(expr, &selection.columns, collector))
     }
 
     fn attribute_names(&self) -> Result<Option<BTreeSet<String>>, SegmentError> {

@@ -4,8 +4,9 @@ use super::call::Call;
 use super::error::LokiError;
 use super::shape::{QueryData, Success, success};
 use super::{Answered, Loki};
+use crate::logql::LogQlPlan;
 use axum::extract::State;
-use siltstone_logql::{Direction, Query};
+use siltstone_logql::Query;
 use std::time::Instant;
 
 /// `query_range`
@@ -32,8 +33,14 @@ pub(super) async fn at(State(loki): State<Loki>, call: Call) -> Answered<Success
     }
     // Neither past nor future is refused: Grafana's health check asks for a year far ahead.
     let time_ns = call.params.time_ns("time")?.unwrap_or_else(|| loki.clock.now_ns());
-    let limit = call.params.count("limit", 1)?;
     let scope = call.scope(&loki, &query.selectors()).await?;
-    let answer = loki.logql.query_at(&scope, call.tenants(), &query, time_ns, limit, Direction::Backward).await?;
+    let answer = loki.logql.query_at(&scope, call.tenants(), &query, time_ns).await?;
     Ok(success(QueryData::new(answer, call.form(), time_ns, begun.elapsed())))
+}
+
+/// `explain`, which Loki does not have.
+pub(super) async fn explain(State(loki): State<Loki>, call: Call) -> Answered<Success<Vec<LogQlPlan>>> {
+    let query = call.query()?;
+    let scope = call.scope(&loki, &query.selectors()).await?;
+    Ok(success(loki.logql.explain(&scope, call.tenants(), &query).await?))
 }

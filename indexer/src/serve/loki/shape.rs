@@ -171,7 +171,7 @@ fn stream_shape(stream: siltstone_logql::Stream, form: StreamForm) -> StreamShap
             }
         }
     };
-    StreamShape { stream: LabelMap(Arc::new(stream.labels)), values: stream.lines.into_iter().map(line).collect() }
+    StreamShape { stream: LabelMap(stream.labels), values: stream.lines.into_iter().map(line).collect() }
 }
 
 /// What a live tail sends.

@@ -1,0 +1,47 @@
+//! Which part of a query is planned to run where.
+
+use super::LogQlError;
+use super::asked::Asked;
+use super::metric::column_plan_of;
+use super::narrow::Narrowed;
+use siltstone_logql::{ColumnPlan, Limits, MetricEvaluator, Query, Steps};
+
+/// How a query for lines is answered, or one range aggregation of a query for numbers.
+#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize)]
+pub struct LogQlPlan {
+    /// What it is about, without the stages that nothing depends on.
+    pub query: String,
+    /// What is looked up in indexes.
+    pub index: String,
+    /// The labels that come from postings and from the slots of patterns.
+    pub columns: Vec<String>,
+    /// Which lines are read.
+    pub lines: &'static str,
+}
+
+impl Asked {
+    pub(super) fn explain(&self, query: &Query) -> Result<Vec<LogQlPlan>, LogQlError> {
+        let metric = match query {
+            Query::Log(log) => return Ok(vec![plan_of(log.to_string(), &self.narrow(&log.needs())?, log.column_plan().as_ref())]),
+            Query::Metric(metric) => metric,
+        };
+        let mut plans = Vec::new();
+        for range in MetricEvaluator::new(metric, Steps::instant(0), Limits::default()).ranges() {
+            let narrowed = self.narrow(&range.log.needs())?;
+            plans.push(match self.count_of(range, &narrowed) {
+                Some(_) => LogQlPlan { lines: "none: the index counts them", ..plan_of(range.to_string(), &narrowed, None) },
+                None => plan_of(range.to_string(), &narrowed, column_plan_of(range, &narrowed).as_ref()),
+            });
+        }
+        Ok(plans)
+    }
+}
+
+fn plan_of(query: String, narrowed: &Narrowed, columns: Option<&ColumnPlan<'_>>) -> LogQlPlan {
+    let lines = match columns {
+        Some(columns) if columns.makes_samples() => "only those whose slots do not tell the columns",
+        Some(_) => "those that pass the filters on columns",
+        None => "those that the index finds",
+    };
+    LogQlPlan { query, index: narrowed.expr.to_string(), columns: columns.map(|columns| columns.wanted().names.clone()).unwrap_or_default(), lines }
+}

@@ -1,0 +1,33 @@
+//! `| shard_like="s3://…"`: the log shards whose vectors are nearest to that of one of them.
+//!
+//! They are found whatever the time range, so that the requests agree that Grafana splits a long range into.
+
+use super::LogQlError;
+use super::asked::Asked;
+use crate::query::{self, EntryVectorAsk, Like, Metric, Order, RowFilter, Way};
+use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
+
+/// The attribute that says where a log shard lies.
+const URI: &str = "shard.uri";
+
+/// Shards that are kept.
+const LIKE_SHARDS: usize = 20;
+
+impl Asked {
+    /// The nearest shards of those that match `among`. Without a URI the newest of them is meant: a dashboard begins with an empty field.
+    pub(super) fn shards_like(&self, uri: &str, among: Expr) -> Result<Expr, LogQlError> {
+        let with_uri = |predicate| Expr::Field(Field::Attribute(URI.to_owned()), predicate);
+        let shards = RowFilter { expr: Expr::And(vec![among, with_uri(Predicate::Exists)]), range: TimeRange::ALL };
+        let named = RowFilter { expr: with_uri(Predicate::Equals(Literal::bare(uri))), range: TimeRange::ALL };
+        let Some(example) = self.view.find(if uri.is_empty() { &shards } else { &named }, Order::Newest, 1, None)?.pop() else {
+            return if uri.is_empty() { Ok(Expr::Nothing) } else { Err(LogQlError::NoShard { uri: uri.to_owned() }) };
+        };
+        let ask = EntryVectorAsk { like: Like::Row(example.address), field: None, metric: Metric::Cosine, within: None, way: Way::Planned };
+        let mut nearest = Vec::new();
+        for hit in query::search_entry_vectors(self.view.namespaces(), &shards, &ask, LIKE_SHARDS)?.rows {
+            let uri = self.view.read(&hit)?.entry.attributes.into_iter().find(|(name, _)| name == URI);
+            nearest.extend(uri.map(|(_, uri)| with_uri(Predicate::Equals(Literal::bare(uri.to_string())))));
+        }
+        Ok(Expr::Or(nearest).simplify())
+    }
+}

@@ -1,0 +1,108 @@
+//! Random pipelines over the fields of random lines: what is answered from the slots of patterns is what looking at every row gives, to the last bit.
+
+use crate::answers::{Bed, MONDAY_NS, SECOND_NS, reader};
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::sample::select;
+use proptest::strategy::ValueTree;
+use proptest::test_runner::TestRunner;
+use siltstone_core::{Entry, Severity, Value};
+use siltstone_indexer::logql::{LogQlAnswer, LogQlAnswers};
+use siltstone_logql::{Answer, Direction, parse};
+
+/// Seconds that entries lie in. There are more entries than that, so many share a time.
+const SPAN_S: i64 = 600;
+
+fn body() -> impl Strategy<Value = String> {
+    let odd = select(vec!["1e2", "5x", "-0.10", "null", r#""70""#, r#""""#, r#""7\u0030""#, r#""slow""#]).prop_map(str::to_owned);
+    let took = prop_oneof![4 => (0..100).prop_map(|ms| format!("{ms}")), 2 => (0..100).prop_map(|ms| format!("{ms}.1")), 1 => odd];
+    (0..8, took, select(vec!["GET", "POST"]), 2..6).prop_map(|(kind, took, method, status)| match kind {
+        0 | 1 => format!(r#"{{"level":"warn","id":"a{status}","took":{took},"method":"{method}","http":{{"status":{status}00}}}}"#),
+        2 => format!(r#"{{"pod":"other","p99":{status},"wait":"{status}ms","took":{took},"took":1,"http.status":"{status}00"}}"#),
+        3 => format!(r#"{{"method":"{method}","took":{took},"cut":"{status}"#),
+        4 | 5 => format!("level=error method={method} took={took} wait={status}s http_status={status}00"),
+        6 => format!(r#"{{"msg":"line\n{status}","took":{took}}}"#),
+        _ => format!("{method} took {took}"),
+    })
+}
+
+fn entry() -> impl Strategy<Value = Entry> {
+    let place = (select(vec!["shop", "shop", "shop", "bank"]), select(vec!["web-1", "web-2", ""]));
+    let severity = select(vec![Severity::UNSPECIFIED, Severity::INFO]);
+    (place, severity, 0..SPAN_S, body(), 0..1_000_000_i64).prop_map(|((namespace, pod), severity, time_s, body, size)| {
+        // One has too many values for postings to be of use; the other hides a field of the line.
+        let attributes = [Some(("size", size)), (size % 9 == 0).then_some(("took", size % 100))];
+        Entry {
+            namespace: namespace.to_owned(),
+            pod: pod.to_owned(),
+            severity,
+            timestamp_ns: Some(MONDAY_NS + time_s * SECOND_NS),
+            body: body.into_bytes(),
+            attributes: attributes.into_iter().flatten().map(|(name, value)| (name.to_owned(), Value::Int(value))).collect(),
+            ..Entry::default()
+        }
+    })
+}
+
+fn query() -> impl Strategy<Value = String> {
+    let selector = select(vec![r#"{namespace="shop"}"#, r#"{namespace=~".+"}"#, r#"{pod=~"web.*"}"#]);
+    let parser = select(vec!["| json", "| json", "| logfmt", "| json | logfmt | drop __error__", r#"| json took, http_status="http.status""#, ""]);
+    let stage = select(vec![
+        "| took > 50",
+        "| took <= 70 or wait > 3ms",
+        "| http_status >= 400",
+        r#"| method="GET""#,
+        r#"| pod!="other""#,
+        r#"| detected_level=~"warn|error""#,
+        "| p99 > 2",
+        "| size < 500000",
+        r#"!= "POST""#,
+        r#"|~ "\\d00""#,
+        r#"| drop method="GET", pod"#,
+        "| keep took, method",
+        "| label_format took=size",
+    ]);
+    let errors = select(vec![r#"| __error__="""#, r#"| __error__="""#, "| drop __error__", ""]);
+    let by = select(vec!["", "pod", "method, namespace", "http_status", "detected_level", "pod_extracted"]);
+    let shape = select(vec![
+        "LINES",
+        "sum by (BY) (count_over_time(LINES [90s]))",
+        "sum by (BY) (bytes_over_time(LINES [1m]))",
+        r#"sum by (BY) (sum_over_time(LINES | unwrap took | __error__="" [20s] offset 7s))"#,
+        r#"quantile_over_time(0.9, LINES | unwrap took | __error__="" [5m]) by (BY)"#,
+        r#"last_over_time(LINES | unwrap size [1m]) by (BY)"#,
+        "stddev_over_time(LINES | unwrap duration(wait) [2m]) by (BY)",
+    ]);
+    (selector, parser, vec(stage, 1..3), errors, by, shape).prop_map(|(selector, parser, stages, errors, by, shape)| {
+        shape.replace("LINES", &format!("{selector} {parser} {} {errors}", stages.join(" "))).replace("BY", by)
+    })
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn slots_answer_as_lines_do() {
+    const QUERIES: usize = 150;
+    let (bed, mut random) = (Bed::start().await, TestRunner::deterministic());
+    bed.write(vec(entry(), 900).new_tree(&mut random).unwrap().current()).await;
+    bed.indexer.settle().await.unwrap();
+    // Live rows of the same times beside the sealed ones.
+    bed.write(vec(entry(), 200).new_tree(&mut random).unwrap().current()).await;
+    let (quick, plain, scope) = (LogQlAnswers::new(bed.answers.clone()), LogQlAnswers::plain(bed.answers.clone()), reader(None));
+    let mut found_on_columns = 0;
+    let asks = (query(), select(vec![Direction::Forward, Direction::Backward]), 1..400_usize);
+    for (text, direction, limit) in vec(asks, QUERIES).new_tree(&mut random).unwrap().current() {
+        let query = parse(&text).unwrap();
+        let ask = async |answers: &LogQlAnswers| {
+            let (start_ns, end_ns) = (MONDAY_NS + 70 * SECOND_NS, MONDAY_NS + SPAN_S * SECOND_NS);
+            answers.query_range(&scope, None, &query, start_ns, end_ns, 60 * SECOND_NS, limit, direction).await.map_err(|error| error.to_string())
+        };
+        let found = ask(&quick).await;
+        assert_eq!(found, ask(&plain).await, "{text}");
+        let has_some = match found {
+            Ok(LogQlAnswer::Lines(lines)) => !lines.is_empty(),
+            Ok(LogQlAnswer::Metric(Answer::Matrix(series))) => !series.is_empty(),
+            _ => false,
+        };
+        found_on_columns += usize::from(has_some && !quick.explain(&scope, None, &query).await.unwrap()[0].columns.is_empty());
+    }
+    assert!(found_on_columns > QUERIES / 3, "only {found_on_columns} queries ran on columns and found something");
+}
