@@ -1,6 +1,6 @@
 //! Loki's HTTP API of a real server, as Grafana and push clients use it.
 
-use crate::support::{PATIENCE, Server, get, post, text};
+use crate::support::{PATIENCE, Server, get, post, settle, text};
 use serde_json::{Value, json};
 use siltstone_core::{Clock, SystemClock};
 use siltstone_testdata::{shared_data, skip};
@@ -18,7 +18,7 @@ fn push(server: &Server, head: &str, streams: &Value) -> (u16, String) {
 }
 
 /// Asks with parameters as a form.
-fn ask_with(server: &Server, endpoint: &str, head: &str, params: &[(&str, &str)]) -> (u16, String) {
+pub(crate) fn ask_with(server: &Server, endpoint: &str, head: &str, params: &[(&str, &str)]) -> (u16, String) {
     let form: Vec<String> = params.iter().map(|(name, value)| format!("{name}={}", encoded(value))).collect();
     let head = format!("content-type: application/x-www-form-urlencoded\r\n{head}");
     let (status, answer) = post(server.http, &format!("/loki/api/v1/{endpoint}"), &head, form.join("&").as_bytes());
@@ -86,8 +86,28 @@ fn what_was_pushed_is_found_as_grafana_asks() {
     assert_eq!(ask(&server, "index/stats", &[("query", r#"{namespace="shop"}"#), ("start", start), ("end", end)])["entries"], 3);
     let fields = ask(&server, "detected_fields", &range(r#"{namespace="shop"}"#));
     assert!(fields["fields"].as_array().unwrap().iter().any(|field| field["label"] == "took" && field["type"] == "duration"), "{fields}");
+    let plans = ask(&server, "explain", &[("query", r#"{namespace="shop"} |= "paid" | logfmt | took > 1s"#)]);
+    assert_eq!((&plans["data"][0]["index"], &plans["data"][0]["columns"]), (&json!(r#"contains("paid")"#), &json!(["__error__", "took"])));
+    assert_eq!(ask(&server, "query_range", &[("query", r#"{job="web"}"#), ("start", end), ("end", end)])["data"]["result"], json!([]));
     let errors: Value = serde_json::from_str(&server.ok(&["count", "-n", "shop", "severity>=error", "--output", "json"])).unwrap();
     assert_eq!(errors["count"], 1, "the line says how bad it is");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fields_are_filtered_and_unwrapped_without_reading_lines() {
+    let data = tempfile::tempdir().unwrap();
+    let server = Server::start(data.path(), &["--query-rows", "50"]);
+    let first_ns = SystemClock.now_ns() - 60 * NS_PER_S;
+    let lines: Vec<Value> = (0..=5_000).map(|ms| json!([(first_ns + ms).to_string(), json!({"duration_ms": ms}).to_string()])).collect();
+    assert_eq!(push(&server, "", &json!([{"stream": {"namespace": "shop"}, "values": lines}])).0, 204);
+    settle(&server).await;
+    let number = |query| ask(&server, "query", &[("query", query)])["data"]["result"][0]["value"][1].take();
+    assert_eq!(number(r#"sum(count_over_time({namespace="shop"} | json | duration_ms > 2000 [1h]))"#), "3000");
+    assert_eq!(number(r#"quantile_over_time(0.5, {namespace="shop"} | json | unwrap duration_ms [1h]) by ()"#), "2500");
+    let oldest = ask(&server, "query_range", &[("query", r#"{namespace="shop"} | json | duration_ms < 3"#)]);
+    assert_eq!(oldest["data"]["stats"]["summary"]["totalEntriesReturned"], 3);
+    let (status, told) = ask_with(&server, "query", "", &[("query", r#"sum(bytes_over_time({namespace="shop"} [1h]))"#)]);
+    assert!(status == 400 && told.contains("rows"), "what does read lines meets the limit: {status} {told}");
 }
 
 #[test]
@@ -156,7 +176,9 @@ fn tokens_and_tenants_narrow_what_grafana_sees() {
     assert_eq!(found("authorization: Bearer reader-reader-reader\r\n"), (200, json!(["shop"])), "NS-2");
     assert_eq!(found(&format!("{writer}x-scope-orgid: bank\r\n")), (200, json!(["bank"])));
     assert_eq!(found("authorization: Bearer reader-reader-reader\r\nx-scope-orgid: bank|shop\r\n"), (403, Value::Null), "it never widens");
-    assert_eq!(found("").0, 401);
+    // `grafana:reader-reader-reader`, and the empty pair that older versions of logcli send where none was given.
+    assert_eq!(found("authorization: Basic Z3JhZmFuYTpyZWFkZXItcmVhZGVyLXJlYWRlcg==\r\n"), (200, json!(["shop"])));
+    assert_eq!((found("").0, found("authorization: Basic Og==\r\n").0), (401, 401));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -180,6 +202,21 @@ async fn a_live_tail_shows_new_lines() {
         assert!(told.starts_with(r#"{"streams":[{"stream":{"#) && told.contains(wanted) && !told.contains("hello"), "{told}");
         let lines = json!([{"stream": {"namespace": "shop"}, "values": [[SystemClock.now_ns().to_string(), "news"]]}]);
         assert_eq!(push(&server, "", &lines).0, 204);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_live_tail_does_not_show_more_than_was_asked_for() {
+    use tokio_tungstenite::tungstenite::Error;
+    use tokio_tungstenite::tungstenite::client::IntoClientRequest;
+    let data = tempfile::tempdir().unwrap();
+    let server = Server::start(data.path(), &[]);
+    assert_eq!(push(&server, "", &shop(SystemClock.now_ns())).0, 204);
+    for (query, tenant) in [(r#"{namespace="shop"}"#, "bank"), (r#"{namespace="shop"} | near="refused""#, "shop")] {
+        let mut request = format!("ws://{}/loki/api/v1/tail?query={}", server.http, encoded(query)).into_client_request().unwrap();
+        request.headers_mut().insert("x-scope-orgid", tenant.parse().unwrap());
+        let begun = tokio_tungstenite::client_async(request, TcpStream::connect(server.http).await.unwrap()).await;
+        assert!(matches!(&begun, Err(Error::Http(answer)) if answer.status() == 400), "{query} of {tenant}: {begun:?}");
     }
 }
 

@@ -28,6 +28,7 @@ mod s3;
 mod s3_outage;
 mod same_answers;
 mod screen;
+mod senders;
 mod session;
 mod small;
 mod support;

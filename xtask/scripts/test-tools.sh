@@ -7,6 +7,8 @@ SEAWEEDFS_VERSION=4.48
 # all-MiniLM-L6-v2: what the embedder's vectors are tested against.
 MODEL_VERSION=0.1.0
 MODEL_SHA256=53aa51172d142c89d9012cce15ae4d6cc0ca6895895114379cacb4fab128d9db
+# python-logging-loki: a client that pushes as to Loki.
+LOKI_CLIENT_VERSION=0.3.1
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
 tools=${SILTSTONE_TOOLS:-$root/target/tools}
@@ -82,4 +84,21 @@ fi
 if [ -e "$prometheus" ]; then
     echo "prometheus $prometheus/prometheus"
     echo "promtool $prometheus/promtool"
+fi
+
+client=$tools/loki-client
+if [ ! -f "$client/installed-$LOKI_CLIENT_VERSION" ]; then
+    rm -rf "$client"
+    python3 -m venv "$client" >&2
+    "$client/bin/pip" install --quiet --disable-pip-version-check "python-logging-loki==$LOKI_CLIENT_VERSION" >&2
+    touch "$client/installed-$LOKI_CLIENT_VERSION"
+fi
+echo "loki-client $client/bin/python"
+
+# The OpenTelemetry collector, which the tests on nodes use too.
+if collector=$(SILTSTONE_TOOLS=$tools "$root/operator/tests/collector/build"); then
+    ln -sf "$collector" "$tools/otelcol"
+    echo "otelcol $tools/otelcol"
+else
+    echo "test-tools: the OpenTelemetry collector could not be compiled; its test will not run" >&2
 fi

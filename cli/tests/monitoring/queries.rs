@@ -1,6 +1,8 @@
 //! Queries of dashboards and rules, asked of real servers.
 
 use super::{RULES, tool};
+use crate::grafana::ask_with;
+use crate::support::vectors::npy;
 use crate::support::{PATIENCE, Process, SILTSTONE, Server, cli_with, get, text};
 use serde_json::Value;
 use siltstone_core::{Clock, SystemClock};
@@ -22,8 +24,15 @@ const DASHBOARDS: [&str; 3] = [
 const OPERATOR: &str = include_str!("../../../operator/src/metrics.rs");
 
 /// What Grafana writes in place of variables, with all deployments and clusters chosen. Names that begin alike stand the longest first.
-const VARIABLES: [(&str, &str); 6] =
-    [("$__rate_interval", "5s"), ("$__range", "3600s"), ("$__auto", "60s"), ("$namespace", "shop"), ("$deployment", ".*"), ("$search_cluster", ".*")];
+const VARIABLES: [(&str, &str); 7] = [
+    ("$__rate_interval", "5s"),
+    ("$__range", "3600s"),
+    ("$__auto", "60s"),
+    ("$namespace", "shop"),
+    ("${shard:raw}", ""),
+    ("$deployment", ".*"),
+    ("$search_cluster", ".*"),
+];
 
 /// A query of a panel.
 #[derive(Debug)]
@@ -175,16 +184,45 @@ fn panels_of_logs_are_logql() {
     }
 }
 
+/// Thirty log shards with a tag, a second apart in the last minute. The further apart their numbers are, the further their vectors.
+fn import_shards(server: &Server) {
+    let (folder, first_s) = (tempfile::tempdir().unwrap(), now_ns() / 1_000_000_000 - 60);
+    let row = |number: i64| {
+        let (uri, deployment) = (format!("s3://logs/{number}"), if number % 2 == 0 { "web" } else { "cart" });
+        serde_json::json!({"uri": uri, "size": 1_000, "start": first_s + number, "deployment": deployment, "region": "eu"}).to_string() + "\n"
+    };
+    let vectors: Vec<[f32; 2]> = (0..30_u8).map(|number| (f32::from(number) / 10.0).sin_cos().into()).collect();
+    std::fs::write(folder.path().join("shards.ndjson"), (0..30).map(row).collect::<String>()).unwrap();
+    std::fs::write(folder.path().join("shards.npy"), npy(&vectors.iter().map(|vector| &vector[..]).collect::<Vec<_>>())).unwrap();
+    server.ok(&["import", "shards", folder.path().to_str().unwrap(), "-n", "shop"]);
+}
+
+#[test]
+fn shards_like_one_are_the_nearest_of_those_selected() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::start(folder.path(), &[]);
+    import_shards(&server);
+    let ask = |deployment: &str, uri: &str| {
+        ask_with(&server, "query_range", "", &[("query", &format!("{{namespace=`shop`, deployment=~`{deployment}`}} | shard_like=`{uri}`"))])
+    };
+    let like = |deployment: &str, uri: &str| -> Vec<i32> {
+        let (status, answer) = ask(deployment, uri);
+        assert_eq!(status, 200, "{answer}");
+        (0..30).filter(|number| answer.contains(&format!("\"s3://logs/{number}\""))).collect()
+    };
+    assert_eq!(like(".*", "s3://logs/3"), Vec::from_iter(0..20));
+    assert_eq!(like(".*", ""), Vec::from_iter(10..30), "like the newest");
+    assert_eq!(like("web", "s3://logs/3"), Vec::from_iter((0..30).step_by(2)));
+    let (status, told) = ask(".*", "s3://logs/none");
+    assert!(status == 400 && told.contains("s3://logs/none"), "{status} {told}");
+}
+
 #[test]
 fn panels_of_logs_have_data() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::start(folder.path(), &[]);
-    let lines = concat!(
-        r#"{"namespace":"shop","deployment":"checkout","level":"error","message":"order 17 failed"}"#,
-        "\n",
-        r#"{"namespace":"shop","deployment":"checkout","message":"s3://logs/a.zst","shard.uri":"s3://logs/a.zst","shard.bytes":1000}"#,
-        "\n",
-    );
+    import_shards(&server);
+    let lines = concat!(r#"{"namespace":"shop","deployment":"checkout","level":"error","message":"order 17 failed"}"#, "\n");
     let import = cli_with(&["import", "-"], Some(server.grpc), Some(lines.as_bytes()));
     assert!(import.status.success(), "{}", text(&import.stderr));
     let end_ns = now_ns() + 1;

@@ -1,6 +1,7 @@
 //! Who makes a call, and the scope that it has once its namespaces are known.
 
 use axum::http::HeaderMap;
+use base64::prelude::{BASE64_STANDARD, Engine};
 use siltstone_access::{Asked, AuthError, Authenticator, Caller, Credentials, NARROW_HEADER, Right};
 use siltstone_core::CallerScope;
 use std::collections::BTreeSet;
@@ -56,15 +57,19 @@ pub(super) fn status_of_auth(error: AuthError) -> Status {
 
 /// What the headers of a call say of who makes it.
 pub(super) fn credentials_of(headers: &HeaderMap) -> Credentials {
-    let bearer = headers.get("authorization").and_then(|value| value.to_str().ok()).and_then(bearer_of);
+    let bearer = headers.get("authorization").and_then(|value| value.to_str().ok()).and_then(token_of);
     // One that is no text narrows too: to names that no namespace has.
     let narrow = headers.get(NARROW_HEADER).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
     Credentials { bearer, narrow }
 }
 
-/// The token of an `authorization` header's value.
-fn bearer_of(value: &str) -> Option<String> {
+/// The token of an `authorization` header's value. Grafana and senders for Loki have a form for basic authentication: there it is the password.
+fn token_of(value: &str) -> Option<String> {
     let (scheme, token) = value.split_once(' ')?;
+    if scheme.eq_ignore_ascii_case("basic") {
+        let pair = String::from_utf8(BASE64_STANDARD.decode(token.trim()).ok()?).ok()?;
+        return pair.split_once(':').map(|(_user, password)| password.trim().to_owned()).filter(|password| !password.is_empty());
+    }
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim().to_owned())
 }
 
@@ -98,6 +103,15 @@ mod tests {
 
     fn names(names: &[&str]) -> BTreeSet<String> {
         names.iter().map(|name| (*name).to_owned()).collect()
+    }
+
+    #[test]
+    fn a_token_comes_as_it_is_or_as_the_password_of_anybody() {
+        let basic = |pair: &str| token_of(&format!("Basic {}", BASE64_STANDARD.encode(pair)));
+        for token in [token_of("bearer s3:cret"), basic("grafana:s3:cret"), basic(":s3:cret")] {
+            assert_eq!(token.as_deref(), Some("s3:cret"));
+        }
+        assert_eq!([basic(":"), token_of("Basic !"), token_of("Basic /zr/"), token_of("Digest s3cret")], [None, None, None, None]);
     }
 
     #[tokio::test]

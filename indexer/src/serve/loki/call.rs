@@ -102,7 +102,7 @@ fn selected<'a>(known: impl Iterator<Item = &'a str>, selectors: &[&Selector]) -
 }
 
 /// Whether a selector lets a namespace through.
-fn may_mean(selector: &Selector, name: &str) -> bool {
+pub(super) fn may_mean(selector: &Selector, name: &str) -> bool {
     selector.matchers.iter().filter(|matcher| matcher.name == NAMESPACE).all(|matcher| matcher.test.holds(name))
 }
 

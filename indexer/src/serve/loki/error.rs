@@ -33,6 +33,10 @@ pub(super) enum LokiError {
     NoLines,
     #[error("follow new lines: this needs a WebSocket, and the request asks for none; does a proxy on the way drop the header Upgrade?")]
     NoWebSocket,
+    #[error("follow new lines: near and shard_like choose among what is there already, and are not supported in a live tail")]
+    NearInTail,
+    #[error("follow new lines: the selector and X-Scope-OrgID have no namespace in common")]
+    OtherTenant,
     #[error("siltstone has no {path}")]
     Absent { path: String },
     #[error(transparent)]

@@ -17,6 +17,8 @@ mod shape;
 mod streams;
 mod tail;
 
+pub(super) use push::tenant_of;
+
 use super::otlp::Otlp;
 use crate::answer::Answers;
 use crate::logql::LogQlAnswers;
@@ -74,6 +76,7 @@ fn asks(loki: Loki) -> Router {
     Router::new()
         .route("/loki/api/v1/query", on(GET_OR_POST, query::at))
         .route("/loki/api/v1/query_range", on(GET_OR_POST, query::range))
+        .route("/loki/api/v1/explain", on(GET_OR_POST, query::explain))
         .route("/loki/api/v1/labels", on(GET_OR_POST, labels::names))
         .route("/loki/api/v1/label", on(GET_OR_POST, labels::names))
         .route("/loki/api/v1/label/{name}/values", on(GET_OR_POST, labels::values))

@@ -12,6 +12,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use prost::Message;
 use serde::Deserialize;
+use siltstone_format::manifest::NAMESPACE_NAME_LEN_MAX;
 use siltstone_logql::{TextTest, parse_selector};
 use std::collections::BTreeMap;
 
@@ -109,15 +110,24 @@ pub(super) async fn push(State(otlp): State<Otlp>, request: Request) -> Response
 /// How many lines there were, and which of them were refused.
 async fn take(otlp: &Otlp, headers: &HeaderMap, request: Request) -> Result<(usize, Vec<Refusal>), Failure> {
     let caller = otlp.identify(headers).await?;
-    let tenant = match tenants_of(headers).unwrap_or_default().as_slice() {
-        [] => String::new(),
-        [tenant] => tenant.clone(),
-        _ => return Err(Failure::malformed("push to one tenant: X-Scope-OrgID names several".to_owned())),
-    };
+    let tenant = tenant_of(headers)?;
     let body = read_body(request).await?;
     let streams = streams_of(headers, body, otlp.bytes_max)?;
     let arrivals = arrivals_of(streams, &tenant)?;
     Ok((arrivals.len(), otlp.write(&caller, headers, arrivals).await?))
+}
+
+/// The namespace of what is sent without one; empty where the request names none either.
+pub(in crate::serve) fn tenant_of(headers: &HeaderMap) -> Result<String, Failure> {
+    match tenants_of(headers).unwrap_or_default().as_slice() {
+        [] => Ok(String::new()),
+        // Each entry gets a copy of it.
+        [tenant] if tenant.len() > NAMESPACE_NAME_LEN_MAX => {
+            Err(Failure::malformed("read X-Scope-OrgID: no namespace has so long a name".to_owned()))
+        }
+        [tenant] => Ok(tenant.clone()),
+        _ => Err(Failure::malformed("push to one tenant: X-Scope-OrgID names several".to_owned())),
+    }
 }
 
 /// What a body holds. Protobuf always is in snappy, whatever the headers say; where they say nothing it is protobuf.

@@ -6,7 +6,7 @@
 //! Sources: RFC 6455, section 4.2.2; Loki's documentation, "Stream logs".
 
 use super::Loki;
-use super::call::Call;
+use super::call::{Call, may_mean};
 use super::error::LokiError;
 use super::shape::TailShape;
 use crate::answer::{Ask, TailAsk, TailFrame};
@@ -23,7 +23,7 @@ use axum::response::{IntoResponse, Response};
 use futures::{SinkExt, Stream, StreamExt};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
-use siltstone_logql::{LogLine, LogQuery, StreamForm};
+use siltstone_logql::{LogLine, LogQuery, Stage, StreamForm};
 use std::pin::pin;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -53,12 +53,20 @@ pub(super) async fn tail(State(loki): State<Loki>, mut request: Request) -> Resu
     let accept = accept_of(request.headers());
     let call = Call::new(request, &loki).await?;
     let query = call.log_query()?;
+    if query.pipeline.stages.iter().any(|stage| matches!(stage, Stage::Near(_) | Stage::ShardLike(_))) {
+        return Err(LokiError::NearInTail);
+    }
     let lines_max = call.params.lines()?;
     let start_ns = call.params.time_ns("start")?.unwrap_or_else(|| loki.clock.now_ns().saturating_sub(SINCE_NS));
     let scope = call.scope(&loki, &[&query.selector]).await?;
-    let (meant, tenants) = (loki.namespaces(&[&query.selector]), call.tenants());
-    let is_open = |name: &&String| scope.may_read(name) && tenants.as_ref().is_none_or(|tenants| tenants.contains(name));
-    let readable: Vec<String> = meant.iter().filter(is_open).cloned().collect();
+    let meant = match call.tenants() {
+        Some(tenants) => tenants.into_iter().filter(|name| may_mean(&query.selector, name)).collect(),
+        None => loki.namespaces(&[&query.selector]),
+    };
+    if meant.is_empty() && call.tenants().is_some() {
+        return Err(LokiError::OtherTenant);
+    }
+    let readable: Vec<String> = meant.iter().filter(|name| scope.may_read(name)).cloned().collect();
     // Where nothing is left, the error names what may not be read.
     let namespaces = if readable.is_empty() { meant.into_iter().collect() } else { readable };
     let ask = Ask { namespaces, start_ns: Some(start_ns), ..Ask::default() };

@@ -74,7 +74,7 @@ impl UnaryService<Bytes> for Export {
             let caller = otlp.identify(&headers).await?;
             let request = protobuf::request_of(request.into_inner());
             let request = request.map_err(|error| Failure::malformed(format!("decode ExportLogsServiceRequest from protobuf: {error}")))?;
-            otlp.take(&caller, &headers, request).await
+            otlp.take(&caller, &headers, "", request).await
         };
         Box::pin(async { taken.await.map(|answer| tonic::Response::new(answer.encode_to_vec().into())).map_err(Failure::into_status) })
     }

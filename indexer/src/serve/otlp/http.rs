@@ -5,6 +5,7 @@ use super::failure::{Encoding, Failure};
 use super::unpack::unpacked;
 use super::{Otlp, json, protobuf};
 use crate::roles::RoleError;
+use crate::serve::loki::tenant_of;
 use crate::serve::meter::{NO_ROOM, is_no_room};
 use axum::Router;
 use axum::body::Bytes;
@@ -20,9 +21,12 @@ use std::time::Duration;
 /// A body that has not come by then is given up.
 const BODY_WAIT: Duration = Duration::from_secs(60);
 
+/// Where senders post that were set up for Loki. They name a tenant in a header.
+const LOKI_PATH: &str = "/otlp/v1/logs";
+
 /// The routes that take logs, and what probes ask.
 pub(in crate::serve) fn routes(otlp: Otlp) -> Router {
-    let takes = Router::new().route("/v1/logs", post(export)).route("/otlp/v1/logs", post(export));
+    let takes = Router::new().route("/v1/logs", post(export)).route(LOKI_PATH, post(export));
     let routes = takes.route("/ready", get(ready)).fallback(elsewhere);
     routes.layer(DefaultBodyLimit::max(otlp.bytes_max)).with_state(otlp)
 }
@@ -31,7 +35,7 @@ pub(in crate::serve) fn routes(otlp: Otlp) -> Router {
 pub(in crate::serve) fn routes_without_ingest(reason: &RoleError) -> Router {
     let (kind, message) = (reason.kind(), reason.to_string());
     let refuse = move |headers: HeaderMap| async move { refusal(&headers, kind, message) };
-    Router::new().route("/v1/logs", post(refuse.clone())).route("/otlp/v1/logs", post(refuse)).route("/ready", get("ready\n"))
+    Router::new().route("/v1/logs", post(refuse.clone())).route(LOKI_PATH, post(refuse)).route("/ready", get("ready\n"))
 }
 
 /// Exporters are often given an address without the path, or send traces and metrics to it as well.
@@ -73,8 +77,9 @@ async fn export(State(otlp): State<Otlp>, request: Request) -> Response {
 
 async fn take(otlp: &Otlp, headers: &HeaderMap, encoding: Encoding, request: Request) -> Result<Response, Failure> {
     let caller = otlp.identify(headers).await?;
+    let tenant = if request.uri().path() == LOKI_PATH { tenant_of(headers)? } else { String::new() };
     let body = unpacked(text(headers, header::CONTENT_ENCODING.as_str()), read(request).await?, otlp.bytes_max)?;
-    let answer = otlp.take(&caller, headers, decoded(encoding, body)?).await?;
+    let answer = otlp.take(&caller, headers, &tenant, decoded(encoding, body)?).await?;
     Ok(match encoding {
         Encoding::Protobuf => ([(header::CONTENT_TYPE, "application/x-protobuf")], answer.encode_to_vec()).into_response(),
         Encoding::Json => axum::Json(answer).into_response(),

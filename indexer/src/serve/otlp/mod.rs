@@ -46,9 +46,16 @@ impl Otlp {
         Identified::new(self.authenticator.as_ref(), &credentials_of(headers)).await
     }
 
-    /// Takes the records of a request that `caller` may write.
-    async fn take(&self, caller: &Identified, headers: &HeaderMap, request: ExportLogsServiceRequest) -> Result<ExportLogsServiceResponse, Failure> {
-        let arrivals = arrivals_of(request.resource_logs, self.mapping)?;
+    /// Takes the records of a request that `caller` may write. `tenant` is the namespace of those that name none.
+    async fn take(
+        &self,
+        caller: &Identified,
+        headers: &HeaderMap,
+        tenant: &str,
+        request: ExportLogsServiceRequest,
+    ) -> Result<ExportLogsServiceResponse, Failure> {
+        let mut arrivals = arrivals_of(request.resource_logs, self.mapping)?;
+        arrivals.iter_mut().filter(|arrival| arrival.entry.namespace.is_empty()).for_each(|arrival| arrival.entry.namespace.push_str(tenant));
         Ok(response_of(&self.write(caller, headers, arrivals).await?))
     }
 

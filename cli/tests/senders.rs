@@ -1,0 +1,101 @@
+//! Senders that were set up for Loki, as their makers ship them. `xtask/scripts/test-tools.sh` installs them.
+
+use crate::grafana::ask_with;
+use crate::support::{Process, Server, text, wait_until};
+use serde_json::{Value, json};
+use siltstone_testdata::skip;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+const TOKEN: &str = "sender-sender-sender";
+
+/// A program that logs through the package `python-logging-loki`.
+const PYTHON_PROGRAM: &str = r#"
+import logging, sys
+import logging_loki
+log = logging.getLogger("orders")
+log.setLevel(logging.INFO)
+log.addHandler(logging_loki.LokiHandler(url=sys.argv[1], tags={"namespace": "shop", "app": "web"}, auth=("anybody", sys.argv[2]), version="1"))
+log.info("order 17 paid in \u20ac")
+log.error("order 18 failed\n\tat checkout", extra={"tags": {"region": "eu"}})
+"#;
+
+fn tool(name: &str) -> PathBuf {
+    std::env::var_os("SILTSTONE_TOOLS").map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/tools"), PathBuf::from).join(name)
+}
+
+fn server(folder: &Path) -> Server {
+    let tokens = folder.join("tokens.json");
+    std::fs::write(&tokens, json!([{"token": TOKEN, "principal": "agent", "read": ["*"], "write": ["*"]}]).to_string()).unwrap();
+    Server::start(&folder.join("data"), &["--tokens", tokens.to_str().unwrap()])
+}
+
+/// The lines of the last hour. What a sender repeats is here once.
+fn lines(server: &Server, query: &str) -> BTreeSet<String> {
+    let (status, answer) = ask_with(server, "query_range", &format!("authorization: Bearer {TOKEN}\r\n"), &[("query", query), ("limit", "5000")]);
+    assert_eq!(status, 200, "{query}: {answer}");
+    let answer: Value = serde_json::from_str(&answer).unwrap();
+    let values = answer["data"]["result"].as_array().unwrap().iter().flat_map(|stream| stream["values"].as_array().unwrap());
+    values.map(|value| value[1].as_str().unwrap().to_owned()).collect()
+}
+
+#[test]
+fn a_push_client_logs_with_its_token_as_the_password() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = server(folder.path());
+    let complaints = |password: &str| {
+        let mut python = Command::new(tool("loki-client/bin/python"));
+        python.args(["-c", PYTHON_PROGRAM, &format!("http://{}/loki/api/v1/push", server.http), password]).env("no_proxy", "*");
+        let output = python.output().expect("xtask/scripts/test-tools.sh has installed the client");
+        assert!(output.status.success(), "{}", text(&output.stderr));
+        text(&output.stderr)
+    };
+    assert!(complaints("wrong").contains("status code: 401"));
+    assert_eq!(lines(&server, r#"{app="web"}"#), [].into());
+    assert!(!complaints(TOKEN).contains("Logging error"));
+    assert_eq!(lines(&server, r#"{namespace="shop", logger="orders"} | detected_level="info""#), ["order 17 paid in €".to_owned()].into());
+    assert_eq!(lines(&server, r#"{service_name="web", region="eu", severity="error"}"#), ["order 18 failed\n\tat checkout".to_owned()].into());
+}
+
+#[test]
+fn the_collector_sends_files_to_the_otlp_path_of_loki() {
+    let program = tool("otelcol");
+    if !program.exists() {
+        return skip("the_collector_sends_files_to_the_otlp_path_of_loki", "xtask/scripts/test-tools.sh could not compile the collector");
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let server = server(folder.path());
+    let written: Vec<String> = (0..300).map(|ms| json!({"level": "warn", "duration_ms": ms}).to_string()).collect();
+    let (log, config) = (folder.path().join("web.log"), folder.path().join("collector.yaml"));
+    std::fs::write(&log, written.join("\n") + "\n").unwrap();
+    let receiver = |resource: Value| json!({"include": [log], "start_at": "beginning", "resource": resource});
+    let headers = json!({"authorization": format!("Bearer {TOKEN}"), "X-Scope-OrgID": "bank"});
+    let exporter = |encoding: &str| json!({"endpoint": format!("http://{}/otlp", server.http), "encoding": encoding, "headers": headers});
+    // JSON is YAML, too. Without metrics of its own the collector listens nowhere.
+    let settings = json!({
+        "receivers": {
+            "file_log/pod": receiver(json!({"k8s.namespace.name": "shop", "k8s.deployment.name": "web"})),
+            "file_log/host": receiver(json!({"service.name": "ledger"})),
+        },
+        "exporters": {"otlp_http/proto": exporter("proto"), "otlp_http/json": exporter("json")},
+        "service": {
+            "telemetry": {"metrics": {"level": "none"}, "logs": {"level": "warn"}},
+            "pipelines": {
+                "logs/pod": {"receivers": ["file_log/pod"], "exporters": ["otlp_http/proto"]},
+                "logs/host": {"receivers": ["file_log/host"], "exporters": ["otlp_http/json"]},
+            },
+        },
+    });
+    std::fs::write(&config, settings.to_string()).unwrap();
+    let mut collector = Process(Command::new(program).arg("--config").arg(&config).stdin(Stdio::null()).spawn().unwrap());
+    // The tenant is the namespace of records that name none.
+    for selector in [r#"{namespace="shop", deployment="web"}"#, r#"{namespace="bank", service_name="ledger"}"#] {
+        wait_until(selector, || {
+            assert_eq!(collector.0.try_wait().unwrap(), None, "the collector has ended");
+            lines(&server, selector) == written.iter().cloned().collect()
+        });
+        let slow = format!(r#"{selector} | log_file_name="web.log" | detected_level="warn" | json | duration_ms >= 298"#);
+        assert_eq!(lines(&server, &slow), written[298..].iter().cloned().collect());
+    }
+}
