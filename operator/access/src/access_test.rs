@@ -183,3 +183,17 @@ async fn a_right_that_is_taken_away_is_gone_after_a_minute() {
     advance(Duration::from_secs(60)).await;
     assert!(!scope(&access, ALICE, Right::Read, &["shop"]).await.unwrap().may_read("shop"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_steady_caller_never_waits_for_an_api_server_that_hangs() {
+    let (fake, access) = access(true);
+    scope(&access, ALICE, Right::Read, &["shop"]).await.unwrap();
+    // Longer than any answer is usable: they are renewed in between.
+    for second in 0..1_000 {
+        *fake.trouble.lock() = (second % 400 < 200).then_some(Trouble::Hangs);
+        sleep(Duration::from_secs(1)).await;
+        let begun = tokio::time::Instant::now();
+        assert!(scope(&access, ALICE, Right::Read, &["shop"]).await.unwrap().may_read("shop"));
+        assert_eq!(begun.elapsed(), Duration::ZERO, "in second {second}");
+    }
+}

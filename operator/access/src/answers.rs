@@ -1,4 +1,5 @@
-//! Answers of the API server, kept for a minute, and used for longer while it is away.
+//! Answers of the API server, kept for a minute, and used for longer while it is away. Those in use are renewed in the background,
+//! so that a steady caller never waits for the API server.
 //!
 //! What is deliberately not here: what is asked, and what an answer means.
 
@@ -15,6 +16,8 @@ use tokio::time::{Instant, timeout};
 
 /// An answer is used for so long without asking again: so long does a change of rights take.
 const FRESH: Duration = Duration::from_secs(60);
+/// From this age on an answer that is used is renewed: early enough to learn, while it is fresh, that the API server hangs.
+const RENEWED: Duration = Duration::from_secs(50);
 /// An answer is used for so long where there is no new one.
 const USABLE: Duration = Duration::from_secs(600);
 /// The API server has so long to answer. It takes milliseconds when all is well.
@@ -23,6 +26,8 @@ const WAIT: Duration = Duration::from_secs(5);
 const WAIT_WITH_ANSWER: Duration = Duration::from_secs(1);
 /// After it did not answer, it is left alone for so long.
 const LEFT_ALONE: Duration = Duration::from_secs(5);
+/// After it did not answer, known callers do not wait for it for so long: until the next question has had its time.
+const DOUBTED: Duration = Duration::from_secs(15);
 /// Questions at the same time: a crowd of new callers, or of wrong tokens, is no flood there.
 const AT_ONCE: usize = 32;
 
@@ -44,6 +49,10 @@ impl ApiServer {
         self.away.lock().as_ref().filter(|(since, _)| since.elapsed() < LEFT_ALONE).map(|(_, reason)| reason.clone())
     }
 
+    fn is_doubted(&self) -> bool {
+        self.away.lock().as_ref().is_some_and(|(since, _)| since.elapsed() < DOUBTED)
+    }
+
     /// Asks, if it seems to be there.
     async fn ask<V>(&self, wait: Duration, question: impl Future<Output = Result<V, ReviewError>>) -> Result<V, String> {
         let _turn = self.at_once.acquire().await.map_err(|closed| closed.to_string())?;
@@ -51,7 +60,10 @@ impl ApiServer {
             return Err(reason);
         }
         let error = match timeout(wait, question).await {
-            Ok(Ok(answer)) => return Ok(answer),
+            Ok(Ok(answer)) => {
+                *self.away.lock() = None;
+                return Ok(answer);
+            }
             Ok(Err(error)) => error,
             Err(_) => ReviewError::Away { reason: format!("the API server of Kubernetes did not answer within {} s", wait.as_secs()) },
         };
@@ -66,16 +78,31 @@ impl ApiServer {
 
 /// Answers to questions of one kind. The least useful ones are forgotten when there are too many.
 pub(crate) struct Answers<K, V> {
-    /// Who asks holds the lock, so the same question at the same time is one request.
-    slots: Cache<K, Slot<V>>,
+    slots: Cache<K, Arc<Slot<V>>>,
 }
 
-type Slot<V> = Arc<Mutex<Option<(V, Instant)>>>;
+struct Slot<V> {
+    known: ShortMutex<Option<(V, Instant)>>,
+    /// Who asks holds it, so the same question at the same time is one request.
+    turn: Arc<Mutex<()>>,
+}
+
+impl<V: Clone> Slot<V> {
+    fn younger_than(&self, age: Duration) -> Option<V> {
+        self.known.lock().as_ref().filter(|(_, since)| since.elapsed() < age).map(|(answer, _)| answer.clone())
+    }
+
+    async fn renew(&self, api: &ApiServer, wait: Duration, question: impl Future<Output = Result<V, ReviewError>>) -> Result<V, String> {
+        let answer = api.ask(wait, question).await?;
+        *self.known.lock() = Some((answer.clone(), Instant::now()));
+        Ok(answer)
+    }
+}
 
 impl<K, V> Answers<K, V>
 where
     K: Clone + Eq + Hash,
-    V: Clone,
+    V: Clone + Send + 'static,
 {
     pub(crate) fn new(most: usize) -> Self {
         Self { slots: Cache::new(most) }
@@ -85,22 +112,32 @@ where
     ///
     /// # Errors
     /// [`AuthError::Unavailable`].
-    pub(crate) async fn ask(&self, api: &ApiServer, key: K, question: impl Future<Output = Result<V, ReviewError>>) -> Result<V, AuthError> {
-        let Ok(slot) = self.slots.get_or_insert_with(&key, || Ok::<_, Infallible>(Slot::default()));
-        let mut known = slot.lock().await;
-        let (answer, age) = known.as_ref().map(|(answer, since)| (answer.clone(), since.elapsed())).unzip();
-        match (answer, age) {
-            (Some(answer), Some(age)) if age < FRESH => Ok(answer),
-            (answer, age) => {
-                let answer = answer.filter(|_| age.is_some_and(|age| age < USABLE));
-                match api.ask(if answer.is_some() { WAIT_WITH_ANSWER } else { WAIT }, question).await {
-                    Ok(new) => {
-                        *known = Some((new.clone(), Instant::now()));
-                        Ok(new)
-                    }
-                    Err(reason) => answer.ok_or(AuthError::Unavailable { reason }),
-                }
-            }
+    pub(crate) async fn ask<Q>(&self, api: &Arc<ApiServer>, key: K, question: Q) -> Result<V, AuthError>
+    where
+        Q: Future<Output = Result<V, ReviewError>> + Send + 'static,
+    {
+        let empty = || Ok::<_, Infallible>(Arc::new(Slot { known: ShortMutex::default(), turn: Arc::default() }));
+        let Ok(slot) = self.slots.get_or_insert_with(&key, empty);
+        if let Some(answer) = slot.younger_than(RENEWED) {
+            return Ok(answer);
         }
+        if let Some(answer) = slot.younger_than(if api.is_doubted() { USABLE } else { FRESH }) {
+            if let Ok(turn) = Arc::clone(&slot.turn).try_lock_owned() {
+                let api = Arc::clone(api);
+                tokio::spawn(async move {
+                    // After a failure the old answer stands, and the next call tries again.
+                    let _ = slot.renew(&api, WAIT_WITH_ANSWER, question).await;
+                    drop(turn);
+                });
+            }
+            return Ok(answer);
+        }
+        let _turn = slot.turn.lock().await;
+        if let Some(answer) = slot.younger_than(FRESH) {
+            return Ok(answer);
+        }
+        let stale = slot.younger_than(USABLE);
+        let wait = if stale.is_some() { WAIT_WITH_ANSWER } else { WAIT };
+        slot.renew(api, wait, question).await.or_else(|reason| stale.ok_or(AuthError::Unavailable { reason }))
     }
 }

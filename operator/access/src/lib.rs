@@ -44,7 +44,7 @@ struct Directory {
     reviews: Arc<dyn Reviews>,
     /// Whether tokens for the API server itself are taken.
     api_tokens: bool,
-    api_server: ApiServer,
+    api_server: Arc<ApiServer>,
     /// By the hash of the token: what is remembered, and what may end in a dump of memory, opens nothing.
     users: Answers<blake3::Hash, Option<Arc<KnownUser>>>,
     rights: Answers<(blake3::Hash, Right, String), bool>,
@@ -64,7 +64,7 @@ impl KubernetesAccess {
     #[must_use]
     pub fn new(reviews: Arc<dyn Reviews>, api_tokens: bool) -> Self {
         let (users, rights) = (Answers::new(TOKENS_MAX), Answers::new(RIGHTS_MAX));
-        Self(Arc::new(Directory { reviews, api_tokens, api_server: ApiServer::default(), users, rights }))
+        Self(Arc::new(Directory { reviews, api_tokens, api_server: Arc::default(), users, rights }))
     }
 }
 
@@ -72,25 +72,26 @@ impl KubernetesAccess {
 impl Authenticator for KubernetesAccess {
     async fn identify(&self, credentials: &Credentials) -> Result<Arc<dyn Caller>, AuthError> {
         let token = credentials.bearer.as_deref().filter(|token| !token.is_empty()).ok_or(AuthError::NoToken)?;
-        let user = self.0.users.ask(&self.0.api_server, blake3::hash(token.as_bytes()), self.0.review(token)).await?;
+        let user = self.0.users.ask(&self.0.api_server, blake3::hash(token.as_bytes()), Arc::clone(&self.0).review(token.to_owned())).await?;
         let user = user.ok_or(AuthError::UnknownToken)?;
         Ok(Arc::new(KubernetesCaller { directory: Arc::clone(&self.0), user }))
     }
 }
 
 impl Directory {
-    async fn review(&self, token: &str) -> Result<Option<Arc<KnownUser>>, ReviewError> {
-        let mut user = self.reviews.token(token, Some(AUDIENCE)).await?;
+    async fn review(self: Arc<Self>, token: String) -> Result<Option<Arc<KnownUser>>, ReviewError> {
+        let mut user = self.reviews.token(&token, Some(AUDIENCE)).await?;
         if user.is_none() && self.api_tokens {
-            user = self.reviews.token(token, None).await?;
+            user = self.reviews.token(&token, None).await?;
         }
         Ok(user.and_then(KnownUser::new).map(Arc::new))
     }
 
     /// Whether a user has a right in a namespace, or in all of them where that is "".
-    async fn may(&self, user: &KnownUser, right: Right, namespace: &str) -> Result<bool, AuthError> {
+    async fn may(&self, user: &Arc<KnownUser>, right: Right, namespace: &str) -> Result<bool, AuthError> {
         let question = (user.fingerprint, right, namespace.to_owned());
-        self.rights.ask(&self.api_server, question, self.reviews.may(&user.user, right, namespace)).await
+        let (reviews, user, namespace) = (Arc::clone(&self.reviews), Arc::clone(user), namespace.to_owned());
+        self.rights.ask(&self.api_server, question, async move { reviews.may(&user.user, right, &namespace).await }).await
     }
 }
 
