@@ -36,14 +36,14 @@ impl RemoteConfig {
         Self {
             addresses,
             tls: None,
-            connect_ms_max: 1_000,
+            connect_ms_max: 500,
             call_ms_max: 12_000,
             leader_ms_max: 3_000,
             greeting_ms_max: 3_000,
             silence_ms_max: 5_000,
             lag_ms_max: 2_000,
             backoff_ms_min: 20,
-            backoff_ms_max: 2_000,
+            backoff_ms_max: 300,
         }
     }
 

@@ -5,13 +5,15 @@ use crate::error::FollowError;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use siltstone_proto::metadata::MESSAGE_BYTES_MAX;
 use siltstone_proto::metadata::v1::group_client::GroupClient;
-use siltstone_proto::metadata::{KEEPALIVE_S, MESSAGE_BYTES_MAX};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tonic::transport::{Channel, Endpoint};
 
-const KEEPALIVE: Duration = Duration::from_secs(KEEPALIVE_S);
+/// A member whose node is lost closes no connection. Together these are little more than an election, so that calls go on as soon as another leads.
+const PING_AFTER: Duration = Duration::from_millis(500);
+const PING_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What a connection is for: a long state must not hold up the answers to calls.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +30,8 @@ pub(crate) struct Members {
 struct State {
     channels: BTreeMap<(Lane, String), Channel>,
     leader: Option<String>,
+    /// It is asked last: it may be gone, and finding that out takes long.
+    former_leader: Option<String>,
     random: StdRng,
 }
 
@@ -36,7 +40,7 @@ impl Members {
         if config.addresses.is_empty() {
             return Err(FollowError::Address { address: String::new(), reason: "no member's address was given".to_owned() });
         }
-        let state = State { channels: BTreeMap::new(), leader: None, random: StdRng::seed_from_u64(seed) };
+        let state = State { channels: BTreeMap::new(), leader: None, former_leader: None, random: StdRng::seed_from_u64(seed) };
         let members = Self { config, state: Mutex::new(state) };
         members.config.addresses.iter().try_for_each(|address| members.client(address, Lane::Calls).map(drop))?;
         Ok(members)
@@ -77,8 +81,8 @@ impl Members {
         Ok(endpoint
             .connect_timeout(Duration::from_millis(self.config.connect_ms_max))
             .tcp_nodelay(true)
-            .http2_keep_alive_interval(KEEPALIVE)
-            .keep_alive_timeout(KEEPALIVE)
+            .http2_keep_alive_interval(PING_AFTER)
+            .keep_alive_timeout(PING_TIMEOUT)
             .keep_alive_while_idle(true))
     }
 
@@ -88,6 +92,7 @@ impl Members {
         let mut order = self.config.addresses.clone();
         let first = state.random.random_range(0..order.len());
         order.rotate_left(first);
+        order.sort_by_key(|address| state.former_leader.as_ref() == Some(address));
         if let Some(leader) = state.leader.clone().filter(|_| lane == Lane::Calls) {
             order.retain(|address| *address != leader);
             order.insert(0, leader);
@@ -107,7 +112,9 @@ impl Members {
     /// A member turned out not to lead. What was learnt of another meanwhile stands.
     pub(crate) fn note_no_leader(&self, address: &str) {
         let mut state = self.state.lock();
-        state.leader = state.leader.take().filter(|leader| leader != address);
+        if state.leader.as_deref() == Some(address) {
+            state.former_leader = state.leader.take();
+        }
     }
 
     /// The wait after this many failures in a row.
