@@ -25,6 +25,10 @@ spec:
       jsonPath: ".status.metadata.quorum"
       name: Quorum
       type: string
+    - description: "Indexers that are ready, of those asked for"
+      jsonPath: ".status.indexers"
+      name: Indexers
+      type: string
     - jsonPath: ".status.entries"
       name: Entries
       type: string
@@ -62,13 +66,13 @@ spec:
                 nullable: true
                 properties:
                   replicas:
-                    description: "0 (the default): the indexers compute vectors. 1: a process of its own does."
+                    description: "0 (the default): the indexers compute vectors. More: so many pods of their own share that work."
                     format: int32
                     nullable: true
                     type: integer
                     x-kubernetes-validations:
-                    - message: "a cluster has 0 or 1 embedders for now: two would take the work from each other"
-                      rule: "self in [0, 1]"
+                    - message: a cluster has 0 to 100 embedders
+                      rule: "self >= 0 && self <= 100"
                   resources:
                     description: CPU and memory.
                     nullable: true
@@ -119,14 +123,22 @@ spec:
                 description: The processes that take logs in and answer searches.
                 nullable: true
                 properties:
+                  cacheSize:
+                    description: "How much of the object store each one caches on its node's disk: 4Gi, if left out."
+                    maxLength: 8
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: "write a whole number with Mi, Gi or Ti, such as 20Gi, or 0"
+                      rule: "self.matches('^(0|[1-9][0-9]*(Mi|Gi|Ti))$')"
                   replicas:
-                    description: "How many: 1, for now."
+                    description: "How many: 1, if left out. Each takes logs in and answers any search. With 2 or more, searches go on when one is lost."
                     format: int32
                     nullable: true
                     type: integer
                     x-kubernetes-validations:
-                    - message: "a cluster has one indexer for now: a second one would take the work over from the first, and the first from the second"
-                      rule: "self == 1"
+                    - message: a cluster has 1 to 100 indexers
+                      rule: "self >= 1 && self <= 100"
                   resources:
                     description: CPU and memory.
                     nullable: true
@@ -445,6 +457,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              embedders:
+                description: "The same of the embedders, where the spec asks for any."
+                nullable: true
+                type: string
               entries:
                 description: "Entries that can be found, rounded, as of some minutes ago."
                 nullable: true
@@ -458,6 +474,10 @@ spec:
                 type: boolean
               imageOfVersion:
                 description: What spec.version was when the image was chosen.
+                nullable: true
+                type: string
+              indexers:
+                description: "Indexers that are ready, of those that the spec asks for: 3/3."
                 nullable: true
                 type: string
               message:

@@ -18,6 +18,8 @@ spec:
       eks.amazonaws.com/role-arn: arn:aws:iam::111122223333:role/siltstone
   retention: 30d
   indexers:
+    replicas: 3
+    cacheSize: 20Gi
     resources:
       requests: {cpu: "1", memory: 4Gi}
       limits: {memory: 4Gi}

@@ -61,7 +61,18 @@ async fn connect(pods: &Api<Pod>, cluster: &NamespacedName) -> Result<DuplexStre
     let labels = format!("app.kubernetes.io/name=siltstone,app.kubernetes.io/component=indexer,app.kubernetes.io/instance={}", cluster.name);
     let found = pods.list(&ListParams::default().labels(&labels)).await;
     let found = found.map_err(|error| KubectlError::api(format!("look for indexers of {cluster}"), &error))?;
-    let Some(pod) = found.items.iter().find(|pod| is_ready(pod)) else { return Err(KubectlError::NoIndexer { cluster: cluster.clone() }) };
+    let mut failure = KubectlError::NoIndexer { cluster: cluster.clone() };
+    // Any indexer answers any question, and one on a lost node counts as ready for a while.
+    for pod in found.items.iter().filter(|pod| is_ready(pod)) {
+        match open_port(pods, cluster, pod).await {
+            Ok(stream) => return Ok(stream),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
+}
+
+async fn open_port(pods: &Api<Pod>, cluster: &NamespacedName, pod: &Pod) -> Result<DuplexStream, KubectlError> {
     let action = format!("open a port of pod {}/{}", cluster.namespace, pod.name_any());
     let mut forwarder = pods.portforward(&pod.name_any(), &[GRPC]).await.map_err(|error| KubectlError::api(&action, &error))?;
     forwarder.take_stream(GRPC).ok_or_else(|| KubectlError::Api { action, reason: "the answer has no stream".to_owned(), forbidden: false })

@@ -3,7 +3,7 @@
 use super::apply::{ApplyError, Writer};
 use super::build::{self, Kind};
 use super::dereference::Seen;
-use super::names::{Component, LEFT, Names, RESTORING};
+use super::names::{CHANGED_AT, Component, LEFT, Names, RESTORING};
 use super::observed::{Start, Volume};
 use super::plan::{Step, Wanted};
 use crate::crd::SearchCluster;
@@ -97,16 +97,21 @@ impl Act<'_> {
             Step::UpdateIndexer => {
                 let object = build::indexer(self.cluster, &self.voters(), self.image, &self.wanted.asked.indexer).changed_at(self.now);
                 self.writer.apply(self.names, &object).await?;
-                Some(format!("the indexer starts with {}", self.image))
+                Some(format!("the indexers start with {}", self.image))
             }
             Step::UpdateEmbedder => {
                 let asked = self.wanted.asked.embedder.as_deref().unwrap_or_default();
                 self.writer.apply(self.names, &build::embedder(self.cluster, &self.voters(), self.image, asked).changed_at(self.now)).await?;
-                Some(format!("the embedder starts with {}", self.image))
+                Some(format!("the embedders start with {}", self.image))
+            }
+            Step::Scale(component, replicas) => {
+                let fields = json!({ "metadata": { "annotations": { CHANGED_AT: format!("{:.0}", self.now) } }, "spec": { "replicas": replicas } });
+                self.writer.change(self.names, Kind::Deployment, &self.names.of_component(*component), &fields).await?;
+                Some(format!("the {}s are scaled to {replicas}", component.as_str()))
             }
             Step::StopEmbedder => {
                 self.writer.delete(self.names, Kind::Deployment, &self.names.of_component(Component::Embedder)).await?;
-                Some("the embedder is stopped".to_owned())
+                Some("the embedders are stopped".to_owned())
             }
         })
     }

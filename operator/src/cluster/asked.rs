@@ -40,6 +40,8 @@ struct Indexer<'a> {
     tokens: Option<&'a str>,
     /// Whether another process embeds.
     embedder: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cache_size: Option<&'a str>,
 }
 
 impl Asked {
@@ -58,6 +60,7 @@ impl Asked {
             common: common(spec.indexers.as_ref().and_then(|indexers| indexers.resources.as_ref())),
             tokens: spec.tokens_secret_name.as_deref(),
             embedder: spec.has_embedder(),
+            cache_size: spec.indexers.as_ref().and_then(|indexers| indexers.cache_size.as_deref()),
         };
         Self {
             member: digest(&common(spec.metadata.as_ref().and_then(|metadata| metadata.resources.as_ref()))),
@@ -88,6 +91,8 @@ mod tests {
         let small = cluster(json!({"store": {"bucket": "logs", "secretName": "s3"}}));
         // A change of this text restarts every cluster when the operator is upgraded.
         assert_eq!(Asked::of(&small, "siltstone:1").member, "64b157107e0343fb");
+        let indexer = br#"{"image":"siltstone:1","store":{"bucket":"logs","secretName":"s3"},"embedder":false}"#;
+        assert!(blake3::hash(indexer).to_hex().starts_with(&Asked::of(&small, "siltstone:1").indexer));
     }
 
     #[test]
@@ -95,11 +100,14 @@ mod tests {
         let asked = |spec| Asked::of(&cluster(spec), "siltstone:1");
         let before = asked(json!({"store": {"bucket": "logs", "secretName": "s3"}}));
         let grown = json!({"store": {"bucket": "logs", "secretName": "s3"}, "retention": "30d", "deletionPolicy": "Delete",
-            "metadata": {"replicas": 5, "storage": "9Gi"}});
+            "metadata": {"replicas": 5, "storage": "9Gi"}, "indexers": {"replicas": 3}});
         assert_eq!(asked(grown), before);
         let tokens = asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "tokensSecretName": "t"}));
         assert!(tokens.member == before.member && tokens.indexer != before.indexer);
         let embedder = asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "embedders": {"replicas": 1}}));
         assert!(embedder.member == before.member && embedder.indexer != before.indexer && embedder.embedder.is_some());
+        assert_eq!(asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "embedders": {"replicas": 4}})), embedder);
+        let cache = asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "indexers": {"cacheSize": "9Gi"}}));
+        assert!(cache.member == before.member && cache.indexer != before.indexer);
     }
 }

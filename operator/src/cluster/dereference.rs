@@ -3,8 +3,8 @@
 //! What is deliberately not here: decisions.
 
 use super::build::{Kind, KnownVolume};
-use super::names::{ASKED, BACKUP, CHANGED_AT, Component, LEFT, MEMBER, MEMBER_PORT, Names, RESTORING};
-use super::observed::{Group, Member, Observed, Restore, RestorePhase, Says, Start, Volume, Workload};
+use super::names::{ASKED, BACKUP, CHANGED_AT, Component, LEFT, MEMBER, MEMBER_PORT, Names, PEER_PORT_NAME, RESTORING};
+use super::observed::{Group, Member, Observed, Pool, Restore, RestorePhase, Says, Start, Volume, Workload};
 use super::pod::{has_failed, is_ready, runs_since, told_at_end, trouble, unready_for};
 use crate::crd::SearchCluster;
 use crate::watched::{Watched, of_cluster};
@@ -55,8 +55,8 @@ pub(crate) async fn dereference(cluster: &SearchCluster, watched: &Watched, tls:
             .iter()
             .find(|map| map.name_any() == names.start())
             .and_then(|map| start_of(map.data.as_ref()?)),
-        indexer: deployment(watched, &names, Component::Indexer, &pods),
-        embedder: deployment(watched, &names, Component::Embedder, &pods),
+        indexer: pool(watched, &names, Component::Indexer, &pods),
+        embedder: pool(watched, &names, Component::Embedder, &pods),
         restore: pods.iter().find(|pod| is_of(pod.as_ref(), Component::Restore)).and_then(|pod| restore_of(pod)),
         incarnation: known_life,
         restored_from: status.and_then(|status| status.restored_from.clone()),
@@ -224,18 +224,18 @@ fn is_rolled(set: &StatefulSet, pod: Option<&Pod>) -> bool {
         && is_ready(pod)
 }
 
-fn deployment(watched: &Watched, names: &Names, component: Component, pods: &[Arc<Pod>]) -> Option<Workload> {
+fn pool(watched: &Watched, names: &Names, component: Component, pods: &[Arc<Pod>]) -> Option<Pool> {
     let name = names.of_component(component);
     let all = of_cluster(&watched.deployments, names);
     let deployment: &Deployment = all.iter().find(|deployment| deployment.name_any() == name)?;
     let status = deployment.status.clone().unwrap_or_default();
-    let count = |count: Option<i32>| count.unwrap_or(0);
+    let (replicas, ready) = (deployment.spec.replicas.unwrap_or(1), status.available_replicas.unwrap_or(0));
     let is_rolled = status.observed_generation == deployment.metadata.generation
-        && count(status.updated_replicas) == 1
-        && count(status.replicas) == 1
-        && count(status.available_replicas) == 1;
-    let is_available = count(status.available_replicas) > 0;
-    Some(workload_of(deployment, is_rolled, is_available, pods.iter().map(Arc::as_ref).filter(|pod| is_of(pod, component))))
+        && [status.updated_replicas, status.replicas, status.available_replicas] == [Some(replicas); 3];
+    let containers = deployment.spec.template.spec.iter().flat_map(|pod| &pod.containers);
+    let has_peer_port = containers.flat_map(|container| container.ports.iter().flatten()).any(|port| port.name.as_deref() == Some(PEER_PORT_NAME));
+    let workload = workload_of(deployment, is_rolled, ready > 0, pods.iter().map(Arc::as_ref).filter(|pod| is_of(pod, component)));
+    Some(Pool { workload, replicas, ready, has_peer_port })
 }
 
 fn parts_of(watched: &Watched, names: &Names) -> BTreeMap<(Kind, String), String> {

@@ -30,6 +30,9 @@ pub const SELECTOR: &str = "app.kubernetes.io/managed-by=siltstone-operator";
 /// The port of each metadata member.
 pub const MEMBER_PORT: u16 = 7401;
 
+/// The name of the port at which indexers and embedders call each other.
+pub const PEER_PORT_NAME: &str = "peers";
+
 /// Which process runs in a pod.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Component {
@@ -141,18 +144,13 @@ impl Names {
     /// All names in the certificate.
     #[must_use]
     pub fn certified(&self) -> BTreeSet<String> {
-        let (cluster, namespace, group) = (&self.cluster, &self.namespace, self.group_host());
-        let names = [
-            cluster.clone(),
-            format!("{cluster}.{namespace}"),
-            self.host(),
-            format!("{}.cluster.local", self.host()),
-            format!("*.{group}"),
-            group,
-            "localhost".to_owned(),
-            "127.0.0.1".to_owned(),
-        ];
-        names.into()
+        let (namespace, group) = (&self.namespace, self.group_host());
+        let mut names = BTreeSet::from([format!("*.{group}"), group, "localhost".to_owned(), "127.0.0.1".to_owned()]);
+        for service in [self.cluster.clone(), self.of_component(Component::Indexer)] {
+            names.extend(["", ".svc", ".svc.cluster.local"].map(|domain| format!("{service}.{namespace}{domain}")));
+            names.insert(service);
+        }
+        names
     }
 
     /// The labels of all objects of a component.

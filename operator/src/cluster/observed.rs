@@ -16,9 +16,9 @@ pub(crate) struct Observed {
     /// What members with an empty volume do.
     pub start: Option<Start>,
     /// The indexers.
-    pub indexer: Option<Workload>,
-    /// The embedder.
-    pub embedder: Option<Workload>,
+    pub indexer: Option<Pool>,
+    /// The embedders.
+    pub embedder: Option<Pool>,
     /// A restore that is under way, or has ended.
     pub restore: Option<Restore>,
     /// The life of the group that the cluster had last.
@@ -49,6 +49,19 @@ pub(crate) struct Workload {
     pub is_available: bool,
     /// What keeps its pods from starting.
     pub trouble: Option<String>,
+}
+
+/// Indexers or embedders: any number of equal pods.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Pool {
+    /// Its Deployment.
+    pub workload: Workload,
+    /// How many pods that asks for.
+    pub replicas: i32,
+    /// How many are ready.
+    pub ready: i32,
+    /// Whether its pods can reach each other. Those of an earlier operator's template can't.
+    pub has_peer_port: bool,
 }
 
 /// A member of the metadata group, or what is left of it.

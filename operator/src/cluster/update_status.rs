@@ -4,7 +4,7 @@
 
 use super::amounts::refreshed;
 use super::dereference::{Seen, life_text};
-use super::observed::{Observed, RestorePhase, Says, Start, Workload};
+use super::observed::{Observed, Pool, RestorePhase, Says, Start, Workload};
 use super::plan::Step;
 use crate::crd::{Condition, LeftVolume, MemberState, MetadataState, SearchCluster, SearchClusterStatus};
 use jiff::{SignedDuration, Timestamp};
@@ -52,17 +52,23 @@ pub(crate) fn status(cluster: &SearchCluster, outcome: &Outcome<'_>, now: Timest
         entries: sum(knows.map(|answer| answer.entries), &before.entries, ""),
         stored: sum(knows.map(|answer| answer.stored_bytes), &before.stored, "B"),
         metadata: metadata(observed).or_else(|| unknown(observed, before.metadata.clone()?)),
+        indexers: ready_pods(observed.indexer.as_ref(), cluster.spec.indexer_replicas()),
+        embedders: ready_pods(observed.embedder.as_ref(), cluster.spec.embedder_replicas()),
         restored_from: restored_from(cluster, observed),
         volumes_left: seen.left.iter().map(|claim| LeftVolume { claim: claim.clone() }).collect(),
         conditions: [ready, progressing].into_iter().map(|condition| condition.after(&before.conditions, now)).collect(),
     }
 }
 
+fn ready_pods(pool: Option<&Pool>, wanted: i32) -> Option<String> {
+    (wanted > 0).then(|| format!("{}/{wanted}", pool.map_or(0, |pool| pool.ready)))
+}
+
 /// Whether people can use it.
 fn ready(observed: &Observed, step: &Step, generation: Option<i64>) -> Condition {
     let no = |reason: &str, message: &str| Condition::new("Ready", false, reason, message, generation);
-    let why = |workload: &Workload| workload.trouble.clone().unwrap_or_else(|| "the indexer starts".to_owned());
-    match (&observed.indexer, step) {
+    let why = |workload: &Workload| workload.trouble.clone().unwrap_or_else(|| "an indexer starts".to_owned());
+    match (observed.indexer.as_ref().map(|pool| &pool.workload), step) {
         (_, Step::Blocked { reason, message }) => no(reason, message),
         (_, Step::Wait(wait)) if !has_quorum(observed) => no(wait.reason, &wait.message),
         (_, step) if !has_quorum(observed) => no("NoQuorum", &doing(step)),
@@ -106,8 +112,9 @@ fn progressing(step: &Step, failures: &[String], generation: Option<i64>, now: T
 fn doing(step: &Step) -> String {
     match step {
         Step::UpdateMember(number) | Step::HandOver(number) => format!("metadata member {number} gets the new settings"),
-        Step::UpdateIndexer => "the indexer gets the new settings".to_owned(),
-        Step::UpdateEmbedder | Step::StopEmbedder => "the embedder changes".to_owned(),
+        Step::UpdateIndexer => "the indexers get the new settings".to_owned(),
+        Step::UpdateEmbedder | Step::StopEmbedder => "the embedders change".to_owned(),
+        Step::Scale(component, replicas) => format!("the {}s are scaled to {replicas}", component.as_str()),
         Step::Restore(_) | Step::EndRestore => "the metadata is restored from the backup".to_owned(),
         Step::Found(_) | Step::EndFounding => "the metadata group starts".to_owned(),
         _ => "the members of the metadata group change".to_owned(),

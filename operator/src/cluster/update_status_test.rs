@@ -24,7 +24,7 @@ fn seen() -> Seen {
         members: (1..4).map(|number| (number, member())).collect(),
         group: Some(group),
         start: Some(Start::Join),
-        indexer: Some(up()),
+        indexer: Some(Pool { workload: up(), replicas: 1, ready: 1, has_peer_port: true }),
         ..Observed::default()
     };
     let answer =
@@ -57,6 +57,7 @@ fn when_all_is_well_the_status_says_so_and_stays_the_same() {
     let first = status_of(&seen(), &Step::Rest, &[], None);
     assert_eq!((first.message.as_str(), first.observed_generation, first.version.as_deref()), ("", Some(4), Some("0.1.0")));
     assert_eq!((first.entries.as_deref(), first.stored.as_deref()), (Some("1.2 k"), Some("5.0 MB")));
+    assert_eq!((first.indexers.as_deref(), first.embedders.as_deref()), (Some("1/1"), None));
     let metadata = first.metadata.clone().unwrap();
     assert_eq!((metadata.quorum.as_str(), metadata.incarnation.as_deref()), ("3/3", Some("000000000000005f")));
     assert_eq!([condition(&first, "Ready"), condition(&first, "Progressing")], [("True", "Ready"), ("True", "Done")]);

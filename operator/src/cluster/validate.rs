@@ -49,7 +49,13 @@ fn repository(image: &str) -> &str {
 #[must_use]
 pub(crate) fn wanted(cluster: &SearchCluster, image: &str) -> Wanted {
     let restore = cluster.spec.restore_from.as_ref().map(|from| WantedRestore { backup: from.backup.clone(), asked: digest(&(from, image)) });
-    Wanted { members: cluster.spec.members(), asked: Asked::of(cluster, image), restore }
+    Wanted {
+        members: cluster.spec.members(),
+        indexers: cluster.spec.indexer_replicas(),
+        embedders: cluster.spec.embedder_replicas(),
+        asked: Asked::of(cluster, image),
+        restore,
+    }
 }
 
 #[cfg(test)]

@@ -27,6 +27,7 @@ use std::collections::BTreeMap;
         .message("names that end in -metadata, -indexer or -embedder are those of a cluster's parts: choose another"),
     printcolumn(name = "Ready", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].status"),
     printcolumn(name = "Quorum", type_ = "string", json_path = ".status.metadata.quorum", description = "Members with a vote that are up, of all"),
+    printcolumn(name = "Indexers", type_ = "string", json_path = ".status.indexers", description = "Indexers that are ready, of those asked for"),
     printcolumn(name = "Entries", type_ = "string", json_path = ".status.entries"),
     printcolumn(name = "Stored", type_ = "string", json_path = ".status.stored"),
     printcolumn(name = "Version", type_ = "string", json_path = ".status.version"),
@@ -147,10 +148,15 @@ pub struct Metadata {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Indexers {
-    /// How many: 1, for now.
+    /// How many: 1, if left out. Each takes logs in and answers any search. With 2 or more, searches go on when one is lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[x_kube(validation = Rule::new("self == 1").message("a cluster has one indexer for now: a second one would take the work over from the first, and the first from the second"))]
+    #[x_kube(validation = Rule::new("self >= 1 && self <= 100").message("a cluster has 1 to 100 indexers"))]
     pub replicas: Option<i32>,
+    /// How much of the object store each one caches on its node's disk: 4Gi, if left out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 8))]
+    #[x_kube(validation = Rule::new("self.matches('^(0|[1-9][0-9]*(Mi|Gi|Ti))$')").message("write a whole number with Mi, Gi or Ti, such as 20Gi, or 0"))]
+    pub cache_size: Option<String>,
     /// CPU and memory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
@@ -160,9 +166,9 @@ pub struct Indexers {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Embedders {
-    /// 0 (the default): the indexers compute vectors. 1: a process of its own does.
+    /// 0 (the default): the indexers compute vectors. More: so many pods of their own share that work.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[x_kube(validation = Rule::new("self in [0, 1]").message("a cluster has 0 or 1 embedders for now: two would take the work from each other"))]
+    #[x_kube(validation = Rule::new("self >= 0 && self <= 100").message("a cluster has 0 to 100 embedders"))]
     pub replicas: Option<i32>,
     /// CPU and memory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -249,10 +255,22 @@ impl SearchClusterSpec {
         self.metadata.as_ref().and_then(|metadata| metadata.storage.as_deref()).unwrap_or("2Gi")
     }
 
+    /// How many indexers there shall be.
+    #[must_use]
+    pub fn indexer_replicas(&self) -> i32 {
+        self.indexers.as_ref().and_then(|indexers| indexers.replicas).unwrap_or(1)
+    }
+
+    /// How many embedders there shall be.
+    #[must_use]
+    pub fn embedder_replicas(&self) -> i32 {
+        self.embedders.as_ref().and_then(|embedders| embedders.replicas).unwrap_or(0)
+    }
+
     /// Whether embedders are processes of their own.
     #[must_use]
     pub fn has_embedder(&self) -> bool {
-        self.embedders.as_ref().and_then(|embedders| embedders.replicas).is_some_and(|replicas| replicas > 0)
+        self.embedder_replicas() > 0
     }
 
     /// Whether volumes go with their members.

@@ -38,6 +38,12 @@ pub struct SearchClusterStatus {
     /// The metadata group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metadata: Option<MetadataState>,
+    /// Indexers that are ready, of those that the spec asks for: 3/3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub indexers: Option<String>,
+    /// The same of the embedders, where the spec asks for any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub embedders: Option<String>,
     /// The backup that the cluster was restored from last. It is not restored again while spec.restoreFrom names the same.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored_from: Option<String>,

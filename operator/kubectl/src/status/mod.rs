@@ -76,14 +76,18 @@ fn describe(found: &Found) -> (usize, Tree) {
     match pods {
         Ok(pods) => {
             let quorum = status.metadata.as_ref().map(|metadata| metadata.quorum.as_str()).unwrap_or_default();
-            for (component, title) in [("metadata", "metadata members"), ("indexer", "indexers"), ("embedder", "embedders")] {
+            let count = |replicas: i32| usize::try_from(replicas).unwrap_or(0);
+            for (component, title, wanted) in [
+                ("metadata", "metadata members", cluster.spec.members()),
+                ("indexer", "indexers", count(cluster.spec.indexer_replicas())),
+                ("embedder", "embedders", count(cluster.spec.embedder_replicas())),
+            ] {
                 let pods = pods::of(pods, component);
                 let ready = pods.iter().filter(|pod| crate::forward::is_ready(pod)).count();
                 let quorum = if component == "metadata" && !quorum.is_empty() { format!(", quorum {quorum}") } else { String::new() };
-                if !pods.is_empty() || component != "embedder" {
+                if !pods.is_empty() || wanted > 0 {
                     tree.push(
-                        Tree::new(format!("{title}: {ready} of {} ready{quorum}", pods.len()))
-                            .with(pods.into_iter().map(|pod| Tree::new(pods::line(pod)))),
+                        Tree::new(format!("{title}: {ready} of {wanted} ready{quorum}")).with(pods.into_iter().map(|pod| Tree::new(pods::line(pod)))),
                     );
                 }
             }

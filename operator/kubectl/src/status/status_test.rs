@@ -5,7 +5,7 @@ fn cluster(status: Value) -> SearchCluster {
     let value = json!({
         "apiVersion": "siltstone.dev/v1alpha1", "kind": "SearchCluster",
         "metadata": {"name": "logs", "namespace": "obs", "generation": 2},
-        "spec": {"store": {"bucket": "logs", "secretName": "s3"}},
+        "spec": {"store": {"bucket": "logs", "secretName": "s3"}, "metadata": {"replicas": 1}},
         "status": status,
     });
     serde_json::from_value(value).expect("a cluster")
@@ -112,4 +112,13 @@ fn a_sick_part_is_trouble_while_the_rest_goes_on_and_a_change_is_none() {
     assert!(found("Done", "metadata member 2: it does not answer").contains("! metadata member 2"));
     let changes = found("Changing", "the indexer gets the new settings");
     assert!(changes.starts_with("obs/logs, the indexer gets the new settings\n") && !changes.contains("! "), "{changes}");
+}
+
+#[test]
+fn pods_that_were_never_made_count_as_missing() {
+    let mut cluster = cluster(json!({"observedGeneration": 2}));
+    cluster.spec.indexers.get_or_insert_default().replicas = Some(3);
+    cluster.spec.embedders.get_or_insert_default().replicas = Some(2);
+    let text = told(&Found { cluster, pods: Ok(vec![pod("a", "indexer", ready())]), backups: Ok(Vec::new()) });
+    assert!(text.contains("indexers: 1 of 3 ready") && text.contains("embedders: 0 of 2 ready"), "{text}");
 }

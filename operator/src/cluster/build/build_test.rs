@@ -1,5 +1,5 @@
 use super::{Kind, KnownVolume, Object, embedder, indexer, member, parts, restore, restore_volume, start};
-use crate::cluster::names::{ASKED, Component};
+use crate::cluster::names::{ASKED, Component, Names};
 use crate::cluster::observed::Start;
 use crate::crd::{RestoreFrom, SearchCluster};
 use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
@@ -133,4 +133,27 @@ fn all_but_volumes_and_rights_go_with_the_cluster() {
     }
     let names: Vec<_> = parts(&cluster).into_iter().map(|part| format!("{:?} {}", part.kind, part.name)).collect();
     assert!(names.contains(&"ClusterRoleBinding siltstone:obs:logs".to_owned()) && names.contains(&"Service logs".to_owned()), "{names:?}");
+}
+
+#[test]
+fn peers_and_clients_call_indexers_by_names_that_the_certificate_has() {
+    let cluster = cluster(&json!({ "indexers": { "replicas": 3 }, "embedders": { "replicas": 2 } }));
+    let certified = Names::of(&cluster).certified();
+    for (object, replicas) in [(indexer(&cluster, &[1], "i", "a"), 3), (embedder(&cluster, &[1], "i", "a"), 2)] {
+        assert_eq!(read::<Deployment>(&object).spec.replicas, Some(replicas));
+        assert!(certified.contains(&variable(&pod_of(&object).containers[0], "SILTSTONE_PEER_NAME").unwrap()));
+    }
+    for service in parts(&cluster).into_iter().filter(|part| part.kind == Kind::Service) {
+        assert!(certified.contains(&format!("{}.obs.svc", service.name)), "{}", service.name);
+    }
+}
+
+#[test]
+fn the_disk_cache_fits_into_its_volume() {
+    for (size, bytes, limit) in [(None, "4294967296", "5632Mi"), (Some("100Mi"), "104857600", "637Mi"), (Some("0"), "0", "512Mi")] {
+        let pod = pod_of(&indexer(&cluster(&json!({ "indexers": { "cacheSize": size } })), &[1], "i", "a"));
+        assert_eq!(variable(&pod.containers[0], "SILTSTONE_CACHE_BYTES").as_deref(), Some(bytes));
+        let data = pod.volumes.unwrap().into_iter().find(|volume| volume.name == "data").unwrap();
+        assert_eq!(data.empty_dir.unwrap().size_limit.unwrap().0, limit);
+    }
 }

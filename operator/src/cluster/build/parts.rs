@@ -17,6 +17,7 @@ pub(crate) fn parts(cluster: &SearchCluster) -> Vec<Object> {
         account(cluster, Component::Indexer),
         group_service(cluster),
         service(cluster),
+        headless_service(cluster),
         budget(cluster, Component::Metadata),
         budget(cluster, Component::Indexer),
     ];
@@ -54,6 +55,17 @@ fn service(cluster: &SearchCluster) -> Object {
         "ports": [{ "name": "grpc", "port": GRPC_PORT }, { "name": "http", "port": HTTP_PORT }],
     } });
     Object::plain(cluster, Component::Indexer, Kind::Service, names.cluster.clone(), body)
+}
+
+/// Its name resolves to every indexer that is ready. A client that knows them all leaves a lost one at once; Kubernetes takes half a minute or more.
+fn headless_service(cluster: &SearchCluster) -> Object {
+    let names = Names::of(cluster);
+    let body = json!({ "spec": {
+        "clusterIP": "None",
+        "selector": names.selector(Component::Indexer),
+        "ports": [{ "name": "grpc", "port": GRPC_PORT }, { "name": "http", "port": HTTP_PORT }],
+    } });
+    Object::plain(cluster, Component::Indexer, Kind::Service, names.of_component(Component::Indexer), body)
 }
 
 /// One at a time. One that is sick may always go, or it would hold up the draining of its node for ever.

@@ -79,15 +79,23 @@ pub(super) fn template(cluster: &SearchCluster, process: Process<'_>) -> Value {
     json!({ "metadata": { "labels": names.labels(component) }, "spec": spec })
 }
 
+/// Fields of a pod that keep it away from others of its kind, where there are nodes enough.
+fn spread(names: &Names, component: Component) -> Value {
+    let mut others = json!({ "topologyKey": "kubernetes.io/hostname", "labelSelector": { "matchLabels": names.selector(component) } });
+    if matches!(component, Component::Indexer | Component::Embedder) {
+        // Only pods of the same template count: those that a roll is about to end would push the new ones onto one node.
+        merge(&mut others, json!({ "maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway", "matchLabelKeys": ["pod-template-hash"] }));
+        return json!({ "topologySpreadConstraints": [others] });
+    }
+    let apart = json!([{ "weight": 100, "podAffinityTerm": others }]);
+    json!({ "affinity": { "podAntiAffinity": { "preferredDuringSchedulingIgnoredDuringExecution": apart } } })
+}
+
 /// Where it runs: as the spec says, else spread over nodes.
 fn place(spec: &mut Value, pods: Option<&Pods>, names: &Names, component: Component) {
-    let spread = json!({ "podAntiAffinity": { "preferredDuringSchedulingIgnoredDuringExecution": [{
-        "weight": 100,
-        "podAffinityTerm": { "topologyKey": "kubernetes.io/hostname", "labelSelector": { "matchLabels": names.selector(component) } },
-    }] } });
     let default = Pods::default();
     let Pods { node_selector, tolerations, affinity, priority_class_name, image_pull_secrets } = pods.unwrap_or(&default);
-    spec["affinity"] = affinity.clone().unwrap_or(spread);
+    merge(spec, affinity.as_ref().map_or_else(|| spread(names, component), |affinity| json!({ "affinity": affinity })));
     if let Some(selector) = node_selector {
         spec["nodeSelector"] = json!(selector);
     }

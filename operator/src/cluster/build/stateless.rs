@@ -1,17 +1,25 @@
 //! Indexers and embedders: Deployments, whose pods have no data of their own.
 
 use super::pods::{Process, env, store_env, template, tls_env};
-use super::{GRPC_PORT, HTTP_PORT, Kind, METRICS_PORT, Object};
-use crate::cluster::names::{Component, MEMBER_PORT, Names};
+use super::{GRPC_PORT, HTTP_PORT, Kind, METRICS_PORT, Object, PEER_PORT};
+use crate::cluster::amounts::bytes_of;
+use crate::cluster::names::{Component, MEMBER_PORT, Names, PEER_PORT_NAME};
 use crate::crd::SearchCluster;
 use serde_json::{Value, json};
+
+/// The disk cache of an indexer whose spec names none.
+const INDEXER_CACHE_BYTES: u64 = 4 << 30;
+/// An embedder reads patterns only, and each of them once.
+const EMBEDDER_CACHE_BYTES: u64 = 256 << 20;
 
 /// The indexers' workload. `members` are the numbers of the metadata group's members.
 #[must_use]
 pub(crate) fn indexer(cluster: &SearchCluster, members: &[u64], image: &str, asked: &str) -> Object {
     let names = Names::of(cluster);
     let roles = if cluster.spec.has_embedder() { "ingest,build,search" } else { "ingest,build,search,embed" };
-    let mut variables = common_env(cluster, members, roles);
+    let cache_size = cluster.spec.indexers.as_ref().and_then(|indexers| indexers.cache_size.as_deref());
+    let cache_bytes = cache_size.and_then(bytes_of).map_or(INDEXER_CACHE_BYTES, |bytes| bytes as u64);
+    let mut variables = common_env(cluster, Component::Indexer, members, roles, cache_bytes);
     variables.extend([
         env("SILTSTONE_LISTEN", format!("0.0.0.0:{GRPC_PORT}")),
         env("SILTSTONE_LISTEN_HTTP", format!("0.0.0.0:{HTTP_PORT}")),
@@ -19,7 +27,7 @@ pub(crate) fn indexer(cluster: &SearchCluster, members: &[u64], image: &str, ask
         env("SILTSTONE_SERVE_CERT", "/tls/tls.crt"),
         env("SILTSTONE_SERVE_KEY", "/tls/tls.key"),
     ]);
-    let mut volumes = vec![(json!({ "name": "data", "emptyDir": {} }), "/data")];
+    let mut volumes = vec![data_volume(cache_bytes)];
     if let Some(secret) = &cluster.spec.tokens_secret_name {
         variables.push(env("SILTSTONE_TOKENS", "/tokens/tokens.json"));
         volumes.push((json!({ "name": "tokens", "secret": { "secretName": secret } }), "/tokens"));
@@ -28,6 +36,7 @@ pub(crate) fn indexer(cluster: &SearchCluster, members: &[u64], image: &str, ask
         { "name": "grpc", "containerPort": GRPC_PORT },
         { "name": "http", "containerPort": HTTP_PORT },
         { "name": "metrics", "containerPort": METRICS_PORT },
+        { "name": PEER_PORT_NAME, "containerPort": PEER_PORT },
     ]);
     let template = template(
         cluster,
@@ -43,37 +52,38 @@ pub(crate) fn indexer(cluster: &SearchCluster, members: &[u64], image: &str, ask
             volumes,
         },
     );
-    // The new one is ready before the old one goes. For some seconds there are two; writes stop for one, reads not at all.
+    // One by one, and a new one is ready before an old one goes: the others keep their caches warm meanwhile.
     let strategy = json!({ "type": "RollingUpdate", "rollingUpdate": { "maxSurge": 1, "maxUnavailable": 0 } });
-    deployment(cluster, Component::Indexer, asked, &strategy, &template)
+    deployment(cluster, Component::Indexer, cluster.spec.indexer_replicas(), asked, &strategy, &template)
 }
 
-/// The embedder's workload.
+/// The embedders' workload.
 #[must_use]
 pub(crate) fn embedder(cluster: &SearchCluster, members: &[u64], image: &str, asked: &str) -> Object {
     let names = Names::of(cluster);
+    let ports = json!([{ "name": "metrics", "containerPort": METRICS_PORT }, { "name": PEER_PORT_NAME, "containerPort": PEER_PORT }]);
     let template = template(
         cluster,
         Process {
             component: Component::Embedder,
             image,
             args: vec!["indexer".to_owned()],
-            env: common_env(cluster, members, "embed"),
+            env: common_env(cluster, Component::Embedder, members, "embed", EMBEDDER_CACHE_BYTES),
             resources: cluster.spec.embedders.as_ref().and_then(|embedders| embedders.resources.as_ref()),
             defaults: ["200m", "512Mi", "2Gi"],
-            container: merged(json!({ "ports": [{ "name": "metrics", "containerPort": METRICS_PORT }] }), probes()),
+            container: merged(json!({ "ports": ports }), probes()),
             pod: json!({ "serviceAccountName": names.of_component(Component::Metadata), "automountServiceAccountToken": false }),
-            volumes: vec![(json!({ "name": "data", "emptyDir": {} }), "/data")],
+            volumes: vec![data_volume(EMBEDDER_CACHE_BYTES)],
         },
     );
-    // Two would take the work from each other, and nobody waits for it.
-    deployment(cluster, Component::Embedder, asked, &json!({ "type": "Recreate" }), &template)
+    // No call waits for them, so a roll needs no room for more pods.
+    deployment(cluster, Component::Embedder, cluster.spec.embedder_replicas(), asked, &json!({ "type": "Recreate" }), &template)
 }
 
-fn deployment(cluster: &SearchCluster, component: Component, asked: &str, strategy: &Value, template: &Value) -> Object {
+fn deployment(cluster: &SearchCluster, component: Component, replicas: i32, asked: &str, strategy: &Value, template: &Value) -> Object {
     let names = Names::of(cluster);
     let body = json!({ "spec": {
-        "replicas": 1,
+        "replicas": replicas,
         "revisionHistoryLimit": 3,
         "strategy": strategy,
         "selector": { "matchLabels": names.selector(component) },
@@ -82,7 +92,13 @@ fn deployment(cluster: &SearchCluster, component: Component, asked: &str, strate
     Object::new(cluster, component, Kind::Deployment, names.of_component(component), asked.to_owned(), body)
 }
 
-fn common_env(cluster: &SearchCluster, members: &[u64], roles: &str) -> Vec<Value> {
+/// A pod that outgrows its volume is evicted, so there is room beyond the cache: for files that are being written, and for partly filled blocks.
+fn data_volume(cache_bytes: u64) -> (Value, &'static str) {
+    let limit_mib = (cache_bytes >> 20) * 5 / 4 + 512;
+    (json!({ "name": "data", "emptyDir": { "sizeLimit": format!("{limit_mib}Mi") } }), "/data")
+}
+
+fn common_env(cluster: &SearchCluster, pool: Component, members: &[u64], roles: &str, cache_bytes: u64) -> Vec<Value> {
     let names = Names::of(cluster);
     // The members of today, so that one that hangs is passed over, and the name of all, which holds when they have been replaced.
     let all = [format!("{}:{MEMBER_PORT}", names.group_host())];
@@ -91,6 +107,12 @@ fn common_env(cluster: &SearchCluster, members: &[u64], roles: &str) -> Vec<Valu
         env("SILTSTONE_DATA", "/data"),
         env("SILTSTONE_METADATA", group.join(",")),
         env("SILTSTONE_ROLES", roles),
+        env("SILTSTONE_POOL", pool.as_str()),
+        env("SILTSTONE_CACHE_BYTES", cache_bytes.to_string()),
+        env("SILTSTONE_LISTEN_PEERS", format!("0.0.0.0:{PEER_PORT}")),
+        json!({ "name": "SILTSTONE_ADVERTISE_HOST", "valueFrom": { "fieldRef": { "fieldPath": "status.podIP" } } }),
+        // No certificate has the address of a pod.
+        env("SILTSTONE_PEER_NAME", names.host()),
         env("SILTSTONE_LISTEN_METRICS", format!("0.0.0.0:{METRICS_PORT}")),
     ];
     variables.extend(tls_env());

@@ -4,8 +4,8 @@
 //! Steps must bear being taken twice: what is there may be seen some moments late.
 //!
 //! ```text
-//! no group yet ─► found, adopt or restore        (without_group)
-//! a group      ─► repair ─► roll ─► grow, shrink (members, roll)
+//! no group yet ─► found, adopt or restore                 (without_group)
+//! a group      ─► scale ─► repair ─► roll ─► grow, shrink (members, roll)
 //! ```
 //! What is deliberately not here: how a step is done ([`super::act`]), and when one has taken too long ([`super::update_status`]).
 
@@ -20,6 +20,7 @@ mod simulation_test;
 mod world_test;
 
 use super::asked::Asked;
+use super::names::Component;
 use super::observed::{Observed, RestorePhase, Start, Volume};
 use jiff::Timestamp;
 
@@ -28,6 +29,10 @@ use jiff::Timestamp;
 pub(crate) struct Wanted {
     /// Members of the metadata group with a vote.
     pub members: usize,
+    /// Pods of the indexers.
+    pub indexers: i32,
+    /// Pods of the embedders.
+    pub embedders: i32,
     /// What workloads are asked to be.
     pub asked: Asked,
     /// The backup to begin with.
@@ -81,9 +86,11 @@ pub(crate) enum Step {
     HandOver(u64),
     /// Writes the workload of the indexers.
     UpdateIndexer,
-    /// Writes the workload of the embedder.
+    /// Writes the workload of the embedders.
     UpdateEmbedder,
-    /// Ends the embedder.
+    /// Changes the number of indexers or embedders, and leaves their template as it is.
+    Scale(Component, i32),
+    /// Ends the embedders.
     StopEmbedder,
 }
 
@@ -118,6 +125,7 @@ pub(crate) fn next_step(observed: &Observed, wanted: &Wanted) -> Step {
                 .or_else(|| end_founding(observed))
                 // Before anything else that takes time: searches are answered again.
                 .or_else(|| (group.is_live && observed.indexer.is_none()).then_some(Step::UpdateIndexer))
+                .or_else(|| roll::scale(observed, wanted))
                 .or_else(|| members::repair(observed, wanted))
                 .or_else(|| roll::next(observed, wanted))
                 .or_else(|| members::grow(observed, wanted))

@@ -1,5 +1,6 @@
 use super::world_test::{World, restoring, wanted};
-use super::{Step, next_step};
+use super::{Step, Wanted, next_step};
+use crate::cluster::names::Component;
 use crate::cluster::observed::{Start, Volume};
 
 fn running(members: usize) -> World {
@@ -159,6 +160,27 @@ fn an_embedder_comes_and_goes() {
     let mut world = running(1);
     let mut with = wanted(1, "one");
     with.asked.embedder = Some("one".to_owned());
+    with.embedders = 1;
     assert_eq!(world.settle(&with), [Step::UpdateEmbedder]);
+    with.embedders = 2;
+    assert_eq!(world.settle(&with), [Step::Scale(Component::Embedder, 2)]);
     assert_eq!(world.settle(&wanted(1, "one")), [Step::StopEmbedder]);
+}
+
+#[test]
+fn indexers_are_scaled_without_a_new_template() {
+    let mut world = running(1);
+    for indexers in [3, 2] {
+        assert_eq!(world.settle(&Wanted { indexers, ..wanted(1, "one") }), [Step::Scale(Component::Indexer, indexers)]);
+    }
+    let both = Wanted { indexers: 5, ..wanted(1, "two") };
+    assert_eq!(world.settle(&both), [Step::UpdateIndexer, Step::UpdateMember(1)], "a new image brings the number along");
+}
+
+#[test]
+fn an_indexer_without_a_port_for_peers_stays_until_it_shall_have_peers() {
+    let mut observed = running(1).observe();
+    observed.indexer.as_mut().unwrap().has_peer_port = false;
+    assert_eq!(next_step(&observed, &wanted(1, "one")), Step::Rest);
+    assert_eq!(next_step(&observed, &Wanted { indexers: 3, ..wanted(1, "one") }), Step::UpdateIndexer);
 }

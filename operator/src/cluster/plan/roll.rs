@@ -1,8 +1,9 @@
-//! The order in which workloads get a new image or other settings: sick members, indexers and embedder, then metadata's followers one by one, the
+//! The order in which workloads get a new image or other settings: sick members, indexers and embedders, then metadata's followers one by one, the
 //! leader last, after it has handed over. Each only while a quorum answers without it.
 
 use super::{Step, Wanted};
-use crate::cluster::observed::{Group, Observed, Workload};
+use crate::cluster::names::Component;
+use crate::cluster::observed::{Group, Observed, Pool};
 
 pub(super) fn next(observed: &Observed, wanted: &Wanted) -> Option<Step> {
     let group = observed.group.as_ref()?;
@@ -45,22 +46,39 @@ fn is_dispensable(observed: &Observed, group: &Group, number: u64) -> bool {
     others >= group.majority() || group.voters().all(|voter| voter == number)
 }
 
+/// Whether the template of a pool may stay as it is.
+fn is_current(pool: &Pool, asked: &str, replicas: i32) -> bool {
+    pool.workload.asked == asked && (pool.has_peer_port || replicas == 1)
+}
+
+/// Another number of pods restarts none, so it waits for nothing. A pool that gets a new template gets its number with that.
+pub(super) fn scale(observed: &Observed, wanted: &Wanted) -> Option<Step> {
+    let pools = [
+        (Component::Indexer, &observed.indexer, Some(&wanted.asked.indexer), wanted.indexers),
+        (Component::Embedder, &observed.embedder, wanted.asked.embedder.as_ref(), wanted.embedders),
+    ];
+    pools.into_iter().find_map(|(component, pool, asked, replicas)| {
+        let pool = pool.as_ref()?;
+        (pool.replicas != replicas && is_current(pool, asked?, replicas)).then_some(Step::Scale(component, replicas))
+    })
+}
+
 fn stateless(observed: &Observed, wanted: &Wanted) -> Option<Step> {
-    let asked = |workload: &Option<Workload>| workload.as_ref().map(|workload| workload.asked.clone());
-    if asked(&observed.indexer).as_ref() != Some(&wanted.asked.indexer) {
+    if !observed.indexer.as_ref().is_some_and(|pool| is_current(pool, &wanted.asked.indexer, wanted.indexers)) {
         return Some(Step::UpdateIndexer);
     }
-    match (&wanted.asked.embedder, asked(&observed.embedder)) {
-        (Some(wanted), found) if found.as_ref() != Some(wanted) => Some(Step::UpdateEmbedder),
+    match (&wanted.asked.embedder, &observed.embedder) {
+        (Some(asked), Some(pool)) if is_current(pool, asked, wanted.embedders) => None,
+        (Some(_), _) => Some(Step::UpdateEmbedder),
         (None, Some(_)) => Some(Step::StopEmbedder),
-        _ => None,
+        (None, None) => None,
     }
 }
 
 fn settle_stateless(observed: &Observed) -> Option<Step> {
-    let workloads = [("IndexerStarts", "the indexer", &observed.indexer), ("EmbedderStarts", "the embedder", &observed.embedder)];
-    workloads.into_iter().find_map(|(reason, name, workload)| {
-        let workload = workload.as_ref().filter(|workload| !workload.is_rolled)?;
+    let pools = [("IndexerStarts", "an indexer", &observed.indexer), ("EmbedderStarts", "an embedder", &observed.embedder)];
+    pools.into_iter().find_map(|(reason, name, pool)| {
+        let workload = pool.as_ref().map(|pool| &pool.workload).filter(|workload| !workload.is_rolled)?;
         let message = workload.trouble.as_ref().map_or_else(|| format!("{name} starts"), |trouble| format!("{name} does not start: {trouble}"));
         Some(Step::wait(reason, message, workload.changed_at))
     })

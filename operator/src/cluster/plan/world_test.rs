@@ -2,7 +2,8 @@
 
 use super::{Step, Wanted, WantedRestore, next_step};
 use crate::cluster::asked::Asked;
-use crate::cluster::observed::{Group, Member, Observed, Restore, RestorePhase, Says, Start, Volume, Workload};
+use crate::cluster::names::Component;
+use crate::cluster::observed::{Group, Member, Observed, Pool, Restore, RestorePhase, Says, Start, Volume, Workload};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Moments until a pod that was restarted is up, and until a learner has all entries.
@@ -25,6 +26,8 @@ pub(super) struct World {
     pub(super) start: Option<Start>,
     pub(super) indexer: Option<Process>,
     pub(super) embedder: Option<Process>,
+    indexers: i32,
+    embedders: i32,
     pub(super) restore: Option<Restore>,
     pub(super) incarnation: Option<String>,
     pub(super) restored_from: Option<String>,
@@ -36,7 +39,7 @@ pub(super) struct World {
 }
 
 pub(super) fn wanted(members: usize, image: &str) -> Wanted {
-    Wanted { members, asked: Asked { member: image.to_owned(), indexer: image.to_owned(), embedder: None }, restore: None }
+    Wanted { members, indexers: 1, embedders: 0, asked: Asked { member: image.to_owned(), indexer: image.to_owned(), embedder: None }, restore: None }
 }
 
 pub(super) fn restoring(members: usize, image: &str, backup: &str) -> Wanted {
@@ -135,8 +138,8 @@ impl World {
             members: numbers.into_iter().map(|number| (number, member(number))).collect(),
             group,
             start: self.start,
-            indexer: self.indexer.as_ref().map(workload),
-            embedder: self.embedder.as_ref().map(workload),
+            indexer: self.indexer.as_ref().map(|process| pool(process, self.indexers)),
+            embedder: self.embedder.as_ref().map(|process| pool(process, self.embedders)),
             restore: self.restore.clone(),
             incarnation: self.incarnation.clone(),
             restored_from: self.restored_from.clone(),
@@ -192,8 +195,10 @@ impl World {
                     self.group.iter().flat_map(|group| group.voters().collect::<Vec<_>>()).find(|number| number != leader && self.is_up(*number));
                 self.decide().leader = Some(next.expect("there is another"));
             }
-            Step::UpdateIndexer => self.indexer = Some(self.process(&wanted.asked.indexer)),
-            Step::UpdateEmbedder => self.embedder = Some(self.process(wanted.asked.embedder.as_ref().unwrap())),
+            Step::UpdateIndexer => (self.indexer, self.indexers) = (Some(self.process(&wanted.asked.indexer)), wanted.indexers),
+            Step::UpdateEmbedder => (self.embedder, self.embedders) = (Some(self.process(wanted.asked.embedder.as_ref().unwrap())), wanted.embedders),
+            Step::Scale(Component::Indexer, replicas) => self.indexers = *replicas,
+            Step::Scale(_, replicas) => self.embedders = *replicas,
             Step::StopEmbedder => self.embedder = None,
         }
     }
@@ -256,6 +261,11 @@ impl World {
         }
         panic!("it never ends: {steps:?}\n{self:?}");
     }
+}
+
+fn pool(process: &Process, replicas: i32) -> Pool {
+    let workload = workload(process);
+    Pool { ready: if workload.is_available { replicas } else { 0 }, workload, replicas, has_peer_port: true }
 }
 
 fn workload(process: &Process) -> Workload {
