@@ -20,8 +20,11 @@ fn image_in_sample(repository: &str) -> Result<String> {
     Ok(image.context(format!("the sample has no image of {repository}"))?.to_owned())
 }
 
-/// The program `siltstone`, as `cargo build` left it beside this one.
+/// The program `siltstone`, the one that `SILTSTONE_PROGRAM` names, or as `cargo build` left it beside this one.
 fn program() -> Result<PathBuf> {
+    if let Some(path) = std::env::var_os("SILTSTONE_PROGRAM") {
+        return Ok(path.into());
+    }
     let own = std::env::current_exe().context("ask for the path of this program")?;
     let path = own.parent().and_then(std::path::Path::parent).context("this program lies in no target folder")?.join("siltstone");
     ensure!(path.is_file(), "there is no {}: cargo build -p siltstone", path.display());

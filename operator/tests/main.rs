@@ -5,10 +5,13 @@
 //! and takes minutes: it says what it does while it does it. It needs the program `siltstone`, built beside it; `cluster/README.md` tells of the
 //! nodes.
 
+mod chaos;
 mod chart;
+mod connection;
 mod door;
 mod evidence;
 mod failure;
+mod faults;
 mod images;
 mod nodes;
 mod oracle;
@@ -19,14 +22,21 @@ mod soak;
 mod story;
 mod wait;
 
+use failure::{Context, Result};
 use nodes::Nodes;
 use std::process::ExitCode;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 const NAME: &str = "kubernetes";
 
 /// Makes it the long tests: `cargo xtask soak kubernetes`. Its value is the seed of the moments at which the operator is killed.
 const SOAK: &str = "SILTSTONE_KUBERNETES_SEED";
+
+/// The parts of the long tests that run, with commas between their names; all, where it is not set.
+const PARTS: &str = "SILTSTONE_KUBERNETES_PARTS";
+
+/// Makes it `cargo xtask soak chaos`, for so many hours. The seed then chooses the faults.
+const CHAOS: &str = "SILTSTONE_CHAOS_HOURS";
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -52,20 +62,24 @@ fn main() -> ExitCode {
         }
     };
     let runtime = tokio::runtime::Runtime::new().expect("a process may have threads");
-    let told = runtime.block_on(async {
-        match std::env::var(SOAK).map(|seed| seed.parse()) {
-            Ok(Ok(seed)) => soak::run(&nodes, seed).await,
-            Ok(Err(_)) => Err(failure::Failure::new(format!("{SOAK} is no number"))),
-            Err(_) => story::run(&nodes).await,
-        }
-    });
-    match told {
+    match runtime.block_on(run(&nodes)) {
         Ok(steps) => tell(steps, 0, 0, begin),
         Err(error) => {
             evidence::show(&nodes);
             println!("{NAME}: {error}");
             tell(0, 1, 0, begin)
         }
+    }
+}
+
+async fn run(nodes: &Nodes) -> Result<usize> {
+    let variable = |name| std::env::var(name).ok();
+    let seed = variable(SOAK).map(|seed| seed.parse::<u64>()).transpose().context(SOAK)?;
+    let hours = variable(CHAOS).map(|hours| hours.parse::<f64>()).transpose().context(CHAOS)?;
+    match (hours, seed) {
+        (Some(hours), _) => chaos::run(nodes, seed.unwrap_or(1), Duration::try_from_secs_f64(hours * 3_600.0).context(CHAOS)?).await,
+        (None, Some(seed)) => soak::run(nodes, seed, variable(PARTS).as_deref()).await,
+        (None, None) => story::run(nodes).await,
     }
 }
 

@@ -5,6 +5,7 @@ use kube::config::{KubeConfigOptions, Kubeconfig};
 use serde_json::{Value, json};
 use std::ffi::{OsStr, OsString};
 use std::io::Write;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
@@ -188,12 +189,12 @@ impl Nodes {
         said(script("up").env("CLUSTER_NODES", NODES)).map(drop)
     }
 
-    /// Kills the program of a pod, as when memory runs out: the container starts again in its place.
+    /// Signals the program of a pod. After KILL, as when memory runs out, the container starts again in its place.
     ///
     /// # Errors
     /// When it does not run here.
-    pub(crate) fn kill_pod(&self, uid: &str) -> Result<()> {
-        signal("KILL", "siltstone", &format!("/pod{uid}/"))
+    pub(crate) fn signal_pod(&self, name: &str, uid: &str) -> Result<()> {
+        signal(name, "siltstone", &format!("/pod{uid}/"))
     }
 
     /// Makes the API server hang, or go on.
@@ -202,6 +203,16 @@ impl Nodes {
     /// When it does not run here.
     pub(crate) fn pause_api_server(&self, is_paused: bool) -> Result<()> {
         signal(if is_paused { "STOP" } else { "CONT" }, "kube-apiserver", &cluster_dir().to_string_lossy())
+    }
+
+    /// Where pods on nodes of our own reach this machine: the last address of the nodes' network.
+    ///
+    /// # Errors
+    /// When the API server does not answer.
+    pub(crate) fn own_address(&self) -> Result<IpAddr> {
+        let node = self.kubectl(&["get", "node", "node1", "-o", r#"jsonpath={.status.addresses[?(@.type=="InternalIP")].address}"#])?;
+        let (network, _) = node.rsplit_once('.').context("the node has no address")?;
+        Ok(format!("{network}.254").parse()?)
     }
 
     /// What pods asked of our own API server, a JSON object a line.

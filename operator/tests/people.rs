@@ -1,52 +1,20 @@
 //! People and programs that call: service accounts with rights in some namespaces, and their tokens.
 
-use crate::door::Door;
 use crate::failure::{Context, Result};
 use crate::nodes::Nodes;
 use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
 use k8s_openapi::api::core::v1::ServiceAccount;
 use kube::api::{Api, PostParams};
 use serde_json::json;
-use siltstone_client::{Authorities, Client, ClientConfig};
-use std::path::PathBuf;
-use std::time::Duration;
-
-/// Calls that take longer are given up: a connection to a lost node's pod hangs rather than fails.
-pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The tokens' life: longer than the tests run.
-const TOKEN_SECONDS: i64 = 7_200;
+const TOKEN_SECONDS: i64 = 30 * 86_400;
 
 /// The right to search the logs of a namespace.
 pub(crate) const READ: (&str, &str, &str) = ("get", "", "pods/log");
 
 /// The right to write them.
 pub(crate) const WRITE: (&str, &str, &str) = ("create", "siltstone.dev", "lognamespaces/entries");
-
-/// The way to a search cluster, and how its certificate is checked.
-pub(crate) struct Server {
-    pub(crate) door: Door,
-    pub(crate) authority: PathBuf,
-}
-
-impl Server {
-    /// What somebody with this token connects with.
-    pub(crate) fn config(&self, token: &str) -> ClientConfig {
-        let mut config = ClientConfig::new(format!("https://localhost:{}", self.door.port));
-        config.token = Some(token.to_owned());
-        config.call_timeout = Some(CALL_TIMEOUT);
-        config.authorities = Authorities::File(self.authority.clone());
-        config
-    }
-
-    /// Connects as somebody.
-    ///
-    /// # Errors
-    /// When nobody answers.
-    pub(crate) async fn connect(&self, token: &str) -> Result<Client> {
-        Client::connect(&self.config(token)).await.context("connect to the search cluster")
-    }
-}
 
 /// Makes a service account that has rights in a namespace, as (verb, group, resource), and gives its token for Siltstone.
 ///

@@ -1,14 +1,15 @@
 //! What the quickstart makes, seen from outside: the operator, the search cluster, its pods, and what they say of themselves.
 
+use crate::connection::{GRPC_PORT, Route, Server};
 use crate::door::Door;
 use crate::failure::{Context, Result, ensure, fail};
 use crate::images;
 use crate::nodes::{Nodes, said};
-use crate::people::Server;
 use crate::wait::{LONG, until};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::Arc;
 
 /// Where the quickstart puts everything, and what its cluster is called.
 pub(crate) const NAMESPACE: &str = "obs";
@@ -19,6 +20,7 @@ pub(crate) const OPERATOR: &str = "siltstone-operator";
 
 /// What is known of a pod.
 pub(crate) struct Pod {
+    pub(crate) name: String,
     pub(crate) image: String,
     pub(crate) node: String,
     pub(crate) uid: String,
@@ -32,6 +34,8 @@ pub(crate) struct Pod {
 #[derive(Clone, Copy)]
 pub(crate) struct Quickstart<'n> {
     pub(crate) nodes: &'n Nodes,
+    /// Of the SearchCluster.
+    pub(crate) name: &'static str,
 }
 
 impl Quickstart<'_> {
@@ -48,31 +52,47 @@ impl Quickstart<'_> {
 
     /// The way to the search cluster, once there is one.
     pub(crate) async fn server(&self, client: &kube::Client, files: &Path) -> Result<Server> {
-        let door = async || Door::to(self.nodes, client, NAMESPACE, CLUSTER, 7070).await.map(Some);
+        let door = async || Door::to(self.nodes, client, NAMESPACE, self.name, GRPC_PORT).await.map(Some);
         let door = until("the cluster has a service", LONG, door).await?;
         let path = files.join("ca.crt");
         let authority = async || {
-            let found = self.json(&["get", "configmap", &format!("{CLUSTER}-ca"), "-n", NAMESPACE])?;
+            let found = self.json(&["get", "configmap", &format!("{}-ca", self.name), "-n", NAMESPACE])?;
             Ok(found["data"]["ca.crt"].as_str().map(str::to_owned))
         };
         std::fs::write(&path, until("the cluster has certificates", LONG, authority).await?).context("keep the authority's certificate")?;
-        Ok(Server { door, authority: path })
+        Ok(Server { route: Route::Service(door), name: format!("{}.{NAMESPACE}.svc", self.name), authority: path })
+    }
+
+    /// The way of a client that knows every indexer. The pods of a given cluster are out of reach: there it is the Service still.
+    pub(crate) async fn every_pod(&self, server: &Arc<Server>) -> Result<Arc<Server>> {
+        if !self.nodes.are_ours {
+            return Ok(server.clone());
+        }
+        let service = format!("{}-indexer", self.name);
+        let route = Route::pods(self.nodes.client().await?, NAMESPACE, &service);
+        Ok(Arc::new(Server { route, name: format!("{service}.{NAMESPACE}.svc"), authority: server.authority.clone() }))
+    }
+
+    /// A field of the cluster's status.
+    pub(crate) fn status(&self, field: &str) -> Result<String> {
+        self.nodes.kubectl(&["get", "searchcluster", self.name, "-n", NAMESPACE, "-o", &format!("jsonpath={{.status.{field}}}")])
     }
 
     /// Changes the cluster's spec.
     pub(crate) fn patch(&self, spec: &Value) -> Result<()> {
         let patch = json!({ "spec": spec }).to_string();
-        self.nodes.kubectl(&["patch", "searchcluster", CLUSTER, "-n", NAMESPACE, "--type=merge", "-p", &patch]).map(drop)
+        self.nodes.kubectl(&["patch", "searchcluster", self.name, "-n", NAMESPACE, "--type=merge", "-p", &patch]).map(drop)
     }
 
     /// The cluster's pods by name.
     pub(crate) fn pods(&self) -> Result<BTreeMap<String, Pod>> {
-        let selector = format!("app.kubernetes.io/instance={CLUSTER},app.kubernetes.io/managed-by=siltstone-operator");
+        let selector = format!("app.kubernetes.io/instance={},app.kubernetes.io/managed-by=siltstone-operator", self.name);
         let list = self.json(&["get", "pods", "-n", NAMESPACE, "-l", &selector])?;
         let pods = list["items"].as_array().context("there is no list of pods")?.iter().map(|pod| {
             let text = |pointer: &str| pod.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned();
             let container = &pod["status"]["containerStatuses"][0];
             let state = Pod {
+                name: text("/metadata/name"),
                 image: text("/spec/containers/0/image"),
                 node: text("/spec/nodeName"),
                 uid: text("/metadata/uid"),
@@ -85,13 +105,37 @@ impl Quickstart<'_> {
         Ok(pods.collect())
     }
 
+    /// The pods of a component, in the order of their nodes.
+    pub(crate) fn pods_of(&self, component: &str) -> Result<Vec<Pod>> {
+        let mut pods: Vec<Pod> = self.pods()?.into_values().filter(|pod| pod.component == component).collect();
+        pods.sort_by(|one, other| one.node.cmp(&other.node));
+        Ok(pods)
+    }
+
+    /// What tells each process of the cluster from one that has taken its place.
+    pub(crate) fn processes(&self) -> Result<BTreeSet<(String, u64)>> {
+        Ok(self.pods()?.into_values().map(|pod| (pod.uid, pod.restarts)).collect())
+    }
+
+    /// Waits until a cluster of three members is settled, with no two pods of a kind on one node. Kubernetes moves no pod to a node that has come
+    /// back, so one that is too many is deleted.
+    pub(crate) async fn spread(&self, version: &str) -> Result<()> {
+        for _ in 0..10 {
+            self.settled(3, version).await?;
+            let mut places = BTreeSet::new();
+            let Some(pod) = self.pods()?.into_values().find(|pod| !places.insert((pod.component.clone(), pod.node.clone()))) else { return Ok(()) };
+            self.nodes.kubectl(&["delete", "pod", &pod.name, "-n", NAMESPACE, "--timeout=180s"])?;
+        }
+        fail!("pods of one kind come to the same node again and again")
+    }
+
     /// Waits until the operator says that all is done, and the pods are as they should be.
     pub(crate) async fn settled(&self, members: usize, version: &str) -> Result<()> {
         until(&format!("the cluster has {members} members and the image {version}"), LONG, async || self.is_settled(members, version)).await
     }
 
     fn is_settled(&self, members: usize, version: &str) -> Result<Option<()>> {
-        let cluster = self.json(&["get", "searchcluster", CLUSTER, "-n", NAMESPACE])?;
+        let cluster = self.json(&["get", "searchcluster", self.name, "-n", NAMESPACE])?;
         let status = &cluster["status"];
         let is = |kind: &str, field: &str, wanted: &str| {
             let mut conditions = status["conditions"].as_array().into_iter().flatten();
@@ -104,7 +148,12 @@ impl Quickstart<'_> {
         let image = format!("{}:{version}", images::NAME);
         let waits: Vec<&String> = pods.iter().filter(|(_, pod)| !pod.is_ready || pod.image != image).map(|(name, _)| name).collect();
         ensure!(waits.is_empty(), "these pods are not ready or have another image: {waits:?}");
-        ensure!(pods.values().filter(|pod| pod.component == "metadata").count() == members, "there are other pods: {:?}", pods.keys());
+        let replicas = |pool: &str| cluster["spec"][pool]["replicas"].as_u64().map(|replicas| replicas as usize);
+        let (indexers, embedders) = (replicas("indexers").unwrap_or(1), replicas("embedders").unwrap_or(0));
+        ensure!(status["indexers"] == format!("{indexers}/{indexers}"), "the indexers are {}", status["indexers"]);
+        for (component, count) in [("metadata", members), ("indexer", indexers), ("embedder", embedders)] {
+            ensure!(pods.values().filter(|pod| pod.component == component).count() == count, "there are other pods: {:?}", pods.keys());
+        }
         Ok(Some(()))
     }
 
@@ -130,8 +179,12 @@ impl Quickstart<'_> {
 
     /// Kills the operator that acts, without a word.
     pub(crate) async fn kill_operator(&self) -> Result<()> {
-        let leader = until("an operator acts", LONG, async || self.leading_operator().map(Some)).await?;
-        self.nodes.kubectl(&["delete", "pod", &leader, "-n", OPERATOR_NAMESPACE, "--grace-period=0", "--force"]).map(drop)
+        // For a while the lease names one that was killed before.
+        until("an operator that acts is killed", LONG, async || {
+            self.nodes.kubectl(&["delete", "pod", &self.leading_operator()?, "-n", OPERATOR_NAMESPACE, "--grace-period=0", "--force"])?;
+            Ok(Some(()))
+        })
+        .await
     }
 
     /// The memory of the operator that acts, in MiB.
@@ -151,7 +204,7 @@ impl Quickstart<'_> {
         let lines = self.nodes.kubectl(&["exec", "-n", NAMESPACE, some, "--", "siltstone", "metadata", "status", "--json"])?;
         let mut members = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         let leader = members.find(|member| member["role"] == "leader").context("no member leads")?;
-        let name = format!("{CLUSTER}-metadata-{}-0", leader["id"]);
+        let name = format!("{}-metadata-{}-0", self.name, leader["id"]);
         let node = pods.get(&name).context(format!("there is no pod {name}"))?.node.clone();
         Ok((name, node))
     }

@@ -1,17 +1,18 @@
 //! What happens to a cluster in its first minutes, step by step.
 
 use crate::chart;
+use crate::connection::{GRPC_PORT, Server};
 use crate::failure::{Result, ensure, fail};
+use crate::faults::{self, PAST_LEASES};
 use crate::images::{self, NEW, OLD};
 use crate::nodes::Nodes;
-use crate::oracle::{self, Oracle};
-use crate::people::{READ, Server, WRITE, somebody};
-use crate::quickstart::{NAMESPACE, OPERATOR, Pod, Quickstart};
+use crate::oracle::{Load, Oracle};
+use crate::people::{READ, somebody};
+use crate::quickstart::{CLUSTER, NAMESPACE, OPERATOR, Pod, Quickstart};
 use crate::rest::Rest;
 use crate::wait::{LONG, until};
 use serde_json::{Value, json};
 use siltstone_proto::v1::{QuerySpec, Row, SearchRequest};
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,6 +20,10 @@ use tonic::{Code, Status};
 
 /// The time at rest in which the operator may write nothing but its lease.
 const REST: Duration = Duration::from_secs(30);
+
+/// Logs of pods come all the time, so the status is rightly written when an amount in it has grown tenfold, and Kubernetes may still be writing of
+/// what came before. That passes; an operator that does not rest fails every time.
+const REST_ATTEMPTS: usize = 4;
 
 /// Says what has been reached, and when.
 pub(crate) struct Teller {
@@ -46,10 +51,7 @@ pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
     let files = tempfile::tempdir()?;
     let (quickstart, server) = begin(nodes, &mut teller, files.path()).await?;
 
-    let client = nodes.client().await?;
-    let token = somebody(nodes, &client, "oracle", oracle::NAMESPACE, &[READ, WRITE]).await?;
-    let oracle = Oracle::start(&server, &token);
-    oracle.works(Instant::now()).await?;
+    let oracle = Oracle::start(nodes, &quickstart.every_pod(&server).await?, Load::light()).await?;
 
     let since = Instant::now();
     quickstart.patch(&json!({"metadata": {"replicas": 3}}))?;
@@ -60,7 +62,7 @@ pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
     operator_is_upgraded(quickstart).await?;
     teller.tell(&format!("the operator was upgraded, restarted nothing, and wrote nothing but its lease in {} s", REST.as_secs()));
     oracle.hold(false);
-    oracle.works(Instant::now()).await?;
+    oracle.works().await?;
 
     let since = Instant::now();
     quickstart.patch(&json!({"version": NEW}))?;
@@ -75,14 +77,35 @@ pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
     quickstart.settled(3, NEW).await?;
     teller.tell(&format!("all pods have a new image, and the operator was killed twice meanwhile: {}", oracle.stopped(since)));
 
+    let since = Instant::now();
+    indexers_are_scaled(quickstart).await?;
+    teller.tell(&format!("there are 3 indexers, and no pod was restarted for that: {}", oracle.stopped(since)));
+
     if nodes.are_ours {
-        let lost = lose_the_leaders_node(quickstart, &oracle).await?;
-        teller.tell(&lost);
-        nodes.bring_back()?;
+        quickstart.spread(NEW).await?;
+        let indexers = quickstart.pods_of("indexer")?;
+        let since = Instant::now();
+        faults::kill(quickstart, &oracle, &indexers[0]).await?;
+        teller.tell(&format!("an indexer was killed: {}", oracle.stopped(since)));
+
+        let since = Instant::now();
+        faults::pause(quickstart, &oracle, &indexers[1]).await?;
+        quickstart.settled(3, NEW).await?;
+        oracle.works().await?;
+        teller.tell(&format!("another was paused for {} s and resumed: {}", PAST_LEASES.as_secs(), oracle.stopped(since)));
+
+        let node = leaders_node(quickstart).await?;
+        let (before, since) = (quickstart.processes()?, Instant::now());
+        faults::lose_node(quickstart, &oracle, &node, Duration::ZERO).await?;
+        teller.tell(&format!("{node} was lost with the metadata leader and an indexer: {}", oracle.stopped(since)));
+        until("the node's pods run again", LONG, async || {
+            Ok(quickstart.pods()?.values().all(|pod| pod.node != node || !before.contains(&(pod.uid.clone(), pod.restarts))).then_some(()))
+        })
+        .await?;
         quickstart.settled(3, NEW).await?;
         teller.tell("the node is back, and all is well");
     } else {
-        println!("not tried: the loss of a node, since this cluster is not ours");
+        println!("not tried: killed and paused processes and the loss of a node, since this cluster is not ours");
     }
     teller.tell(&format!("nothing is lost or doubled: {}", oracle.judge().await?));
     Ok(teller.steps)
@@ -96,7 +119,7 @@ pub(crate) async fn begin<'n>(nodes: &'n Nodes, teller: &mut Teller, files: &Pat
     nodes.apply(&shop())?;
     chart::check(nodes)?;
 
-    let quickstart = Quickstart { nodes };
+    let quickstart = Quickstart { nodes, name: CLUSTER };
     let install = Instant::now();
     quickstart.helm("install", OLD, &["--create-namespace"])?;
     // Definitions that were made a moment ago may not be known yet.
@@ -109,10 +132,11 @@ pub(crate) async fn begin<'n>(nodes: &'n Nodes, teller: &mut Teller, files: &Pat
 
     let stranger = somebody(nodes, &client, "stranger", "elsewhere", &[READ]).await?;
     for (token, namespace) in [(&stranger, "shop"), (&reader, "elsewhere")] {
-        match search(&server, token, namespace, "").await? {
-            Ok(found) => fail!("somebody without rights in {namespace} found {found:?}"),
-            Err(status) => ensure!(status.code() == Code::PermissionDenied, "it was to be refused, and failed otherwise: {status}"),
-        }
+        let is_refused = until("a search without rights is answered", LONG, async || match search(&server, token, namespace, "").await? {
+            Err(status) if status.code() != Code::PermissionDenied => Err(status.into()),
+            answer => Ok(Some(answer.is_err())),
+        });
+        ensure!(is_refused.await?, "somebody without rights has searched {namespace}");
     }
     teller.tell("people without rights are refused");
     chart::check_samples(nodes)?;
@@ -143,35 +167,48 @@ async fn search(server: &Server, token: &str, namespace: &str, query: &str) -> R
 
 /// The operator alone is upgraded: it restarts nothing, and then rests.
 async fn operator_is_upgraded(quickstart: Quickstart<'_>) -> Result<()> {
-    let identities = |pods: BTreeMap<String, Pod>| pods.into_values().map(|pod| (pod.uid, pod.restarts)).collect::<BTreeSet<_>>();
-    let before = identities(quickstart.pods()?);
+    let before = quickstart.processes()?;
     quickstart.helm("upgrade", NEW, &[])?;
     quickstart.operator_acts(NEW).await?;
-    let rest = Rest::begin(quickstart.nodes, NAMESPACE)?;
-    // Not for an event: that there is none is what is tested.
-    tokio::time::sleep(REST).await;
-    rest.end(quickstart.nodes, NAMESPACE, OPERATOR)?;
-    ensure!(identities(quickstart.pods()?) == before, "pods were restarted");
+    for attempt in 1.. {
+        let rest = Rest::begin(quickstart.nodes, NAMESPACE)?;
+        // Not for an event: that there is none is what is tested.
+        tokio::time::sleep(REST).await;
+        match rest.end(quickstart.nodes, NAMESPACE, OPERATOR) {
+            Ok(()) => break,
+            Err(error) if attempt < REST_ATTEMPTS => println!("          not at rest yet: {error}"),
+            Err(error) => return Err(error),
+        }
+    }
+    ensure!(quickstart.processes()? == before, "pods were restarted");
     Ok(())
 }
 
-/// The node with the metadata group's leader loses its power; not the one with the object store, without which nothing goes on.
-async fn lose_the_leaders_node(quickstart: Quickstart<'_>, oracle: &Oracle) -> Result<String> {
-    let store = quickstart.store_node()?;
-    let node = until("the leader is on another node than the store", LONG, async || {
-        let (leader, node) = quickstart.leading_member()?;
-        if node == store {
-            quickstart.nodes.kubectl(&["delete", "pod", &leader, "-n", NAMESPACE])?;
-            fail!("{leader} leads on the store's node");
-        }
-        Ok(Some(node))
+/// One indexer becomes three, which a client in a pod reaches by the name of the headless Service.
+async fn indexers_are_scaled(quickstart: Quickstart<'_>) -> Result<()> {
+    let (nodes, before) = (quickstart.nodes, quickstart.processes()?);
+    quickstart.patch(&json!({"indexers": {"replicas": 3}}))?;
+    quickstart.settled(3, NEW).await?;
+    ensure!(before.is_subset(&quickstart.processes()?), "pods were restarted");
+    let token = somebody(nodes, &nodes.client().await?, "reader", "shop", &[READ]).await?;
+    let (pod, server) = (format!("{CLUSTER}-metadata-1-0"), format!("{CLUSTER}-indexer.{NAMESPACE}.svc:{GRPC_PORT}"));
+    let search = ["siltstone", "search", "--server", &server, "--ca", "/tls/ca.crt", "--token", &token, "-n", "shop", "order"];
+    until("a pod searches through the headless Service", LONG, async || {
+        Ok(nodes.kubectl(&[&["exec", "-n", NAMESPACE, &pod, "--"], &search[..]].concat())?.contains("was paid").then_some(()))
     })
-    .await?;
-    let pods = quickstart.pods()?;
-    let lost: Vec<&String> = pods.iter().filter(|(_, pod)| pod.node == node).map(|(name, _)| name).collect();
-    let since = Instant::now();
-    quickstart.nodes.lose(&node)?;
-    // What was on its way when the power went does not count.
-    oracle.works(since + Duration::from_secs(2)).await?;
-    Ok(format!("{node} was lost with {lost:?}: {}", oracle.stopped(since)))
+    .await
+}
+
+/// The node of the metadata group's leader, once that is not the one with the object store, without which nothing goes on.
+async fn leaders_node(quickstart: Quickstart<'_>) -> Result<String> {
+    let store = quickstart.store_node()?;
+    for _ in 0..10 {
+        quickstart.spread(NEW).await?;
+        let (leader, node) = until("a metadata member leads", LONG, async || quickstart.leading_member().map(Some)).await?;
+        if node != store {
+            return Ok(node);
+        }
+        quickstart.nodes.kubectl(&["delete", "pod", &leader, "-n", NAMESPACE])?;
+    }
+    fail!("the member on the store's node is elected again and again")
 }

@@ -5,6 +5,7 @@
 
 use crate::steps::{self, cargo, cargo_of_simulation};
 use anyhow::{Result, bail};
+use std::collections::BTreeMap;
 
 struct Soak {
     name: &'static str,
@@ -20,7 +21,7 @@ struct Soak {
 enum What {
     /// `cargo test --release`.
     Test,
-    /// The same, of the program `siltstone`, which is compiled before.
+    /// The same, of the program `siltstone`, which is compiled before unless `SILTSTONE_PROGRAM` names one.
     TestProgram,
     /// `cargo run --release`, in the simulation's workspace.
     Simulate,
@@ -111,40 +112,86 @@ const SOAKS: &[Soak] = &[
         arguments: &["--package", "siltstone-operator", "--test", "kubernetes"],
         variable: ("SILTSTONE_KUBERNETES_SEED", "1"),
     },
+    Soak {
+        name: "chaos",
+        about: "three indexers on real nodes beside an oracle, while pods, nodes and the object store fail at random",
+        what: What::TestProgram,
+        arguments: &["--package", "siltstone-operator", "--test", "kubernetes"],
+        variable: ("SILTSTONE_CHAOS_HOURS", "2"),
+    },
 ];
 
-/// Runs one soak: its name, then perhaps how many rounds or cases.
-pub(crate) fn run(arguments: &[&str]) -> Result<()> {
-    let (name, count) = match arguments {
-        [] => {
-            for soak in SOAKS {
-                println!("{:<12} {} ({}, by default {})", soak.name, soak.about, soak.variable.0, soak.variable.1);
-            }
-            return Ok(());
+/// Options of single soaks: the soak, the flag, and the variable that it sets.
+const OPTIONS: &[(&str, &str, &str)] = &[
+    ("kubernetes", "--parts", "SILTSTONE_KUBERNETES_PARTS"),
+    ("kubernetes", "--seed", "SILTSTONE_KUBERNETES_SEED"),
+    ("chaos", "--hours", "SILTSTONE_CHAOS_HOURS"),
+    ("chaos", "--seed", "SILTSTONE_KUBERNETES_SEED"),
+];
+
+impl Soak {
+    /// Its flags, each with its variable.
+    fn options(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        OPTIONS.iter().filter(|(soak, ..)| *soak == self.name).map(|(_, flag, variable)| (*flag, *variable))
+    }
+
+    /// The variables that a command line sets.
+    fn variables<'a>(&self, arguments: &[&'a str]) -> Result<BTreeMap<&'static str, &'a str>> {
+        let mut variables = BTreeMap::from([self.variable]);
+        for pair in arguments.chunks(2) {
+            let option = self.options().find(|(flag, _)| *flag == pair[0]);
+            match (pair, option) {
+                ([_, value], Some((_, variable))) => variables.insert(variable, *value),
+                ([count] | ["--rounds", count], None) if !count.starts_with('-') => variables.insert(self.variable.0, *count),
+                _ => bail!("soak {} does not take {:?}: `cargo xtask soak` lists what it takes", self.name, pair.join(" ")),
+            };
         }
-        [name] => (*name, None),
-        [name, count] | [name, "--rounds", count] => (*name, Some(*count)),
-        _ => bail!("soak takes a name and perhaps a count"),
+        Ok(variables)
+    }
+}
+
+/// Runs one soak: its name, then perhaps how many rounds or cases, or its options.
+pub(crate) fn run(arguments: &[&str]) -> Result<()> {
+    let [name, arguments @ ..] = arguments else {
+        for soak in SOAKS {
+            let flags = soak.options().flat_map(|(flag, _)| ["; ", flag]).collect::<String>();
+            println!("{:<12} {} ({}, by default {}{flags})", soak.name, soak.about, soak.variable.0, soak.variable.1);
+        }
+        return Ok(());
     };
-    let Some(soak) = SOAKS.iter().find(|soak| soak.name == name) else {
+    let Some(soak) = SOAKS.iter().find(|soak| soak.name == *name) else {
         bail!("there is no soak {name:?}: `cargo xtask soak` lists them");
     };
-    let (variable, default) = soak.variable;
-    let count = count.unwrap_or(default);
+    let variables = soak.variables(arguments)?;
+    let environment = variables.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ");
     let shown = soak.arguments.join(" ");
     let mut command = match soak.what {
         What::Test | What::TestProgram => {
-            if matches!(soak.what, What::TestProgram) {
+            if matches!(soak.what, What::TestProgram) && std::env::var_os("SILTSTONE_PROGRAM").is_none() {
                 steps::run(cargo(&["build", "--release", "--locked", "--package", "siltstone"]))?;
             }
-            println!("{variable}={count} cargo test --release {shown}");
+            println!("{environment} cargo test --release {shown}");
             cargo(&["test", "--release", "--locked"])
         }
         What::Simulate => {
-            println!("cd metadata/sim && {variable}={count} cargo run --release -- {shown}");
+            println!("cd metadata/sim && {environment} cargo run --release -- {shown}");
             cargo_of_simulation(&["run", "--release", "--locked", "--"])
         }
     };
-    command.args(soak.arguments).env(variable, count);
+    command.args(soak.arguments).envs(variables);
     steps::run(command)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_soak_takes_a_count_and_its_own_options() {
+        let chaos = SOAKS.iter().find(|soak| soak.name == "chaos").unwrap();
+        let values = |arguments: &[&'static str]| chaos.variables(arguments).ok().map(|variables| variables.into_values().collect::<Vec<_>>());
+        assert_eq!([values(&[]), values(&["3"]), values(&["--rounds", "4"])], [Some(vec!["2"]), Some(vec!["3"]), Some(vec!["4"])]);
+        assert_eq!(values(&["--seed", "7", "--hours", "0.5"]), Some(vec!["0.5", "7"]));
+        assert_eq!([values(&["--hours"]), values(&["--parts", "rest"]), values(&["--help"])], [None, None, None]);
+    }
 }

@@ -1,25 +1,58 @@
 //! What happens to a cluster in its first years, in an hour: every event is watched by the oracle, and writes and reads may stop no longer than
 //! they did when a person who knew the program ran it by hand.
 
-use crate::failure::{Result, ensure, fail};
+mod embedders;
+mod volumes;
+mod web_identity;
+
+use crate::connection::{CALL_TIMEOUT, Server};
+use crate::failure::{Context, Result, ensure, fail};
 use crate::images::{NEW, OLD};
 use crate::nodes::Nodes;
-use crate::oracle::{self, Oracle, Stopped};
-use crate::people::{CALL_TIMEOUT, READ, WRITE, somebody};
+use crate::oracle::{Load, Oracle, Stopped};
 use crate::quickstart::{CLUSTER, NAMESPACE, OPERATOR, Quickstart};
 use crate::rest::Rest;
 use crate::story::{Teller, begin};
 use crate::wait::{LONG, until};
+use futures::future::LocalBoxFuture;
 use serde_json::json;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// On a machine that is busy with builds everything takes longer than it did by hand.
+/// What passes between two acknowledgements when nothing is wrong, with some room: an indexer gathers entries before it flushes them.
 const SLACK: Duration = Duration::from_secs(1);
 
 /// Writes and reads go on so soon after the object store is back.
 const AFTER_STORE: f64 = 3.0;
 
+/// How long writes and reads may stop while pods are replaced one by one, in seconds.
+const ROLL: (f64, f64) = (1.0, 0.0);
+
+type Part = for<'s> fn(&'s mut Soak<'_>) -> LocalBoxFuture<'s, Result<()>>;
+
+/// Each begins and ends with three metadata members and one indexer.
+const PARTS: [(&str, Part); 16] = [
+    ("sizes", |soak| Box::pin(soak.sizes())),
+    ("metadata-pods", |soak| Box::pin(soak.metadata_pods())),
+    ("indexer-pod", |soak| Box::pin(soak.indexer_pod())),
+    ("roll", |soak| Box::pin(soak.roll())),
+    ("store", |soak| Box::pin(soak.store())),
+    ("lost-volumes", |soak| Box::pin(soak.lost_volumes())),
+    ("growth", |soak| Box::pin(soak.growth())),
+    ("deletion", |soak| Box::pin(soak.deletion())),
+    ("embedders", |soak| Box::pin(soak.embedders())),
+    ("web-identity", |soak| Box::pin(soak.web_identity())),
+    ("operators", |soak| Box::pin(soak.operators())),
+    ("api-server", |soak| Box::pin(soak.api_server())),
+    ("certificates", |soak| Box::pin(soak.certificates())),
+    ("node", |soak| Box::pin(soak.node())),
+    ("many", |soak| Box::pin(soak.many())),
+    ("rest", |soak| Box::pin(soak.rest())),
+];
+
 struct Soak<'n> {
+    server: Arc<Server>,
+    seed: u64,
     quickstart: Quickstart<'n>,
     oracle: Oracle,
     teller: Teller,
@@ -29,40 +62,25 @@ struct Soak<'n> {
     wrong: Vec<String>,
 }
 
-/// Lets everything happen; gives the number of events.
+/// Runs the parts that are named, with commas between them, or all; gives the number of events.
 ///
 /// # Errors
 /// When something is lost, does not mend, or took too long.
-pub(crate) async fn run(nodes: &Nodes, seed: u64) -> Result<usize> {
+pub(crate) async fn run(nodes: &Nodes, seed: u64, names: Option<&str>) -> Result<usize> {
+    let all = PARTS.map(|(name, _)| name).join(",");
+    let find = |name: &str| PARTS.iter().find(|(known, _)| *known == name).context(format!("there is no part {name:?}, only {all}"));
+    let parts = names.unwrap_or(&all).split(',').map(find).collect::<Result<Vec<_>>>()?;
     ensure!(nodes.are_ours, "the long tests lose nodes and kill processes, so they need a cluster of their own");
     let mut teller = Teller::new();
     let files = tempfile::tempdir()?;
     let (quickstart, server) = begin(nodes, &mut teller, files.path()).await?;
-    let token = somebody(nodes, &nodes.client().await?, "oracle", oracle::NAMESPACE, &[READ, WRITE]).await?;
-    let oracle = Oracle::start(&server, &token);
-    oracle.works(Instant::now()).await?;
-    let mut soak = Soak { quickstart, oracle, teller, members: 1, version: OLD, wrong: Vec::new() };
-
-    let outcome = soak.sizes(&[3, 5, 3, 5, 3]).await;
-    soak.note(outcome);
-    let outcome = soak.pods().await;
-    soak.note(outcome);
-    let outcome = soak.store().await;
-    soak.note(outcome);
-    let outcome = soak.volumes().await;
-    soak.note(outcome);
-    let outcome = soak.operators(seed).await;
-    soak.note(outcome);
-    let outcome = soak.api_server().await;
-    soak.note(outcome);
-    let outcome = soak.certificates().await;
-    soak.note(outcome);
-    let outcome = soak.node().await;
-    soak.note(outcome);
-    let outcome = soak.many().await;
-    soak.note(outcome);
-    let outcome = soak.rest().await;
-    soak.note(outcome);
+    let oracle = Oracle::start(nodes, &server, Load::light()).await?;
+    let mut soak = Soak { server, seed, quickstart, oracle, teller, members: 1, version: OLD, wrong: Vec::new() };
+    soak.resize(&[3]).await?;
+    for (name, part) in parts {
+        let outcome = part(&mut soak).await.context(name);
+        soak.note(outcome);
+    }
 
     let Soak { oracle, mut teller, wrong, .. } = soak;
     teller.tell(&format!("nothing is lost or doubled: {}", oracle.judge().await?));
@@ -76,15 +94,16 @@ impl Soak<'_> {
         if let Err(error) = outcome {
             println!("         failed: {error}");
             self.wrong.push(error.to_string());
+            self.oracle.hold(false);
         }
     }
 
     /// Lets something happen, waits until all is well again, and tells how long writes and reads stopped; `most` is how long they may, in seconds.
     async fn event(&mut self, what: &str, most: (f64, f64), act: impl AsyncFnOnce(Quickstart<'_>) -> Result<()>) -> Result<()> {
-        self.oracle.works(Instant::now()).await?;
+        self.oracle.works().await?;
         let since = Instant::now();
         act(self.quickstart).await?;
-        self.oracle.works(Instant::now()).await?;
+        self.oracle.works().await?;
         self.quickstart.settled(self.members, self.version).await?;
         let stopped = self.oracle.stopped(since);
         self.judge(what, most, &stopped);
@@ -92,15 +111,21 @@ impl Soak<'_> {
     }
 
     fn judge(&mut self, what: &str, most: (f64, f64), stopped: &Stopped) {
-        let line = format!("{what}: {stopped} (at most {} s and {} s)", most.0, most.1);
+        let mut line = format!("{what}: {stopped} (at most {} s and {} s)", most.0, most.1);
         let limit = |seconds: f64| Duration::from_secs_f64(seconds) + SLACK;
         if stopped.writes > limit(most.0) || stopped.reads > limit(most.1) {
             self.wrong.push(line.clone());
+            line += " MISSED";
         }
+        line.extend(stopped.counts.failures.iter().chain(&stopped.checks.failures).next().map(|error| format!("\n          a read: {error}")));
         self.teller.tell(&line);
     }
 
-    async fn sizes(&mut self, sizes: &[usize]) -> Result<()> {
+    async fn sizes(&mut self) -> Result<()> {
+        self.resize(&[5, 3, 5, 3]).await
+    }
+
+    async fn resize(&mut self, sizes: &[usize]) -> Result<()> {
         for size in sizes {
             let before = std::mem::replace(&mut self.members, *size);
             self.event(&format!("the metadata group goes from {before} to {size} members"), (3.8, 0.0), async |quickstart| {
@@ -111,35 +136,59 @@ impl Soak<'_> {
         Ok(())
     }
 
-    async fn pods(&mut self) -> Result<()> {
+    async fn metadata_pods(&mut self) -> Result<()> {
         let delete = |pod: String, quickstart: Quickstart<'_>| quickstart.nodes.kubectl(&["delete", "pod", &pod, "-n", NAMESPACE]).map(drop);
         self.event("the metadata leader is deleted", (1.1, 0.0), async |quickstart| delete(quickstart.leading_member()?.0, quickstart)).await?;
         self.event("the metadata leader is killed", (1.8, 0.0), async |quickstart| {
             let leader = quickstart.leading_member()?.0;
-            quickstart.nodes.kill_pod(&quickstart.pods()?[&leader].uid)
+            quickstart.nodes.signal_pod("KILL", &quickstart.pods()?[&leader].uid)
         })
         .await?;
-        let all = |component: &str| format!("app.kubernetes.io/instance={CLUSTER},app.kubernetes.io/component={component}");
-        for (component, most) in [("metadata", (3.3, 0.0)), ("indexer", (5.0, 8.0))] {
-            self.event(&format!("all {component} pods are deleted at once"), most, async |quickstart| {
-                quickstart.nodes.kubectl(&["delete", "pods", "-n", NAMESPACE, "-l", &all(component)]).map(drop)
-            })
-            .await?;
-        }
+        self.delete_all("metadata", (3.3, 0.0)).await
+    }
+
+    async fn delete_all(&mut self, component: &str, most: (f64, f64)) -> Result<()> {
+        let all = format!("app.kubernetes.io/instance={CLUSTER},app.kubernetes.io/component={component}");
+        self.event(&format!("all {component} pods are deleted at once"), most, async |quickstart| {
+            quickstart.nodes.kubectl(&["delete", "pods", "-n", NAMESPACE, "-l", &all]).map(drop)
+        })
+        .await
+    }
+
+    async fn indexer_pod(&mut self) -> Result<()> {
+        self.delete_all("indexer", (5.0, 8.0)).await?;
         self.event("the indexer is killed twice", (32.0, 36.0), async |quickstart| {
             for _ in 0..2 {
                 // A pod whose process was killed a moment ago may still be called ready.
                 until("an indexer that runs is killed", LONG, async || {
                     let indexer = quickstart.pods()?.into_values().find(|pod| pod.component == "indexer" && pod.is_ready);
-                    indexer.map(|pod| quickstart.nodes.kill_pod(&pod.uid)).transpose()
+                    indexer.map(|pod| quickstart.nodes.signal_pod("KILL", &pod.uid)).transpose()
                 })
                 .await?;
             }
             Ok(())
         })
-        .await?;
-        self.version = NEW;
-        self.event("all pods get a new image", (1.0, 0.0), async |quickstart| quickstart.patch(&json!({"version": NEW}))).await
+        .await
+    }
+
+    /// An image that goes back and forth makes every pod start anew.
+    fn next_version(&mut self) -> &'static str {
+        self.version = if self.version == NEW { OLD } else { NEW };
+        self.version
+    }
+
+    async fn roll(&mut self) -> Result<()> {
+        let spec = json!({"version": self.next_version()});
+        self.event("all pods get a new image", ROLL, async |quickstart| quickstart.patch(&spec)).await
+    }
+
+    /// Takes a backup, and gives its name in the store.
+    async fn backup(&self, name: &str) -> Result<String> {
+        let nodes = self.quickstart.nodes;
+        nodes.apply(&json!([{"apiVersion": "siltstone.dev/v1alpha1", "kind": "SearchBackup",
+            "metadata": {"name": name, "namespace": NAMESPACE}, "spec": {"cluster": CLUSTER}}]))?;
+        let newest = ["get", "searchbackup", name, "-n", NAMESPACE, "-o", "jsonpath={.status.newest}"];
+        until("the backup is taken", LONG, async || Ok(Some(nodes.kubectl(&newest)?).filter(|name| !name.is_empty()))).await
     }
 
     async fn store(&mut self) -> Result<()> {
@@ -160,7 +209,7 @@ impl Soak<'_> {
         Ok(())
     }
 
-    async fn volumes(&mut self) -> Result<()> {
+    async fn lost_volumes(&mut self) -> Result<()> {
         self.event("the volume of a metadata member is lost", (3.8, 0.0), async |quickstart| {
             let (leader, _) = quickstart.leading_member()?;
             let pods = quickstart.pods()?;
@@ -172,40 +221,31 @@ impl Soak<'_> {
         })
         .await?;
 
-        let backup = json!([{"apiVersion": "siltstone.dev/v1alpha1", "kind": "SearchBackup",
-            "metadata": {"name": "soak", "namespace": NAMESPACE}, "spec": {"cluster": CLUSTER}}]);
         self.oracle.hold(true);
         // What is on its way ends by then: an entry that came after the backup would rightly be lost.
         tokio::time::sleep(CALL_TIMEOUT).await;
-        self.quickstart.nodes.apply(&backup)?;
-        let name = until("the backup is taken", LONG, async || {
-            let newest = ["get", "searchbackup", "soak", "-n", NAMESPACE, "-o", "jsonpath={.status.newest}"];
-            Ok(Some(self.quickstart.nodes.kubectl(&newest)?).filter(|name| !name.is_empty()))
-        })
-        .await?;
+        let name = self.backup("soak").await?;
         let since = Instant::now();
         let members = format!("app.kubernetes.io/instance={CLUSTER},app.kubernetes.io/component=metadata");
         self.quickstart.nodes.kubectl(&["delete", "persistentvolumeclaims", "-n", NAMESPACE, "-l", &members, "--wait=false"])?;
         self.quickstart.nodes.kubectl(&["delete", "pods", "-n", NAMESPACE, "-l", &members])?;
         self.quickstart.patch(&json!({"restoreFrom": {"backup": name}}))?;
         self.oracle.hold(false);
-        self.oracle.works(since).await?;
+        self.oracle.works().await?;
         self.quickstart.settled(self.members, self.version).await?;
         self.teller.tell(&format!("all volumes were lost and a backup restored: {}", self.oracle.stopped(since)));
         Ok(())
     }
 
     /// Ten changes, in each of which the operator is killed at another moment.
-    async fn operators(&mut self, seed: u64) -> Result<()> {
-        let mut random = seed;
+    async fn operators(&mut self) -> Result<()> {
+        let mut random = self.seed;
         for round in 0..10 {
-            // An image that goes back and forth makes every pod start anew.
-            self.version = if self.version == NEW { OLD } else { NEW };
-            let version = self.version;
+            let version = self.next_version();
             random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             let moment = Duration::from_millis((random >> 33) % 15_000);
             let what = format!("the image changes, and the operator is killed after {:.1} s ({} of 10)", moment.as_secs_f64(), round + 1);
-            self.event(&what, (1.0, 0.0), async |quickstart| {
+            self.event(&what, ROLL, async |quickstart| {
                 quickstart.patch(&json!({ "version": version }))?;
                 tokio::time::sleep(moment).await;
                 quickstart.kill_operator().await
@@ -239,6 +279,7 @@ impl Soak<'_> {
 
     async fn node(&mut self) -> Result<()> {
         let quickstart = self.quickstart;
+        quickstart.spread(self.version).await?;
         let store = quickstart.store_node()?;
         let node = until("the indexer is on another node than the store", LONG, async || {
             let pods = quickstart.pods()?;
@@ -252,11 +293,10 @@ impl Soak<'_> {
         })
         .await?;
         quickstart.nodes.kubectl(&["uncordon", &store])?;
-        self.oracle.works(Instant::now()).await?;
+        self.oracle.works().await?;
         let since = Instant::now();
         quickstart.nodes.lose(&node)?;
-        // What was on its way when the power went does not count.
-        self.oracle.works(since + Duration::from_secs(2)).await?;
+        self.oracle.works().await?;
         let stopped = self.oracle.stopped(since);
         self.judge("the node of the indexer lost its power", (40.0, 42.0), &stopped);
         quickstart.nodes.bring_back()?;
@@ -287,9 +327,11 @@ impl Soak<'_> {
 
     async fn rest(&mut self) -> Result<()> {
         self.oracle.hold(true);
+        // While logs come, the amounts in the status are corrected every ten minutes.
+        self.quickstart.nodes.kubectl(&["delete", "daemonset", "collector", "-n", NAMESPACE, "--cascade=foreground"])?;
         self.quickstart.settled(self.members, self.version).await?;
-        // A minute after the last entry the status has the right numbers.
-        tokio::time::sleep(Duration::from_secs(100)).await;
+        // A minute after the last entry the status has the right numbers, and the operator looks twice a minute.
+        tokio::time::sleep(Duration::from_secs(130)).await;
         let rest = Rest::begin(self.quickstart.nodes, NAMESPACE)?;
         tokio::time::sleep(Duration::from_secs(300)).await;
         let rested = rest.end(self.quickstart.nodes, NAMESPACE, OPERATOR);

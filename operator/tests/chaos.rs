@@ -1,0 +1,219 @@
+//! Three indexers on three nodes under one fault after the other, beside the oracle: first each fault once, then at random until the time is over.
+//!
+//! A wrong answer ends it at once. A missed bar is counted, and fails it at the end.
+
+use crate::failure::{Context, Result, ensure};
+use crate::faults;
+use crate::images::{NEW, OLD};
+use crate::nodes::Nodes;
+use crate::oracle::{Load, Oracle};
+use crate::quickstart::{NAMESPACE, Quickstart};
+use crate::story::{Teller, begin};
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use serde_json::json;
+use siltstone_s3_proxy::{Faults, Outage, S3Proxy};
+use siltstone_testdata::{all_real_lines, own_lines};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+/// Writes may pause for so long when a pod or node is lost, and after the object store is back.
+const PAUSE_MAX: Duration = Duration::from_secs(3);
+
+/// How long the object store is slow, failing or gone.
+const STORE_FAULT: Duration = Duration::from_secs(30);
+
+/// Long enough for Kubernetes to notice, and to replace the node's indexer.
+const NODE_AWAY: Duration = Duration::from_secs(50);
+
+/// What goes wrong so soon after a fault still counts for it.
+const AFTERMATH: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fault {
+    Kill,
+    Pause,
+    LoseNode,
+    Roll,
+    SlowStore,
+    FailingStore,
+    LoseStore,
+}
+
+impl Fault {
+    const ALL: [Self; 7] = [Self::Kill, Self::Pause, Self::LoseNode, Self::Roll, Self::SlowStore, Self::FailingStore, Self::LoseStore];
+
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Kill => "an indexer is killed",
+            Self::Pause => "an indexer is paused",
+            Self::LoseNode => "a node is lost",
+            Self::Roll => "everything is rolled",
+            Self::SlowStore => "S3 takes 60 ms",
+            Self::FailingStore => "S3 fails 5 %",
+            Self::LoseStore => "S3 is gone for 30 s",
+        }
+    }
+
+    /// How long writes may pause; where the store is gone, from its return on.
+    const fn pause_max(self) -> Option<Duration> {
+        match self {
+            Self::Kill | Self::Pause | Self::LoseNode | Self::LoseStore => Some(PAUSE_MAX),
+            Self::Roll | Self::SlowStore | Self::FailingStore => None,
+        }
+    }
+}
+
+/// What all faults of a kind came to.
+#[derive(Default)]
+struct Tally {
+    times: usize,
+    missed: usize,
+    failed_reads: usize,
+    longest_pause: Duration,
+}
+
+struct Chaos<'n> {
+    quickstart: Quickstart<'n>,
+    oracle: Oracle,
+    proxy: S3Proxy,
+    random: StdRng,
+    version: &'static str,
+    tallies: BTreeMap<Fault, Tally>,
+}
+
+/// Lets faults happen for so long, and each once at least; gives the number of steps.
+///
+/// # Errors
+/// When an answer is wrong, the cluster does not recover, or a bar is missed.
+pub(crate) async fn run(nodes: &Nodes, seed: u64, length: Duration) -> Result<usize> {
+    ensure!(nodes.are_ours, "chaos loses nodes and kills processes, so it needs a cluster of its own");
+    let mut teller = Teller::new();
+    let files = tempfile::tempdir()?;
+    let (quickstart, server) = begin(nodes, &mut teller, files.path()).await?;
+    let store = nodes.kubectl(&["get", "service", "s3", "-n", NAMESPACE, "-o", "jsonpath={.spec.clusterIP}:{.spec.ports[0].port}"])?;
+    let proxy = S3Proxy::start(SocketAddr::new(nodes.own_address()?, 0), store.parse()?).context("start the proxy before the object store")?;
+    quickstart.patch(&json!({"metadata": {"replicas": 3}, "indexers": {"replicas": 3}, "store": {"endpoint": proxy.endpoint()}}))?;
+    quickstart.spread(OLD).await?;
+
+    let (kind, lines) = all_real_lines("logs.jsonl.gz").map_or_else(|| ("generated", own_lines(200_000)), |lines| ("real", lines));
+    let load = Load { namespaces: 4, request_entries: 50, lines, seed };
+    teller.tell(&format!("seed {seed}: {} {kind} lines are written over and over to {} namespaces", load.lines.len(), load.namespaces));
+    let oracle = Oracle::start(nodes, &quickstart.every_pod(&server).await?, load).await?;
+    let begun = Instant::now();
+    tokio::time::sleep(AFTERMATH).await;
+    teller.tell(&format!("without a fault: {}", oracle.stopped(begun)));
+
+    let mut chaos = Chaos { quickstart, oracle, proxy, random: StdRng::seed_from_u64(seed), version: OLD, tallies: BTreeMap::new() };
+    for fault in Fault::ALL {
+        teller.tell(&chaos.round(fault).await.context(fault.name())?);
+    }
+    while begun.elapsed() < length {
+        let fault = *Fault::ALL.choose(&mut chaos.random).context("there are no faults")?;
+        teller.tell(&chaos.round(fault).await.context(fault.name())?);
+    }
+    print_table(&chaos.tallies);
+    let minutes = begun.elapsed().as_secs() / 60;
+    teller.tell(&format!("in {minutes} minutes no answer was wrong: {}", chaos.oracle.judge().await?));
+    let missed: usize = chaos.tallies.values().map(|tally| tally.missed).sum();
+    ensure!(missed == 0, "{missed} faults missed a bar");
+    Ok(teller.steps)
+}
+
+impl Chaos<'_> {
+    /// One fault, until all is as before; tells what callers noticed.
+    async fn round(&mut self, fault: Fault) -> Result<String> {
+        let since = Instant::now();
+        let detail = self.inject(fault).await?;
+        let over = Instant::now();
+        self.quickstart.spread(self.version).await?;
+        tokio::time::sleep(AFTERMATH).await;
+        self.oracle.works().await?;
+
+        let stopped = self.oracle.stopped(since);
+        let requests = self.proxy.take_requests().len();
+        let mut told = format!("{}{detail}: {stopped}; {requests} requests to S3", fault.name());
+        let (mut pause, mut failed_reads, mut failed_writes) = (stopped.writes, stopped.counts.failures, stopped.write_failures);
+        if fault == Fault::LoseStore {
+            pause = self.oracle.stopped(over).writes;
+            told += &format!("; {} cached reads failed, writes resumed after {:.1} s", failed_reads.len(), pause.as_secs_f64());
+        } else {
+            failed_reads.extend(stopped.checks.failures);
+        }
+        failed_writes.retain(|error| match fault {
+            Fault::SlowStore | Fault::FailingStore => true,
+            Fault::LoseStore => !error.starts_with("Unavailable"),
+            _ => false,
+        });
+        let misses = [
+            failed_reads.first().map(|error| format!("{} reads failed, first: {error}", failed_reads.len())),
+            failed_writes.first().map(|error| format!("{} writes failed as they may not, first: {error}", failed_writes.len())),
+            fault.pause_max().filter(|most| pause > *most).map(|most| format!("writes paused for more than {} s", most.as_secs())),
+        ];
+        told.extend(misses.iter().flatten().map(|miss| format!("\n          MISSED: {miss}")));
+
+        let tally = self.tallies.entry(fault).or_default();
+        tally.times += 1;
+        tally.missed += usize::from(misses.iter().any(Option::is_some));
+        tally.failed_reads += failed_reads.len();
+        tally.longest_pause = tally.longest_pause.max(pause);
+        Ok(told)
+    }
+
+    /// Lets a fault begin and end; tells whom it hit.
+    async fn inject(&mut self, fault: Fault) -> Result<String> {
+        let quickstart = self.quickstart;
+        let mut indexers = quickstart.pods_of("indexer")?;
+        if fault == Fault::LoseNode {
+            // The object store has one copy, on one node.
+            let store = quickstart.store_node()?;
+            indexers.retain(|pod| pod.node != store);
+        }
+        let victim = indexers.choose(&mut self.random).context("there is no indexer")?;
+        match fault {
+            Fault::Kill => {
+                faults::kill(quickstart, &self.oracle, victim).await?;
+                // Kubernetes waits twice as long before each further restart of a pod.
+                if victim.restarts > 0 {
+                    quickstart.nodes.kubectl(&["delete", "pod", &victim.name, "-n", NAMESPACE])?;
+                }
+            }
+            Fault::Pause => faults::pause(quickstart, &self.oracle, victim).await?,
+            Fault::LoseNode => {
+                let role = if quickstart.leading_member()?.1 == victim.node { "the leader" } else { "a follower" };
+                faults::lose_node(quickstart, &self.oracle, &victim.node, NODE_AWAY).await?;
+                return Ok(format!(" (with {role} of the metadata group)"));
+            }
+            Fault::Roll => {
+                self.version = if self.version == OLD { NEW } else { OLD };
+                quickstart.patch(&json!({"version": self.version}))?;
+            }
+            Fault::SlowStore => self.disturb_store(Faults { delay: Duration::from_millis(60), ..Faults::default() }).await,
+            Fault::FailingStore => self.disturb_store(Faults { failing_share: 0.05, ..Faults::default() }).await,
+            Fault::LoseStore => {
+                let is_silent = self.tallies.get(&fault).is_some_and(|tally| tally.times % 2 == 1);
+                let (outage, detail) = if is_silent { (Outage::Silent, " (it is silent)") } else { (Outage::Closed, " (it hangs up)") };
+                self.disturb_store(Faults { outage: Some(outage), ..Faults::default() }).await;
+                return Ok(detail.to_owned());
+            }
+        }
+        Ok(String::new())
+    }
+
+    async fn disturb_store(&self, faults: Faults) {
+        self.proxy.set(faults);
+        tokio::time::sleep(STORE_FAULT).await;
+        self.proxy.set(Faults::default());
+    }
+}
+
+fn print_table(tallies: &BTreeMap<Fault, Tally>) {
+    println!("\nfault                 times  missed  failed reads (bar 0)  longest pause of writes");
+    for (fault, Tally { times, missed, failed_reads, longest_pause }) in tallies {
+        let bar = fault.pause_max().map(|most| format!(" (bar {} s)", most.as_secs())).unwrap_or_default();
+        println!("{:<21} {times:>5}  {missed:>6}  {failed_reads:>20}  {:.1} s{bar}", fault.name(), longest_pause.as_secs_f64());
+    }
+    println!("While S3 is gone only reads of what is cached count, and the pause of writes counts from its return.\n");
+}

@@ -1,0 +1,73 @@
+//! Queries whose answers are compared with what was written. A call that fails is an error; a wrong answer is a violation.
+
+use super::stream::{Ledger, Stream};
+use crate::failure::{Failure, Result, ensure};
+use siltstone_proto::v1::{CountRequest, CountResponse, Order, QuerySpec, SearchRequest, SearchResponse};
+use siltstone_testdata::words;
+use std::collections::BTreeSet;
+use std::ops::Range;
+use tonic::Code;
+
+/// The most rows that one search gives.
+const LIMIT: u32 = 10_000;
+
+/// So many entries are asked for at once, at most: doubled ones fit below the limit, too.
+pub(super) const WINDOW_MAX: usize = 4_000;
+
+/// What an answer broke, if anything.
+pub(super) type Violation = Option<Failure>;
+
+async fn count(stream: &Stream, spec: QuerySpec) -> Result<CountResponse> {
+    let connection = &stream.connection;
+    connection.answer(connection.client().await?.search().count(CountRequest { spec: Some(spec) }).await)
+}
+
+/// Counts all entries. Only a count that asks for the last acknowledgement must have all that came before.
+pub(super) async fn total(stream: &Stream, asks_for_newest: bool) -> Result<Violation> {
+    let ledger = if asks_for_newest { stream.ledger.lock().clone() } else { Ledger::default() };
+    let spec = QuerySpec { end_ns: None, min_commit: ledger.commit_token, ..stream.spec(&(0..0)) };
+    let counted = count(stream, spec).await?.count as usize;
+    let (acknowledged, sent) = (ledger.ended - ledger.unknown.len(), stream.ledger.lock().sent);
+    let is_right = (acknowledged..=sent).contains(&counted);
+    Ok((!is_right).then(|| Failure::new(format!("AK-1, AK-2: {counted} entries are counted, {acknowledged} were acknowledged and {sent} sent"))))
+}
+
+/// Searches and counts entries whose requests have ended: all of them, or those with a word.
+pub(super) async fn window(stream: &Stream, numbers: Range<usize>, word: Option<&String>) -> Result<Violation> {
+    let ledger = stream.ledger.lock().clone();
+    let mut spec = QuerySpec { min_commit: ledger.commit_token.clone(), ..stream.spec(&numbers) };
+    spec.query.extend(word.map(|word| format!(" \"{word}\"")));
+    let order = if word.is_some() { Order::Best } else { Order::Newest };
+    let request = SearchRequest { spec: Some(spec.clone()), limit: LIMIT, order: order.into(), ..SearchRequest::default() };
+    let found = stream.connection.answer(stream.connection.client().await?.search().search(request).await)?;
+    let counted = count(stream, spec.clone()).await?;
+    let matching = numbers.filter(|number| word.is_none_or(|word| words(stream.body(*number)).contains(word))).collect();
+    let wrong = compare(stream, &ledger, &matching, &found, &counted).err();
+    Ok(wrong.map(|error| Failure::new(format!("{error}; asked: {spec:?}; answered: {:?}", found.info))))
+}
+
+fn compare(stream: &Stream, ledger: &Ledger, matching: &BTreeSet<usize>, found: &SearchResponse, counted: &CountResponse) -> Result<()> {
+    let mut seen = BTreeSet::new();
+    for row in &found.rows {
+        let number = stream.number_of(row)?;
+        ensure!(matching.contains(&number), "entry {number} is found, and does not match");
+        ensure!(seen.insert(number), "AK-2: entry {number} is found twice");
+    }
+    let lost: Vec<_> = matching.difference(&seen).filter(|number| !ledger.unknown.contains(number)).collect();
+    ensure!(lost.is_empty(), "AK-1: {} acknowledged entries are not found, from number {} on", lost.len(), lost[0]);
+    // Where all were acknowledged, every view since has the same of them.
+    let is_same_view = found.info.as_ref().map(|info| &info.view) == counted.info.as_ref().map(|info| &info.view);
+    if is_same_view || matching.is_disjoint(&ledger.unknown) {
+        ensure!(counted.count == seen.len() as u64, "CT-1: {} entries are counted, and {} found", counted.count, seen.len());
+    }
+    Ok(())
+}
+
+/// Asks for the writer's own namespace together with one in which it has no rights.
+pub(super) async fn scope(stream: &Stream, foreign: &str) -> Result<Violation> {
+    let spec = QuerySpec { namespaces: vec![stream.namespace.clone(), foreign.to_owned()], ..QuerySpec::default() };
+    match stream.connection.client().await?.search().search(SearchRequest { spec: Some(spec), ..SearchRequest::default() }).await {
+        Err(status) if status.code() == Code::PermissionDenied => Ok(None),
+        outcome => stream.connection.answer(outcome).map(|_| Some(Failure::new(format!("NS-2: {foreign} was searched without a right")))),
+    }
+}

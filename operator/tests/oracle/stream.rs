@@ -1,0 +1,119 @@
+//! The entries of one writer in one namespace, by number from 0, and which of them were acknowledged.
+
+use super::timeline::Timeline;
+use crate::connection::Connection;
+use crate::failure::{Context, Result, ensure};
+use parking_lot::Mutex;
+use siltstone_proto::v1::{LogEntry, QuerySpec, Row, WriteRequest};
+use siltstone_testdata::Line;
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+
+/// The first entry's time.
+const BEGIN_NS: i64 = 1_700_000_000_000_000_000;
+
+/// An entry's time tells its number. All namespaces use the same times and deployments, so rows that cross over would be found.
+const STEP_NS: i64 = 1_000_000;
+
+/// What the writer knows.
+#[derive(Clone, Default)]
+pub(super) struct Ledger {
+    /// So many entries were sent.
+    pub(super) sent: usize,
+    /// So many were acknowledged or given up.
+    pub(super) ended: usize,
+    /// Those that were given up: each may be there, or come later.
+    pub(super) unknown: BTreeSet<usize>,
+    /// Of the last acknowledgement.
+    pub(super) commit_token: String,
+}
+
+pub(super) struct Stream {
+    pub(super) namespace: String,
+    /// A keyed writer repeats a request until it is acknowledged; another never does.
+    pub(super) is_keyed: bool,
+    /// With rights in this namespace alone.
+    pub(super) connection: Arc<Connection>,
+    /// What it writes, over and over.
+    pub(super) lines: Vec<Line>,
+    pub(super) ledger: Mutex<Ledger>,
+    pub(super) writes: Timeline,
+}
+
+const fn time_of(number: usize) -> i64 {
+    BEGIN_NS + number as i64 * STEP_NS
+}
+
+impl Stream {
+    pub(super) const fn writer(&self) -> &'static str {
+        if self.is_keyed { "keyed" } else { "unkeyed" }
+    }
+
+    pub(super) fn body(&self, number: usize) -> &[u8] {
+        self.lines[number % self.lines.len()].body.as_bytes()
+    }
+
+    /// The query for some of its entries.
+    pub(super) fn spec(&self, numbers: &Range<usize>) -> QuerySpec {
+        QuerySpec {
+            namespaces: vec![self.namespace.clone()],
+            query: format!("deployment:{}", self.writer()),
+            start_ns: Some(time_of(numbers.start)),
+            end_ns: Some(time_of(numbers.end)),
+            ..QuerySpec::default()
+        }
+    }
+
+    /// The number of the entry that a row shows.
+    ///
+    /// # Errors
+    /// When this writer wrote no such entry.
+    pub(super) fn number_of(&self, row: &Row) -> Result<usize> {
+        ensure!(row.namespace == self.namespace, "NS-2: a row of {} was returned", row.namespace);
+        ensure!(row.container == self.namespace, "NS-1: a row that was written to {} lies in {}", row.container, row.namespace);
+        let number = usize::try_from((row.timestamp_ns - BEGIN_NS) / STEP_NS).context("a row from before the first entry")?;
+        ensure!(row.deployment == self.writer() && row.body == self.body(number), "AK-1: entry {number} is not as it was written: {row:?}");
+        Ok(number)
+    }
+
+    fn entry(&self, number: usize) -> LogEntry {
+        LogEntry {
+            namespace: self.namespace.clone(),
+            deployment: self.writer().to_owned(),
+            pod: self.lines[number % self.lines.len()].pod.clone(),
+            // It is stored with the row, while the namespace of an answer follows from where the row lies.
+            container: self.namespace.clone(),
+            timestamp_ns: Some(time_of(number)),
+            severity_number: 9,
+            body: self.body(number).to_vec().into(),
+            ..LogEntry::default()
+        }
+    }
+
+    /// Sends the next request, or the last one again. All requests must have the same number of entries.
+    pub(super) async fn write(&self, entries: usize) {
+        let first = self.ledger.lock().ended;
+        let numbers = first..first + entries;
+        self.ledger.lock().sent = numbers.end;
+        let mut request = WriteRequest { entries: numbers.clone().map(|number| self.entry(number)).collect(), ..WriteRequest::default() };
+        if self.is_keyed {
+            (request.producer, request.sequence) = (self.writer().to_owned(), (numbers.end / entries) as u64);
+        }
+        let outcome = self.send(request).await;
+        self.writes.record(&outcome);
+        let mut ledger = self.ledger.lock();
+        match outcome {
+            Ok(commit_token) => ledger.commit_token = commit_token,
+            Err(_) if self.is_keyed => return,
+            Err(_) => ledger.unknown.extend(numbers.clone()),
+        }
+        ledger.ended = numbers.end;
+    }
+
+    async fn send(&self, request: WriteRequest) -> Result<String> {
+        let answer = self.connection.answer(self.connection.client().await?.ingest().write(request).await)?;
+        ensure!(answer.refused == 0, "entries were refused: {:?}", answer.refusals);
+        Ok(answer.commit_token)
+    }
+}

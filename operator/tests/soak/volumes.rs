@@ -1,0 +1,75 @@
+//! The volumes of the metadata group: they grow, and they stay or go with their members as the spec says.
+
+use super::Soak;
+use crate::failure::{Result, ensure};
+use crate::images::OLD;
+use crate::quickstart::{NAMESPACE, Quickstart};
+use crate::wait::{LONG, until};
+use serde_json::json;
+
+impl Soak<'_> {
+    /// Volumes here are folders: what is shown ends with the claims, from which a storage driver goes on.
+    pub(super) async fn growth(&mut self) -> Result<()> {
+        let quickstart = self.quickstart;
+        let before = quickstart.processes()?;
+        quickstart.patch(&json!({"metadata": {"storage": "3Gi"}}))?;
+        let refusal = until("the status tells that volumes of this class can't grow", LONG, async || {
+            Ok(Some(quickstart.status("message")?).filter(|message| message.contains("resize")))
+        })
+        .await?;
+        self.teller.tell(&format!("volumes that can't grow are told: {refusal}"));
+        self.event("the volumes' claims grow", (0.0, 0.0), async |quickstart| {
+            quickstart.nodes.kubectl(&["patch", "storageclass", "standard", "-p", r#"{"allowVolumeExpansion": true}"#]).map(drop)
+        })
+        .await?;
+        let in_use = format!("app.kubernetes.io/instance={},!siltstone.dev/left", quickstart.name);
+        let sizes = quickstart.nodes.kubectl(&["get", "pvc", "-n", NAMESPACE, "-l", &in_use, "-o", "jsonpath={..requests.storage}"])?;
+        ensure!(sizes == "3Gi 3Gi 3Gi", "the claims ask for {sizes}");
+        ensure!(quickstart.processes()? == before, "pods were restarted");
+        let shrunk = quickstart.patch(&json!({"metadata": {"storage": "1Gi"}}));
+        ensure!(shrunk.is_err_and(|error| error.to_string().contains("can't shrink")), "a smaller size was not refused");
+        // A StatefulSet refuses every change that comes with another size.
+        self.roll().await
+    }
+
+    /// On a second cluster, since the oracle needs the first.
+    pub(super) async fn deletion(&mut self) -> Result<()> {
+        let second = Quickstart { name: "second", ..self.quickstart };
+        let nodes = second.nodes;
+        let store = json!({"bucket": "logs", "prefix": second.name, "endpoint": "http://s3.obs:8333", "secretName": "s3"});
+        let cluster = json!([{"apiVersion": "siltstone.dev/v1alpha1", "kind": "SearchCluster",
+            "metadata": {"name": second.name, "namespace": NAMESPACE}, "spec": {"store": store}}]);
+        let delete = || nodes.kubectl(&["delete", "searchcluster", second.name, "-n", NAMESPACE]);
+        let all_but_volumes = "all,secrets,configmaps,serviceaccounts,poddisruptionbudgets,clusterrolebindings";
+
+        nodes.apply(&cluster)?;
+        second.settled(3, OLD).await?;
+        let life = second.status("metadata.incarnation")?;
+        delete()?;
+        are_left(second, all_but_volumes, 0).await?;
+        are_left(second, "pvc", 3).await?;
+        nodes.apply(&cluster)?;
+        second.settled(3, OLD).await?;
+        ensure!(second.status("metadata.incarnation")? == life, "another group was founded");
+        self.teller.tell("a deleted cluster leaves its volumes, and goes on with them when it is applied again");
+
+        second.patch(&json!({"deletionPolicy": "Delete", "metadata": {"replicas": 1}}))?;
+        second.settled(1, OLD).await?;
+        are_left(second, "pvc", 1).await?;
+        delete()?;
+        are_left(second, &format!("{all_but_volumes},pvc"), 0).await?;
+        self.teller.tell("with deletionPolicy: Delete, volumes go with their members and with the cluster");
+        Ok(())
+    }
+}
+
+/// Waits until a cluster has so many objects of these kinds.
+async fn are_left(cluster: Quickstart<'_>, kinds: &str, count: usize) -> Result<()> {
+    let selector = format!("app.kubernetes.io/instance={}", cluster.name);
+    until(&format!("{count} of {kinds} are left"), LONG, async || {
+        let left = cluster.nodes.kubectl(&["get", kinds, "-n", NAMESPACE, "-l", &selector, "-o", "name"])?;
+        ensure!(left.lines().count() == count, "these are:\n{left}");
+        Ok(Some(()))
+    })
+    .await
+}
