@@ -25,6 +25,7 @@ mod released;
 mod relevance;
 mod retention;
 mod s3;
+mod s3_faults;
 mod s3_outage;
 mod same_answers;
 mod screen;

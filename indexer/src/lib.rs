@@ -39,4 +39,4 @@ pub use node::{Indexer, IndexerConfig, IndexerError, RequestConfig};
 pub use patience::Patience;
 pub use problems::Problems;
 pub use roles::{Role, RoleError, Roles};
-pub use storage::{StorageConfig, StorageTrouble, StoreAway};
+pub use storage::{CacheConfig, CacheDirectory, StorageConfig, StorageTrouble, StoreAway};

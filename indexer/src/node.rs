@@ -18,7 +18,7 @@ use crate::rivals::Rivals;
 use crate::roles::{Role, RoleError, Roles};
 use crate::seal::{SealConfig, SealError};
 use crate::settle::Settler;
-use crate::storage::{Questions, ReadStore, StorageConfig, StorageHealth};
+use crate::storage::{CacheConfig, CacheDirectory, DiskCache, Questions, ReadStore, StorageConfig, StorageHealth};
 use crate::usage::{Usage, UsageConfig};
 use crate::view::{LiveRows, ViewConfig, Views};
 use futures::future::BoxFuture;
@@ -28,6 +28,7 @@ use siltstone_metrics::{Families, MetricFamily};
 use siltstone_store::ObjectStore;
 use siltstone_store::paths::ObjectPath;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::task::JoinSet;
 
 /// How an indexer works.
@@ -55,6 +56,8 @@ pub struct IndexerConfig {
     pub view: ViewConfig,
     /// Whether the object store is there.
     pub storage: StorageConfig,
+    /// The disk cache, where there is a directory for one.
+    pub cache: CacheConfig,
     /// Bytes of live rows in memory; what passes them is read back from batches.
     pub live: LiveConfig,
     /// How long background jobs try. The writer has its own.
@@ -195,15 +198,16 @@ impl Indexer {
         metadata: Arc<dyn MetadataClient>,
         clock: Arc<dyn Clock>,
     ) -> BoxFuture<'static, Result<Self, IndexerError>> {
-        Self::start_with_peers(None, roles, config, store, metadata, clock)
+        Self::start_with_peers(None, None, roles, config, store, metadata, clock)
     }
 
-    /// The same, as one of a cluster's indexers where there is a port for them.
+    /// The same, as one of a cluster's indexers where there is a port for them, and with a disk cache where there is a directory for it.
     ///
     /// # Errors
     /// [`IndexerError`]
     pub fn start_with_peers(
         peers: Option<PeerPort>,
+        cache: Option<CacheDirectory>,
         roles: Roles,
         config: IndexerConfig,
         store: Arc<dyn ObjectStore>,
@@ -211,11 +215,12 @@ impl Indexer {
         clock: Arc<dyn Clock>,
     ) -> BoxFuture<'static, Result<Self, IndexerError>> {
         // Boxed, so that it is compiled here once: an `async fn` is compiled anew in every crate that awaits it, and this one with all of its roles.
-        Box::pin(Self::start_here(peers, roles, config, store, metadata, clock))
+        Box::pin(Self::start_here(peers, cache, roles, config, store, metadata, clock))
     }
 
     async fn start_here(
         peers: Option<PeerPort>,
+        cache: Option<CacheDirectory>,
         roles: Roles,
         config: IndexerConfig,
         store: Arc<dyn ObjectStore>,
@@ -229,11 +234,19 @@ impl Indexer {
         let reads = Arc::new(ReadStore::new(store.clone(), storage.clone()));
         let keeper = Arc::new(EpochKeeper::start(metadata.clone()));
         let mut tasks = JoinSet::new();
+        let cache = match cache {
+            // Opened even where it is turned off: that removes what an earlier process left.
+            Some(directory) => Some(DiskCache::open(config.cache, directory, reads.clone()).await).filter(|_| config.cache.bytes_max > 0),
+            None => None,
+        };
+        if let Some(cache) = cache.clone() {
+            tasks.spawn(cache.sweep(metadata.clone(), Duration::from_millis(config.gc.round_ms)));
+        }
         let cluster = match peers {
             Some(port) => Cluster::join(port, roles, metadata.clone(), keeper.clone(), config.patience, &mut tasks).await?,
             None => Cluster::default(),
         };
-        let views = Views::new(config.view, metadata.clone(), reads, live.clone());
+        let views = Views::with_cache(config.view, metadata.clone(), reads, cache, live.clone());
         let (models, problems, counters, patience) = (Arc::default(), Problems::default(), Arc::default(), config.patience);
         let rivals = Rivals::new(problems.clone());
         let shared = Shared { store, storage, metadata, keeper, cluster, live, views, models, problems, rivals, counters, usage, patience, clock };
@@ -316,6 +329,9 @@ impl Indexer {
         let mut families = Families::new(PREFIX);
         row_families(&mut families, &shared.metadata.manifest(), shared.clock.now_ms());
         memory_families(&mut families, &shared.views.held());
+        if let Some(cache) = shared.views.packs().disk_cache() {
+            cache.families(&mut families);
+        }
         families.gauge(
             "problems",
             "Problems in the background that are not over; siltstone status names them.",

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 
 mod answers;
+mod cold;
 mod damaged_indexes;
 mod damaged_manifests;
 mod dropped;

@@ -8,7 +8,7 @@ use crate::{NodeConfig, NodeEnd, NodeError, NodeParts, Roles};
 use siltstone_core::Clock;
 use siltstone_disk::create_dir_durable;
 use siltstone_indexer::cluster::PeerPort;
-use siltstone_indexer::{Indexer, IndexerConfig};
+use siltstone_indexer::{CacheDirectory, Indexer, IndexerConfig};
 use siltstone_metadata_publish::{OwnerError, claim_first, fresh_incarnation};
 use siltstone_metadata_remote::RemoteMetadata;
 use siltstone_raft::{Blocking, MetadataNode, NoPeers, NodeParts as MemberParts};
@@ -49,6 +49,8 @@ impl Node {
         if matches!(store_config, ObjectStoreConfig::Directory { .. }) {
             indexer_config.storage.answer_ms_max = indexer_config.storage.answer_ms_max.max(DISK_ANSWER_MS_MAX);
         }
+        let is_remote = matches!(store_config, ObjectStoreConfig::S3 { .. });
+        let cache = is_remote.then(|| CacheDirectory { disk: disk.clone(), path: config.data.join("cache") });
         // A process with a group inside has nobody to wait for.
         let limit = config.group.as_ref().map_or(0, |_| config.group_ready_ms_max);
         let mut waiting = Waiting::new(Duration::from_millis(limit), on_wait);
@@ -77,8 +79,11 @@ impl Node {
             }
         };
         let is_passing = |error: &NodeError| error.kind().is_retryable();
-        let begun =
-            waiting.tried(is_passing, || Self::begin(config.peers.clone(), config.roles, indexer_config, &group, store.clone(), clock.clone())).await;
+        let begun = waiting
+            .tried(is_passing, || {
+                Self::begin(config.peers.clone(), cache.clone(), config.roles, indexer_config, &group, store.clone(), clock.clone())
+            })
+            .await;
         match begun {
             Ok(indexer) => {
                 let watched = match &group {
@@ -96,6 +101,7 @@ impl Node {
 
     async fn begin(
         peers: Option<PeerPort>,
+        cache: Option<CacheDirectory>,
         roles: Roles,
         config: IndexerConfig,
         group: &Group,
@@ -111,7 +117,7 @@ impl Node {
         })?;
         // Before the indexer begins new epochs, which the lost ones would be taken for.
         let unknown = unknown::lost(store.as_ref(), metadata.as_ref()).await?;
-        let indexer = Indexer::start_with_peers(peers, roles, config, store, metadata, clock).await?;
+        let indexer = Indexer::start_with_peers(peers, cache, roles, config, store, metadata, clock).await?;
         if let Some(key) = unknown {
             indexer.problems().note_lasting(&unknown::message(&key));
         }

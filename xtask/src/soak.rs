@@ -64,6 +64,13 @@ const SOAKS: &[Soak] = &[
         variable: ("SILTSTONE_SMALL_SECONDS", "60"),
     },
     Soak {
+        name: "s3-outage",
+        about: "a server that is written to and asked while S3 is gone, twice for so many seconds",
+        what: What::Test,
+        arguments: &["--package", "siltstone", "--test", "integration", "s3_faults::", "--", "--nocapture"],
+        variable: ("SILTSTONE_OUTAGE_SECONDS", "30"),
+    },
+    Soak {
         name: "real",
         about: "every test of real lines, on all of them: they lie beside the repository, or where SILTSTONE_SHARED says",
         what: What::Test,

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 #[derive(Args, Debug, Clone)]
 pub(crate) struct DevArgs {
-    /// Where everything is kept. Made if it does not exist. With --group and --store: only this process's lock.
+    /// Where everything is kept. Made if it does not exist. With --group and --store: only this process's lock and cache.
     #[arg(long, env = "SILTSTONE_DATA", value_name = "DIR")]
     pub data: PathBuf,
     /// Follows a metadata group of its own processes (siltstone metadata serve) instead of having one inside: HOST:PORT of its members, several with
@@ -39,7 +39,7 @@ impl DevArgs {
 
 #[derive(Args, Debug, Clone)]
 pub(crate) struct IndexerArgs {
-    /// A directory of this process alone, for its lock. Made if it does not exist.
+    /// A directory of this process alone, for its lock and its cache. Made if it does not exist.
     #[arg(long, env = "SILTSTONE_DATA", value_name = "DIR")]
     pub data: PathBuf,
     /// The metadata group that it works under (siltstone metadata serve): HOST:PORT of its members, several with commas. Any that lives will do.
@@ -93,6 +93,9 @@ pub(crate) struct PortArgs {
     /// The memory that this process may take, as 2GiB. Left out: the limit of its container, or the machine's memory.
     #[arg(long, env = "SILTSTONE_MEMORY", value_name = "BYTES", value_parser = siltstone_node::parse_bytes)]
     pub memory: Option<u64>,
+    /// The size of the disk cache in DIR/cache, as 20GiB; 0 for none. Only a store on S3 has one. Left out: 1GiB.
+    #[arg(long, env = "SILTSTONE_CACHE_BYTES", value_name = "BYTES", value_parser = siltstone_node::parse_bytes)]
+    pub cache_bytes: Option<u64>,
     /// A JSON file of tokens and what each may do. Needed for any address that is not loopback.
     #[arg(long, env = "SILTSTONE_TOKENS", value_name = "FILE")]
     pub tokens: Option<PathBuf>,
@@ -120,6 +123,7 @@ impl Default for PortArgs {
             advertise_host: None,
             peer_name: None,
             memory: None,
+            cache_bytes: None,
             tokens: None,
             access: None,
             serve_cert: None,
@@ -165,6 +169,9 @@ pub(crate) struct TuningArgs {
     /// The time between two rounds of garbage collection; each of them lists the store.
     #[arg(long, hide = true, value_name = "MS")]
     pub gc_round_ms: Option<u64>,
+    /// An object store that has not answered a small request after so long is taken to be gone.
+    #[arg(long, hide = true, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=3_600_000))]
+    pub store_answer_ms_max: Option<u64>,
     /// A metadata group that does not answer is waited for so long.
     #[arg(long, hide = true, value_name = "MS")]
     pub group_patience_ms: Option<u64>,

@@ -44,8 +44,9 @@ fn peers(ports: &PortArgs, tls: &TlsArgs) -> PeerConfig {
     PeerConfig { listen: ports.listen_peers.unwrap_or(PeerConfig::default().listen), advertise_host: ports.advertise_host.clone(), tls }
 }
 
-/// A configuration for the memory that there is.
-pub(super) fn fitted(node: NodeConfig, ports: &PortArgs) -> NodeConfig {
+/// A configuration for the memory and the disk that there are.
+pub(super) fn fitted(mut node: NodeConfig, ports: &PortArgs) -> NodeConfig {
+    node.indexer.cache.bytes_max = ports.cache_bytes.unwrap_or(node.indexer.cache.bytes_max);
     match ports.memory.or_else(siltstone_node::memory_limit) {
         Some(bytes) => node.within(bytes),
         None => node,
@@ -74,6 +75,7 @@ pub(super) fn tuned(mut config: NodeConfig, tuning: &TuningArgs) -> NodeConfig {
     set(&mut indexer.seal.wait_ms_max, tuning.seal_wait_ms_max);
     set(&mut indexer.merge.fan_in, tuning.merge_fan_in);
     set(&mut indexer.merge.rebuild_chunks_max, tuning.rebuild_chunks_max);
+    set(&mut indexer.storage.answer_ms_max, tuning.store_answer_ms_max);
     set(&mut indexer.gc.keep_ms, tuning.gc_keep_ms);
     set(&mut indexer.gc.round_ms, tuning.gc_round_ms);
     set(&mut indexer.gc.rounds_per_list, tuning.gc_round_ms.map(|_| 1));

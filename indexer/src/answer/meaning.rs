@@ -118,11 +118,8 @@ impl Answers {
         let Some(record) = record.cloned() else { return Ok(None) };
         let (models, text, model) = (self.models.clone(), query_text(&meaning.text), record.id.clone());
         let embedded = usage::spawn_blocking(move || models.get(&record)?.embed(&[&text]).map_err(Into::into));
+        let sets = self.views.pattern_vectors_by_namespace(view, &model).await?;
         let vector = embedded.await.map_err(|_| AnswerError::Thread { what: "rank by meaning" })?.map_err(AnswerError::Model)?;
-        let mut sets = Vec::with_capacity(view.namespaces.len());
-        for namespace in &view.namespaces {
-            sets.push(self.views.pattern_vectors(view, namespace, &model).await?);
-        }
         Ok(Some(Near { model, outcome: Outcome::of(&meaning.text), vector: QueryVector::new(&vector), sets, words: Expr::All, is_collapsed }))
     }
 }

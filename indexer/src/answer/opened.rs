@@ -66,7 +66,9 @@ impl OpenedView {
 
     /// The first rows of an order by time, or those that go on behind a row.
     pub(crate) fn find(&self, filter: &RowFilter, order: Order, limit: usize, after: Option<Position>) -> Result<Vec<Hit>, QueryError> {
-        query::find(&self.view.namespaces, filter, order, limit, after.map(|last| Given { rows: 0, last }))
+        let hits = query::find(&self.view.namespaces, filter, order, limit, after.map(|last| Given { rows: 0, last }))?;
+        query::prefetch(&self.view.namespaces, &hits);
+        Ok(hits)
     }
 
     /// Whoever looks at rows in parts has room for each of them.

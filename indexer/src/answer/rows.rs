@@ -162,6 +162,7 @@ struct RowReader {
 
 impl RowReader {
     fn new(view: View, hits: Vec<Hit>, with_entry_vectors: bool) -> Self {
+        query::prefetch(&view.namespaces, &hits);
         Self { view, hits: hits.into_iter(), held: None, with_entry_vectors }
     }
 

@@ -11,6 +11,7 @@ mod histogram;
 mod near;
 mod nearest;
 mod patterns;
+mod prefetch;
 mod search;
 mod step;
 
@@ -23,6 +24,7 @@ pub use histogram::{Histogram, histogram};
 pub use near::{Near, NearRows, Ranks, search_near};
 pub use nearest::nearest_patterns;
 pub use patterns::{FoundPattern, Patterns, patterns};
+pub use prefetch::prefetch;
 pub use search::{FoundRow, Given, Hit, Order, find, load_entry_vectors, rows_of, search};
 pub use step::choose_step_ns;
 

@@ -4,8 +4,12 @@
 //! (a full disk, a wrong key), or asks to slow down, is not: each write shows by itself whether that still holds. What is deliberately not here: what
 //! becomes of batches meanwhile (`ingest`).
 
+mod cache;
 mod reads;
 
+pub use cache::{CacheConfig, CacheDirectory};
+
+pub(crate) use cache::DiskCache;
 pub(crate) use reads::ReadStore;
 
 use bytes::Bytes;

@@ -1,8 +1,9 @@
 //! Sealed chunks of one namespace: where a segment gets the columns that it does not hold.
 
-use super::ViewError;
 use super::packs::{ChunkVectors, PackedChunk, Packs};
 use super::vector_indexes::{OpenedIndex, VectorIndexes};
+use super::{NamespaceView, ViewError};
+use crate::usage::WorkContext;
 use bytes::Bytes;
 use rustc_hash::FxHashMap;
 use siltstone_core::{ChunkId, ErrorKind};
@@ -25,7 +26,9 @@ pub(super) struct Chunks {
 }
 
 impl Chunks {
+    /// Begins to read the newest packs ahead.
     pub(super) fn new(packs: Arc<Packs>, indexes: Arc<VectorIndexes>, manifest: Manifest, namespace: Arc<NamespaceManifest>) -> Self {
+        packs.read_ahead(&manifest, &namespace);
         Self { packs, indexes, manifest, namespace, runtime: tokio::runtime::Handle::current(), places: OnceLock::new() }
     }
 
@@ -97,6 +100,17 @@ impl Chunks {
             start = end;
         }
         Ok(slices)
+    }
+}
+
+impl NamespaceView {
+    /// Begins to fetch a sealed chunk whose rows will be read. What fails here fails again for the reader, who is told.
+    pub(crate) fn prefetch(&self, chunk: ChunkId) {
+        let chunks = self.chunks().clone();
+        if chunks.place_of(chunk).is_ok_and(|at| chunks.packs.is_worth_prefetching(at)) {
+            let prefetch = async move { chunks.packs.prefetch(&chunks.manifest, chunks.place_of(chunk)?).await };
+            self.chunks().runtime.spawn(WorkContext::current().detached().scope(prefetch));
+        }
     }
 }
 

@@ -13,6 +13,7 @@ mod namespace;
 mod packs;
 mod pattern_vectors;
 mod pins;
+mod read_ahead;
 mod segments;
 mod vector_indexes;
 
@@ -27,6 +28,9 @@ pub(crate) use pattern_vectors::VectorSets;
 pub(crate) use segments::Segments;
 pub(crate) use vector_indexes::{OpenedIndex, VectorIndexes};
 
+use crate::storage::DiskCache;
+use futures::future::try_join_all;
+use futures::stream::{self, StreamExt, TryStreamExt};
 use pins::{PinId, Pinned, Pins};
 use siltstone_core::{CommitToken, ModelId};
 use siltstone_format::manifest::{Manifest, NamespaceManifest};
@@ -34,6 +38,9 @@ use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_store::ObjectStore;
 use std::sync::Arc;
 use std::time::Duration;
+
+/// Namespaces of one view that are read side by side.
+const NAMESPACES_AT_ONCE: usize = 32;
 
 /// How much memory views may keep.
 #[derive(Clone, Copy, Debug)]
@@ -121,10 +128,22 @@ impl Views {
     /// Views over a store.
     #[must_use]
     pub fn new(config: ViewConfig, metadata: Arc<dyn MetadataClient>, store: Arc<dyn ObjectStore>, live: Arc<LiveRows>) -> Self {
+        Self::with_cache(config, metadata, store, None, live)
+    }
+
+    /// Views that read through the store's disk cache, where it has one.
+    pub(crate) fn with_cache(
+        config: ViewConfig,
+        metadata: Arc<dyn MetadataClient>,
+        store: Arc<dyn ObjectStore>,
+        cache: Option<DiskCache>,
+        live: Arc<LiveRows>,
+    ) -> Self {
+        let store = cache.clone().map_or(store, |cache| Arc::new(cache));
         let segments = Arc::new(Segments::new(store.clone(), config.segment_bytes_max));
         let vector_sets = Arc::new(VectorSets::new(store.clone(), config.vector_set_bytes_max));
         let indexes = Arc::new(VectorIndexes::new(store.clone(), config.index_bytes_max));
-        let packs = Arc::new(Packs::new(store, config.chunk_bytes_max));
+        let packs = Arc::new(Packs::new(store, cache, config.chunk_bytes_max));
         let pins = Arc::new(Pins::new(config.query_bytes_max, config.answer_bytes_max));
         Self { inner: Arc::new(Inner { config, metadata, segments, packs, vector_sets, indexes, live, pins }) }
     }
@@ -154,10 +173,8 @@ impl Views {
             }
         }
         let pinned = self.pin(&known).await?;
-        let mut namespaces = Vec::with_capacity(known.len());
-        for namespace in known {
-            namespaces.push(self.open_namespace(manifest, namespace, pinned.clone()).await?);
-        }
+        let opening: Vec<_> = known.into_iter().map(|namespace| self.open_namespace(manifest, namespace, pinned.clone())).collect();
+        let namespaces = self.side_by_side(opening).await?;
         Ok(View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown })
     }
 
@@ -208,11 +225,19 @@ impl Views {
     /// # Errors
     /// [`ViewError`]
     pub async fn pattern_vectors(&self, view: &View, namespace: &NamespaceView, model: &ModelId) -> Result<Vec<VectorSet>, ViewError> {
-        let mut sets = Vec::new();
-        for record in namespace.manifest().vectors.values().filter(|record| record.model == *model) {
-            sets.push(self.inner.vector_sets.open_named(&view.manifest, record).await?);
-        }
-        Ok(sets)
+        let records = namespace.manifest().vectors.values().filter(|record| record.model == *model);
+        let opening: Vec<_> = records.map(|record| self.inner.vector_sets.open_named(&view.manifest, record)).collect();
+        try_join_all(opening).await
+    }
+
+    /// The same for all namespaces of a view, in their order.
+    pub(crate) async fn pattern_vectors_by_namespace(&self, view: &View, model: &ModelId) -> Result<Vec<Vec<VectorSet>>, ViewError> {
+        self.side_by_side(view.namespaces.iter().map(|namespace| self.pattern_vectors(view, namespace, model)).collect()).await
+    }
+
+    /// Runs a read for each namespace.
+    async fn side_by_side<T>(&self, reads: Vec<impl Future<Output = Result<T, ViewError>>>) -> Result<Vec<T>, ViewError> {
+        stream::iter(reads).buffered(NAMESPACES_AT_ONCE).try_collect().await.inspect_err(|error| self.inner.packs.forget_damaged(error))
     }
 
     pub(crate) fn vector_sets(&self) -> &Arc<VectorSets> {

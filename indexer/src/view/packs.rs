@@ -2,12 +2,14 @@
 //!
 //! What is deliberately not here: where a chunk lies (the manifest), and blocking (`chunks`).
 
+use super::read_ahead::ReadAhead;
 use super::{Held, LiveRows, ViewError};
 use crate::keys;
+use crate::storage::DiskCache;
 use quick_cache::{Weighter, sync::Cache};
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId, PackId};
 use siltstone_format::batch::decode_slice;
-use siltstone_format::manifest::{CheckedRange, Manifest, PackRecord, SliceRef};
+use siltstone_format::manifest::{ByteRange, CheckedRange, Manifest, NamespaceManifest, PackRecord, SliceRef};
 use siltstone_format::pack::{ChunkEntry, Column, PackPatterns, PackReader};
 use siltstone_format::{DecodeError, Rows, VectorColumn};
 use siltstone_segment::{ChunkField, ChunkRows, FieldColumn};
@@ -82,6 +84,8 @@ impl Weighter<ChunkPlace, ChunkVectors> for Weights {
 /// Reads packs and batches.
 pub(crate) struct Packs {
     store: Arc<dyn ObjectStore>,
+    disk_cache: Option<DiskCache>,
+    read_ahead: ReadAhead,
     packs: Cache<PackId, Arc<OpenedPack>, Weights>,
     rows: Cache<ChunkPlace, ChunkRows, Weights>,
     times: Cache<ChunkPlace, Arc<[i64]>, Weights>,
@@ -102,9 +106,11 @@ const TIMES_SHARE: u64 = 4;
 const FIELDS_SHARE: u64 = 4;
 
 impl Packs {
-    pub(super) fn new(store: Arc<dyn ObjectStore>, bytes_max: u64) -> Self {
+    pub(super) fn new(store: Arc<dyn ObjectStore>, disk_cache: Option<DiskCache>, bytes_max: u64) -> Self {
         Self {
             store,
+            disk_cache,
+            read_ahead: ReadAhead::new(),
             packs: Cache::with_weighter(CHUNKS_EXPECTED, bytes_max / PACK_SHARE, Weights),
             rows: Cache::with_weighter(CHUNKS_EXPECTED, bytes_max, Weights),
             vectors: Cache::with_weighter(CHUNKS_EXPECTED, bytes_max, Weights),
@@ -118,6 +124,40 @@ impl Packs {
         let Self { packs, rows, times, fields, vectors, .. } = self;
         let bytes = packs.weight() + rows.weight() + times.weight() + fields.weight() + vectors.weight();
         Held::of(bytes, packs.capacity() + rows.capacity() + times.capacity() + fields.capacity() + vectors.capacity())
+    }
+
+    pub(crate) const fn disk_cache(&self) -> Option<&DiskCache> {
+        self.disk_cache.as_ref()
+    }
+
+    /// Begins to read a namespace's newest packs into the disk cache.
+    pub(super) fn read_ahead(&self, manifest: &Manifest, namespace: &NamespaceManifest) {
+        if let Some(cache) = &self.disk_cache {
+            self.read_ahead.begin(cache, manifest, namespace);
+        }
+    }
+
+    /// Whether [`prefetch`](Self::prefetch) could be of use.
+    pub(super) fn is_worth_prefetching(&self, at: PackedChunk<'_>) -> bool {
+        self.disk_cache.is_some() && !self.rows.contains_key(&at.place())
+    }
+
+    /// Begins to read a chunk into the disk cache. It is not decoded: the chunks of a long answer would push each other out of memory.
+    pub(super) async fn prefetch(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<(), ViewError> {
+        let Some(cache) = &self.disk_cache else { return Ok(()) };
+        let opened = self.open(manifest, at).await?;
+        let (pack, chunk) = (at.pack.range, entry_of(&opened, at.chunk)?.range_without_vectors());
+        cache.prefetch(&opened.key, &(pack.offset..pack.end()), &(chunk.offset..chunk.end()));
+        Ok(())
+    }
+
+    /// Drops an object from the disk cache if an error tells of damage in it.
+    pub(super) fn forget_damaged(&self, error: &ViewError) {
+        if let Some(cache) = &self.disk_cache
+            && let ViewError::Corrupt { key, .. } | ViewError::Segment { key, .. } | ViewError::VectorSet { key, .. } = error
+        {
+            cache.forget(key);
+        }
     }
 
     /// All rows of a chunk of a pack; of their vectors the fields alone.
@@ -145,12 +185,12 @@ impl Packs {
         let opened = self.open(manifest, at).await?;
         let entry = entry_of(&opened, at.chunk)?;
         let range = if with_vectors { entry.range_of_all() } else { entry.range_without_vectors() };
-        let bytes = self.read(&opened.key, || format!("chunk {}", at.chunk), range.offset..range.end()).await?;
+        let bytes = self.read(&opened.key, at.pack.range, || format!("chunk {}", at.chunk), range.offset..range.end()).await?;
         let rows = match with_vectors {
             true => opened.reader.decode_rows(entry, &opened.patterns, &bytes),
             false => opened.reader.decode_rows_without_vectors(entry, &opened.patterns, &bytes),
         };
-        let rows = rows.map_err(corrupt(&opened.key, || format!("chunk {}", at.chunk)))?;
+        let rows = rows.map_err(self.corrupt(&opened.key, || format!("chunk {}", at.chunk)))?;
         Ok(ChunkRows { offsets: offsets_of(entry, rows.len()), rows: Arc::new(rows) })
     }
 
@@ -175,8 +215,8 @@ impl Packs {
         }
         let what = || format!("vectors of chunk {}", at.chunk);
         let range = entry.range_of_vectors();
-        let bytes = self.read(&opened.key, what, range.offset..range.end()).await?;
-        Ok(opened.reader.decode_vectors(entry, &bytes).map_err(corrupt(&opened.key, what))?.into())
+        let bytes = self.read(&opened.key, at.pack.range, what, range.offset..range.end()).await?;
+        Ok(opened.reader.decode_vectors(entry, &bytes).map_err(self.corrupt(&opened.key, what))?.into())
     }
 
     /// The offsets of the rows of a chunk of a pack, row by row.
@@ -202,8 +242,8 @@ impl Packs {
             let entry = entry_of(&opened, at.chunk)?;
             let what = || format!("timestamps of chunk {}", at.chunk);
             let range = entry.range(Column::Meta);
-            let bytes = self.read(&opened.key, what, bytes_of(range)).await?;
-            let times = opened.reader.decode_timestamps(entry, &bytes).map_err(corrupt(&opened.key, what))?;
+            let bytes = self.read(&opened.key, at.pack.range, what, bytes_of(range)).await?;
+            let times = opened.reader.decode_timestamps(entry, &bytes).map_err(self.corrupt(&opened.key, what))?;
             Ok(times.into())
         };
         self.times.get_or_insert_async(&at.place(), read).await
@@ -216,8 +256,8 @@ impl Packs {
             let entry = entry_of(&opened, at.chunk)?;
             let what = || format!("bodies of chunk {}", at.chunk);
             let range = entry.range(Column::Body);
-            let bytes = self.read(&opened.key, what, bytes_of(range)).await?;
-            let variables = opened.reader.decode_slots(entry, &opened.patterns, &bytes, &field.slots()).map_err(corrupt(&opened.key, what))?;
+            let bytes = self.read(&opened.key, at.pack.range, what, bytes_of(range)).await?;
+            let variables = opened.reader.decode_slots(entry, &opened.patterns, &bytes, &field.slots()).map_err(self.corrupt(&opened.key, what))?;
             Ok(Arc::new(field.column(&variables)))
         };
         self.fields.get_or_insert_async(&(at.place(), Arc::clone(field.name())), read).await
@@ -238,8 +278,8 @@ impl Packs {
         let what = || format!("a slice of batch {}", slice.batch);
         let read = async {
             let key = key()?;
-            let bytes = self.read(&key, what, bytes_of(slice.range)).await?;
-            Ok::<_, ViewError>(Arc::new(decode_slice(&bytes, &slice.range).map_err(corrupt(&key, what))?))
+            let bytes = self.read(&key, slice.range.range(), what, bytes_of(slice.range)).await?;
+            Ok::<_, ViewError>(Arc::new(decode_slice(&bytes, &slice.range).map_err(self.corrupt(&key, what))?))
         };
         let rows = live.get_or_read(slice.batch, slice.range.offset, read).await?;
         let (first_offset, found) = (slice.first_offset, rows.len());
@@ -264,22 +304,38 @@ impl Packs {
         let object = manifest.objects.get(&pack.object).ok_or(ViewError::UnknownObject { pack: pack.id })?;
         let key = keys::of_object(manifest, object.record.epoch, pack.object);
         let what = || format!("the footer of pack {}", pack.id);
-        let bytes = self.read(&key, what, bytes_of(pack.footer)).await?;
-        let reader = PackReader::open(&bytes, &pack.footer, &pack.range).map_err(corrupt(&key, what))?;
+        let bytes = self.read(&key, pack.range, what, bytes_of(pack.footer)).await?;
+        let reader = PackReader::open(&bytes, &pack.footer, &pack.range).map_err(self.corrupt(&key, what))?;
         let what = || format!("the patterns of pack {}", pack.id);
         let at = reader.patterns_range();
-        let patterns = self.read(&key, what, bytes_of(at)).await?;
-        let patterns = reader.decode_patterns(&patterns).map_err(corrupt(&key, what))?;
+        let patterns = self.read(&key, pack.range, what, bytes_of(at)).await?;
+        let patterns = reader.decode_patterns(&patterns).map_err(self.corrupt(&key, what))?;
         // Patterns are kept decoded: a few times what they are compressed.
         let bytes = bytes.len() as u64 * 4 + u64::from(at.len) * 8 + 256;
         Ok(Arc::new(OpenedPack { key, reader, patterns, bytes }))
     }
 
-    async fn read<F>(&self, key: &ObjectKey, what: F, range: Range<u64>) -> Result<bytes::Bytes, ViewError>
+    /// Reads a range of `part`, which is a pack or a slice.
+    async fn read<F>(&self, key: &ObjectKey, part: ByteRange, what: F, range: Range<u64>) -> Result<bytes::Bytes, ViewError>
     where
         F: FnOnce() -> String,
     {
-        self.store.get_range(key, range).await.map_err(|source| ViewError::Store { what: what(), source })
+        let bytes = match &self.disk_cache {
+            Some(cache) => cache.read(key, &(part.offset..part.end()), range).await,
+            None => self.store.get_range(key, range).await,
+        };
+        bytes.map_err(|source| ViewError::Store { what: what(), source })
+    }
+
+    fn corrupt<F>(&self, key: &ObjectKey, what: F) -> impl FnOnce(DecodeError) -> ViewError
+    where
+        F: FnOnce() -> String,
+    {
+        move |source| {
+            let error = ViewError::Corrupt { what: what(), key: key.to_string(), source };
+            self.forget_damaged(&error);
+            error
+        }
     }
 }
 
@@ -298,11 +354,4 @@ fn entry_of(opened: &OpenedPack, chunk: ChunkId) -> Result<&ChunkEntry, ViewErro
 
 fn offsets_of(entry: &ChunkEntry, rows: usize) -> Arc<[u16]> {
     (0..rows).filter_map(|row| entry.offset_of(row)).filter_map(|offset| u16::try_from(offset).ok()).collect()
-}
-
-fn corrupt<F>(key: &ObjectKey, what: F) -> impl FnOnce(DecodeError) -> ViewError
-where
-    F: FnOnce() -> String,
-{
-    move |source| ViewError::Corrupt { what: what(), key: key.to_string(), source }
 }

@@ -113,9 +113,8 @@ impl VectorIndexes {
                 OpenStep::Done(index) => break index,
                 OpenStep::Fetch(ranges) => {
                     fetched.clear();
-                    for range in &ranges {
-                        fetched.push(self.fetch_of(record, &key, range).await?);
-                    }
+                    let reads: Vec<_> = ranges.iter().map(|range| self.fetch_of(record, &key, range)).collect();
+                    fetched = futures::future::try_join_all(reads).await?;
                 }
             }
         };

@@ -1,6 +1,6 @@
 //! What memory is taken for, as parts of all there is. Pure.
 
-use siltstone_indexer::{IndexerConfig, Role, Roles};
+use siltstone_indexer::{CacheConfig, IndexerConfig, Role, Roles};
 
 /// The program itself, its threads and connections, what is known of the metadata group, and the built-in model.
 const RESERVED_BYTES: u64 = 80 << 20;
@@ -32,19 +32,22 @@ enum Use {
     Building,
     /// What queries hold beside all that is kept.
     Queries,
+    /// Blocks on their way to the disk cache, and its index.
+    DiskCache,
 }
 
 /// Each use, its share, and the roles that have it.
-const SHARES: [(Use, u64, &[Role]); 9] = [
+const SHARES: [(Use, u64, &[Role]); 10] = [
     (Use::Requests, 14, &[Role::Ingest]),
     (Use::Rows, 10, &[Role::Ingest]),
-    (Use::Live, 12, &[Role::Ingest, Role::Build, Role::Search, Role::Embed]),
-    (Use::Chunks, 10, &[Role::Build, Role::Search]),
-    (Use::Segments, 12, &[Role::Search]),
+    (Use::Live, 10, &[Role::Ingest, Role::Build, Role::Search, Role::Embed]),
+    (Use::Chunks, 9, &[Role::Build, Role::Search]),
+    (Use::Segments, 11, &[Role::Search]),
     (Use::Indexes, 8, &[Role::Build, Role::Search]),
-    (Use::VectorSets, 5, &[Role::Search, Role::Embed]),
+    (Use::VectorSets, 3, &[Role::Search, Role::Embed]),
     (Use::Building, 13, &[Role::Build, Role::Embed]),
     (Use::Queries, 16, &[Role::Search]),
+    (Use::DiskCache, 6, &[Role::Build, Role::Search, Role::Embed]),
 ];
 
 /// Shares of a process with some roles.
@@ -76,7 +79,7 @@ impl Shares {
 /// it is, and queries may have the rest.
 pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     let shares = Shares::new(roles, limit_bytes.max(LIMIT_BYTES_MIN));
-    let IndexerConfig { requests, ingest, seal, merge, index, embed, view, live, .. } = config;
+    let IndexerConfig { requests, ingest, seal, merge, index, embed, view, live, cache, .. } = config;
 
     // Questions are requests, too, but small ones.
     let room = shares.of(Use::Requests).max(MESSAGE_BYTES_MIN);
@@ -96,6 +99,9 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     lower(&mut view.index_bytes_max, shares.of(Use::Indexes));
     lower(&mut view.vector_set_bytes_max, shares.of(Use::VectorSets));
 
+    lower(&mut cache.transfer_bytes_max, shares.of(Use::DiskCache) * 4 / 5);
+    lower(&mut cache.files_max, shares.of(Use::DiskCache) / 5 / CACHE_FILE_BYTES);
+
     // Sealing, merging and indexing go on at once.
     let building = shares.of(Use::Building) / 3;
     if building < BUILDING_BYTES_MAX {
@@ -110,13 +116,22 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
         lower(&mut embed.commit_patterns_max, building / VECTOR_BYTES);
     }
 
-    let kept = [live.bytes_max, view.chunk_bytes_max * 5 / 2, view.segment_bytes_max, view.index_bytes_max, view.vector_set_bytes_max];
+    let kept =
+        [live.bytes_max, view.chunk_bytes_max * 5 / 2, view.segment_bytes_max, view.index_bytes_max, view.vector_set_bytes_max, cache_bytes(cache)];
     let taken = kept.iter().sum::<u64>() + requests.bytes_max as u64 + 2 * ingest.memory_bytes_max as u64 + 3 * building.min(BUILDING_BYTES_MAX);
     let queries = shares.of(Use::Queries).max(shares.bytes.saturating_sub(taken));
     // An answer stands in memory as entries, as a message and as bytes, and some are made at once.
     lower(&mut view.answer_bytes_max, queries / 5);
     lower(&mut view.query_bytes_max, queries);
 }
+
+/// The memory that the disk cache may take.
+const fn cache_bytes(cache: &CacheConfig) -> u64 {
+    cache.transfer_bytes_max + cache.files_max as u64 * CACHE_FILE_BYTES
+}
+
+/// What is known of a file of the disk cache: its object's key, its checksums and its place in the index.
+const CACHE_FILE_BYTES: u64 = 384;
 
 /// Requests of this size are taken in however little memory there is: collectors send such.
 const MESSAGE_BYTES_MIN: u64 = 8 << 20;
@@ -152,7 +167,11 @@ mod tests {
     fn sum(config: &IndexerConfig) -> u64 {
         let IndexerConfig { requests, ingest, seal, view, live, .. } = config;
         let kept = view.chunk_bytes_max * 5 / 2 + view.segment_bytes_max + view.index_bytes_max + view.vector_set_bytes_max + live.bytes_max;
-        kept + view.query_bytes_max + requests.bytes_max as u64 + 2 * ingest.memory_bytes_max as u64 + 3 * seal.body_bytes_max
+        kept + cache_bytes(&config.cache)
+            + view.query_bytes_max
+            + requests.bytes_max as u64
+            + 2 * ingest.memory_bytes_max as u64
+            + 3 * seal.body_bytes_max
     }
 
     #[test]

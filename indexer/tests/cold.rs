@@ -1,0 +1,205 @@
+//! What a process with an empty disk cache asks of the object store, and what stays in that cache.
+
+use crate::answers::{MONDAY_NS, SECOND_NS, reader};
+use async_trait::async_trait;
+use bytes::Bytes;
+use siltstone_core::{Entry, Incarnation, ManualClock};
+use siltstone_disk::{Disk, RealDisk};
+use siltstone_format::manifest::{Retention, retention_key};
+use siltstone_indexer::answer::{Answers, Ask};
+use siltstone_indexer::ingest::Arrival;
+use siltstone_indexer::query::{self, FoundRow, Order, RowFilter};
+use siltstone_indexer::{CacheDirectory, Indexer, IndexerConfig, Roles};
+use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
+use siltstone_metadata_local::LocalMetadata;
+use siltstone_query::{Expr, TimeRange};
+use siltstone_store::{ListPage, MemoryStore, ObjectKey, ObjectStore, StoreError};
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+const NAMESPACES: [&str; 3] = ["shop", "bank", "mail"];
+
+/// Of each namespace; one less than are merged.
+const PACKS: i64 = 7;
+
+/// Counts dependent round trips without a clock: a read is one deeper than the deepest that had ended when it began. Needs a runtime of one thread.
+struct RoundTrips {
+    store: Arc<MemoryStore>,
+    depth: AtomicU64,
+    reads: AtomicU64,
+}
+
+#[async_trait]
+impl ObjectStore for RoundTrips {
+    async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
+        let depth = self.depth.load(Ordering::SeqCst) + 1;
+        // Every task that can begin a read without this answer gets its turn.
+        for _ in 0..100 {
+            tokio::task::yield_now().await;
+        }
+        self.depth.fetch_max(depth, Ordering::SeqCst);
+        self.reads.fetch_add(1, Ordering::SeqCst);
+        self.store.get_range(key, range).await
+    }
+
+    async fn get(&self, key: &ObjectKey) -> Result<Bytes, StoreError> {
+        self.get_range(key, 0..self.store.head(key).await?).await
+    }
+
+    async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
+        self.store.put(key, bytes).await
+    }
+
+    async fn put_if_absent(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
+        self.store.put_if_absent(key, bytes).await
+    }
+
+    async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
+        self.store.head(key).await
+    }
+
+    async fn list(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, StoreError> {
+        self.store.list(prefix, after).await
+    }
+
+    async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
+        self.store.delete(key).await
+    }
+
+    fn place(&self) -> String {
+        self.store.place()
+    }
+}
+
+struct Bed {
+    clock: Arc<ManualClock>,
+    group: Arc<LocalMetadata>,
+    store: Arc<MemoryStore>,
+    /// Has no disk cache.
+    writer: Indexer,
+}
+
+/// A process that only searches.
+struct Searcher {
+    indexer: Indexer,
+    store: Arc<RoundTrips>,
+    directory: tempfile::TempDir,
+}
+
+impl Bed {
+    /// Namespaces whose packs share objects, with a rare line in each pack.
+    async fn start() -> Self {
+        let clock = Arc::new(ManualClock::at_ns(MONDAY_NS + 86_400 * SECOND_NS));
+        let (group, store) = (Arc::new(LocalMetadata::new(Incarnation(7), clock.clone())), Arc::new(MemoryStore::new()));
+        let mut config = IndexerConfig::default();
+        config.ingest.auto_create_namespaces = true;
+        config.ingest.writer.flush_interval_ms = 1;
+        let writer = Indexer::start(Roles::ALL, config, store.clone(), group.clone(), clock.clone()).await.unwrap();
+        for pack in 0..PACKS {
+            let entry = |namespace: &str, row: i64| {
+                let body = match row {
+                    7 => format!("connection refused{}", " again".repeat(pack as usize)),
+                    _ => format!("order {:x} placed", (pack * 1_000 + row).wrapping_mul(0x1e37_79b9_7f4a_7c15)),
+                };
+                let timestamp_ns = Some(MONDAY_NS + (pack * 1_000 + row) * SECOND_NS);
+                Arrival::from(Entry { namespace: namespace.to_owned(), body: body.into_bytes(), timestamp_ns, ..Entry::default() })
+            };
+            let entries: Vec<_> = NAMESPACES.into_iter().flat_map(|namespace| (0..200).map(move |row| entry(namespace, row))).collect();
+            writer.ingest().unwrap().write(&reader(None), None, entries).await.unwrap();
+            writer.settle().await.unwrap();
+        }
+        Self { clock, group, store, writer }
+    }
+
+    async fn searcher(&self, tune: impl FnOnce(&mut IndexerConfig)) -> Searcher {
+        let mut config = IndexerConfig::default();
+        // Packs and segments have several blocks, and rows and segments are never found in memory.
+        (config.cache.block_bytes, config.view.chunk_bytes_max, config.view.segment_bytes_max) = (1 << 10, 1, 1);
+        tune(&mut config);
+        let store = Arc::new(RoundTrips { store: self.store.clone(), depth: AtomicU64::new(0), reads: AtomicU64::new(0) });
+        let directory = tempfile::tempdir().unwrap();
+        let cache = Some(CacheDirectory { disk: Arc::new(RealDisk), path: directory.path().to_owned() });
+        let indexer =
+            Indexer::start_with_peers(None, cache, "search".parse().unwrap(), config, store.clone(), self.group.clone(), self.clock.clone());
+        Searcher { indexer: indexer.await.unwrap(), store, directory }
+    }
+
+    async fn search(&self, indexer: &Indexer, query: &str) -> Vec<FoundRow> {
+        let answers = Answers::new(indexer.views().clone(), indexer.models().clone(), self.clock.clone());
+        let ask = Ask { namespaces: NAMESPACES.map(str::to_owned).into(), query: query.to_owned(), ..Ask::default() };
+        answers.search(&reader(None), ask.into()).await.unwrap().found
+    }
+}
+
+impl Searcher {
+    fn round_trips(&self) -> u64 {
+        self.store.depth.load(Ordering::SeqCst)
+    }
+
+    fn reads(&self) -> u64 {
+        self.store.reads.load(Ordering::SeqCst)
+    }
+
+    fn cached_bytes(&self) -> u64 {
+        RealDisk.list_dir(self.directory.path()).unwrap().iter().map(|entry| entry.len).sum()
+    }
+}
+
+async fn until(what: &str, is_so: impl Fn() -> bool) {
+    let begun = Instant::now();
+    while !is_so() {
+        assert!(begun.elapsed() < Duration::from_secs(60), "in vain: {what}");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
+#[tokio::test]
+async fn a_cold_answer_takes_two_round_trips_at_most_and_a_warm_one_none() {
+    let bed = Bed::start().await;
+    for (query, round_trips_max) in [("refused", 1), ("", 1), ("near:\"cannot connect\"", 2), ("near:\"cannot connect\" refused", 2)] {
+        let (searcher, expected) = (bed.searcher(|_| ()).await, bed.search(&bed.writer, query).await);
+        assert!(expected.len() >= 20, "{query}");
+        assert_eq!(bed.search(&searcher.indexer, query).await, expected, "{query}");
+        assert!((1..=round_trips_max).contains(&searcher.round_trips()), "{query}: {}", searcher.round_trips());
+        let cold_reads = searcher.reads();
+        assert_eq!(bed.search(&searcher.indexer, query).await, expected, "{query}");
+        assert_eq!(searcher.reads(), cold_reads, "{query}");
+    }
+    let uncached = bed.searcher(|config| config.cache.bytes_max = 0).await;
+    bed.search(&uncached.indexer, "refused").await;
+    assert!(uncached.round_trips() > 20 && uncached.cached_bytes() == 0, "the count sees reads that wait for each other");
+}
+
+#[tokio::test]
+async fn rows_of_hits_that_were_found_elsewhere_are_fetched_side_by_side() {
+    let bed = Bed::start().await;
+    let names = NAMESPACES.map(str::to_owned);
+    let (view, filter) = (bed.writer.views().open(&names, None).await.unwrap(), RowFilter { expr: Expr::All, range: TimeRange::ALL });
+    let hits = tokio::task::spawn_blocking(move || query::find(&view.namespaces, &filter, Order::Newest, 10_000, None)).await.unwrap().unwrap();
+    let searcher = bed.searcher(|config| (config.cache.read_ahead_bytes_max, config.cache.block_bytes) = (0, 1 << 20)).await;
+    let view = searcher.indexer.views().open(&names, None).await.unwrap();
+    let (reads, round_trips) = (searcher.reads(), searcher.round_trips());
+    query::prefetch(&view.namespaces, &hits);
+    until("each pack is read", || searcher.reads() == reads + bed.group.manifest().totals.packs).await;
+    assert_eq!(searcher.round_trips(), round_trips + 1);
+}
+
+#[tokio::test]
+async fn bytes_of_expired_and_dropped_entries_leave_the_cache_of_another_process_and_their_neighbours_stay() {
+    let bed = Bed::start().await;
+    let searcher = bed.searcher(|config| config.gc.round_ms = 10).await;
+    let is_as_named = || {
+        let totals = bed.group.manifest().totals;
+        searcher.cached_bytes() == totals.pack_bytes + totals.segment_bytes
+    };
+    bed.search(&searcher.indexer, "refused").await;
+    until("all is cached", is_as_named).await;
+    let (bytes, reads) = (searcher.cached_bytes(), searcher.reads());
+    bed.group.put_setting(&retention_key(Some("shop")), Some(Retention::Hours(1).encode()), None).await.unwrap();
+    bed.group.drop_namespace("mail").await.unwrap();
+    bed.writer.settle().await.unwrap();
+    until("one namespace of three is left", || is_as_named() && searcher.cached_bytes() < bytes / 2).await;
+    assert_eq!((bed.search(&searcher.indexer, "refused").await.len(), searcher.reads()), (PACKS as usize, reads));
+}
