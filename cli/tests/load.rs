@@ -1,6 +1,7 @@
-//! `siltstone load` against a real server.
+//! `siltstone load` against real servers.
 
-use crate::support::{Server, text};
+use crate::support::indexers::Indexers;
+use crate::support::{Server, cli_with, text, wait_until};
 use serde_json::Value;
 
 #[test]
@@ -37,4 +38,26 @@ fn a_run_sends_what_it_says_and_ends_at_the_knee() {
         assert!(report["steps"].as_array().unwrap().len() == 2 && report["best"].is_null(), "{report}");
         assert!(missed.status.code() == Some(1) && text(&missed.stderr).contains(reason), "{missed:?}");
     }
+}
+
+#[test]
+fn no_request_fails_and_no_entry_is_doubled_while_one_of_three_servers_is_killed_and_one_is_paused() {
+    let (dir, mut indexers) = (tempfile::tempdir().unwrap(), Indexers::start(3, &[]));
+    let file = dir.path().join("lines").display().to_string();
+    std::fs::write(&file, "order placed\n").unwrap();
+    let servers = [0, 1, 2].map(|number| indexers[number].grpc.to_string()).join(",");
+    let count = |server: &Server| serde_json::from_str::<Value>(&server.ok(&["count", "-n", "shop", "-o", "json"])).unwrap()["count"].clone();
+    indexers[0].ok(&["import", &file, "--namespace", "shop"]);
+    wait_until("all know the namespace", || indexers.running().all(|number| count(&indexers[number]) == 1));
+    let load = std::thread::spawn(move || {
+        let flags = "load -n shop --steps 1 --step 3s --batch 2 --timeout 1m --p99 1m --write-p99 1m".split(' ');
+        cli_with(&flags.chain(["--server", &servers, "--reads", &file, "--writes", &file]).collect::<Vec<_>>(), None, None)
+    });
+    wait_until("the load has begun", || count(&indexers[2]) != 1);
+    indexers.kill(0);
+    indexers.signal(1, "STOP");
+    let ended = load.join().unwrap();
+    println!("{}", text(&ended.stdout));
+    assert!(ended.status.success(), "{}", text(&ended.stderr));
+    wait_until("every entry is there once", || count(&indexers[2]) == 1 + 30 * 2);
 }

@@ -13,6 +13,7 @@ mod group;
 mod growing;
 mod index_kills;
 mod kill;
+mod limits;
 mod load;
 mod log_shards;
 mod meaning;

@@ -10,6 +10,7 @@ use crate::merge::{Merger, Rebuilder};
 use crate::node::{IndexerConfig, IndexerError, Shared};
 use crate::roles::Role;
 use crate::seal::Sealer;
+use crate::usage::{Usage, WorkKind};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
@@ -32,7 +33,7 @@ impl Build {
         let job = |name| shared.job(Role::Build, name);
         let (seal_job, merge_job, gc_job) = (job("seal").await?, job("merge").await?, job("gc").await?);
         let (index_job, expire_job) = (job("index").await?, job("expire").await?);
-        let Shared { views, store, live, problems, clock, .. } = shared;
+        let Shared { views, store, live, problems, clock, usage, .. } = shared;
         let sealer = Arc::new(Sealer::new(config.seal, seal_job, store.clone(), views.packs().clone(), live.clone()));
         let (packs, segments) = (views.packs().clone(), views.segments().clone());
         let rebuilder = Arc::new(Rebuilder::new(config.merge.rebuild_chunks_max, merge_job.clone(), store.clone(), packs, segments));
@@ -41,12 +42,12 @@ impl Build {
         let (packs, indexes) = (views.packs().clone(), views.vector_indexes().clone());
         let vector_indexer = Arc::new(VectorIndexer::new(config.index, index_job, store.clone(), packs, indexes));
         let collector = Arc::new(GarbageCollector::new(config.gc, gc_job, store.clone(), clock.clone()));
-        tasks.spawn(sealer.clone().run(problems.clone()));
-        tasks.spawn(merger.clone().run(problems.clone()));
-        tasks.spawn(rebuilder.clone().run(problems.clone()));
-        tasks.spawn(expirer.clone().run(problems.clone()));
-        tasks.spawn(vector_indexer.clone().run(problems.clone()));
-        tasks.spawn(collector.clone().run(problems.clone()));
+        tasks.spawn(usage.background(WorkKind::Seal).scope(sealer.clone().run(problems.clone())));
+        tasks.spawn(usage.background(WorkKind::Merge).scope(merger.clone().run(problems.clone())));
+        tasks.spawn(usage.background(WorkKind::Merge).scope(rebuilder.clone().run(problems.clone())));
+        tasks.spawn(usage.background(WorkKind::Expire).scope(expirer.clone().run(problems.clone())));
+        tasks.spawn(usage.background(WorkKind::Index).scope(vector_indexer.clone().run(problems.clone())));
+        tasks.spawn(usage.background(WorkKind::Gc).scope(collector.clone().run(problems.clone())));
         Ok(Self { sealer, merger, rebuilder, expirer, vector_indexer, collector })
     }
 
@@ -54,12 +55,12 @@ impl Build {
     ///
     /// # Errors
     /// [`IndexerError`]
-    pub(crate) async fn settle(&self, assignment: &Assignment) -> Result<(), IndexerError> {
-        self.sealer.seal_all(assignment).await?;
-        self.expirer.expire_all(assignment).await?;
-        self.rebuilder.rebuild_all(assignment).await?;
-        self.merger.merge_all(assignment).await?;
-        self.vector_indexer.index_all(assignment).await?;
+    pub(crate) async fn settle(&self, assignment: &Assignment, usage: &Usage) -> Result<(), IndexerError> {
+        usage.background(WorkKind::Seal).scope(self.sealer.seal_all(assignment)).await?;
+        usage.background(WorkKind::Expire).scope(self.expirer.expire_all(assignment)).await?;
+        usage.background(WorkKind::Merge).scope(self.rebuilder.rebuild_all(assignment)).await?;
+        usage.background(WorkKind::Merge).scope(self.merger.merge_all(assignment)).await?;
+        usage.background(WorkKind::Index).scope(self.vector_indexer.index_all(assignment)).await?;
         Ok(())
     }
 }

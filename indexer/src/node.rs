@@ -19,7 +19,7 @@ use crate::roles::{Role, RoleError, Roles};
 use crate::seal::{SealConfig, SealError};
 use crate::settle::Settler;
 use crate::storage::{CacheConfig, CacheDirectory, DiskCache, Questions, ReadStore, StorageConfig, StorageHealth};
-use crate::usage::{Usage, UsageConfig};
+use crate::usage::{Usage, UsageConfig, WorkKind};
 use crate::view::{LiveRows, ViewConfig, Views};
 use futures::future::BoxFuture;
 use siltstone_core::{Clock, CommitToken, ErrorKind, ModelId, NamespaceId};
@@ -180,7 +180,7 @@ impl Shared {
         let sources =
             EmbedSources { packs: views.packs().clone(), segments: views.segments().clone(), vector_sets: views.vector_sets().clone(), live };
         let embedder = Arc::new(EmbedJob::new(config, self.job(Role::Embed, "embed").await?, self.store.clone(), sources, self.models.clone()));
-        tasks.spawn(embedder.clone().run(self.problems.clone()));
+        tasks.spawn(self.usage.background(WorkKind::Embed).scope(embedder.clone().run(self.problems.clone())));
         EmbedProgress::serve(&self.cluster, &embedder);
         Ok(embedder)
     }

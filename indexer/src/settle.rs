@@ -12,6 +12,7 @@ use crate::ingest::{Ingest, writer_of};
 use crate::node::{IndexerError, Shared};
 use crate::peer_handler::{refused, serve_with};
 use crate::roles::Role;
+use crate::usage::{Usage, WorkKind};
 use bytes::Bytes;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
@@ -51,6 +52,7 @@ pub(crate) struct Settler {
     cluster: Cluster,
     metadata: Arc<dyn MetadataClient>,
     patience: Patience,
+    usage: Usage,
     ingest: Option<Ingest>,
     build: Option<Arc<Build>>,
     embedder: Option<Arc<EmbedJob>>,
@@ -59,7 +61,7 @@ pub(crate) struct Settler {
 impl Settler {
     pub(crate) fn start(shared: &Shared, ingest: Option<Ingest>, build: Option<Arc<Build>>, embedder: Option<Arc<EmbedJob>>) -> Arc<Self> {
         let (cluster, metadata) = (shared.cluster.clone(), shared.metadata.clone());
-        let settler = Arc::new(Self { cluster, metadata, patience: shared.patience, ingest, build, embedder });
+        let settler = Arc::new(Self { cluster, metadata, patience: shared.patience, usage: shared.usage.clone(), ingest, build, embedder });
         serve_with(&shared.cluster, Method::Settle, &settler, |settler, request| async move {
             settler.answer(cluster::decode(&request)?).await.map_err(|error| refused(error.kind(), &error))?;
             Ok(Bytes::new())
@@ -126,8 +128,10 @@ impl Settler {
     async fn run_here(&self, step: Step, assignment: &Assignment) -> Result<(), IndexerError> {
         match (step, self) {
             (Step::CloseChunks, Self { ingest: Some(ingest), .. }) => _ = ingest.close_all().await?,
-            (Step::Build, Self { build: Some(build), .. }) => build.settle(assignment).await?,
-            (Step::Embed, Self { embedder: Some(embedder), .. }) => embedder.embed_all(assignment).await?,
+            (Step::Build, Self { build: Some(build), .. }) => build.settle(assignment, &self.usage).await?,
+            (Step::Embed, Self { embedder: Some(embedder), .. }) => {
+                self.usage.background(WorkKind::Embed).scope(embedder.embed_all(assignment)).await?
+            }
             _ => {}
         }
         Ok(())

@@ -15,6 +15,7 @@ use crate::assignment::Assignment;
 use crate::commit::{CommitError, Committer};
 use crate::job::JobLife;
 use crate::problems::Problems;
+use crate::usage;
 use crate::view::{LiveRows, Packs, Segments, VectorSets, ViewError};
 use known::{Known, Wanted};
 use siltstone_core::{ErrorKind, ModelId, NamespaceId, ObjectId, VectorSetId};
@@ -169,7 +170,7 @@ impl EmbedJob {
         if serves {
             return Ok(());
         }
-        let model = tokio::task::spawn_blocking(|| (Models::built_in().id().clone(), Models::built_in().dimension()));
+        let model = usage::spawn_blocking(|| (Models::built_in().id().clone(), Models::built_in().dimension()));
         let (id, dimension) = model.await.map_err(|_| ViewError::Stopping)?;
         metadata.add_model(&id, u16::try_from(dimension).unwrap_or(u16::MAX), "").await?;
         metadata.use_model(&id).await?;
@@ -200,7 +201,7 @@ impl EmbedJob {
                     continue;
                 }
                 let sets_before = new.len();
-                match self.embed_namespace(&manifest, namespace, model, known, (started, &mut room), &mut new).await {
+                match usage::charge(&namespace.name, self.embed_namespace(&manifest, namespace, model, known, (started, &mut room), &mut new)).await {
                     Ok(true) if new.len() == sets_before => known.note_up_to_date(namespace),
                     Ok(_) => {}
                     Err(error) => failed = Some(error),
@@ -211,7 +212,10 @@ impl EmbedJob {
             }
         }
         match (new.is_empty(), failed) {
-            (false, _) => self.commit(&manifest, new).await.map(|()| true),
+            (false, _) => {
+                let context = usage::shared_step(&manifest, new.iter().map(|set| (set.namespace, set.vectors.hashes().len() as u64)));
+                context.scope(self.commit(&manifest, new)).await.map(|()| true)
+            }
             (true, Some(error)) => Err(error),
             (true, None) => Ok(false),
         }
@@ -245,7 +249,7 @@ impl EmbedJob {
         }
         let models = self.models.clone();
         let record = model.clone();
-        let embedder = tokio::task::spawn_blocking(move || models.get(&record)).await.map_err(|_| ViewError::Stopping)??;
+        let embedder = usage::spawn_blocking(move || models.get(&record)).await.map_err(|_| ViewError::Stopping)??;
         let mut done: Vec<(siltstone_core::pattern::PatternHash, Vec<f32>)> = Vec::new();
         let mut is_done = true;
         for batch in wanted.chunks(self.config.batch_patterns.max(1)) {
@@ -303,7 +307,7 @@ fn record_of(vectors: &PatternVectors, id: VectorSetId, object: ObjectId, range:
 async fn embed(embedder: Arc<dyn Embedder>, batch: &[Wanted]) -> Result<Vec<(siltstone_core::pattern::PatternHash, Vec<f32>)>, EmbedJobError> {
     let texts: Vec<String> = batch.iter().map(|(_, bytes)| pattern_text(bytes)).collect();
     let dimension = embedder.dimension();
-    let work = tokio::task::spawn_blocking(move || embedder.embed(&texts.iter().map(String::as_str).collect::<Vec<_>>()));
+    let work = usage::spawn_blocking(move || embedder.embed(&texts.iter().map(String::as_str).collect::<Vec<_>>()));
     let vectors = work.await.map_err(|_| ViewError::Stopping)?.map_err(ModelError::from)?;
     Ok(batch.iter().zip(vectors.chunks(dimension)).map(|((hash, _), vector)| (*hash, vector.to_vec())).collect())
 }

@@ -16,6 +16,7 @@ use crate::job::JobLife;
 use crate::merge::Merger;
 use crate::problems::Problems;
 use crate::seal::SealError;
+use crate::usage;
 use crate::view::{VectorIndexes, Views};
 use siltstone_core::{Clock, CommitIndex, Epoch, ErrorKind, NamespaceId};
 use siltstone_format::command::{CommandBody, CommitExpiry, ExpiryPart};
@@ -104,7 +105,7 @@ impl Expirer {
         self.job.catch_up(|epoch| removal(epoch, Vec::new())).await.map_err(CommitError::from)?;
         let mut outcome = Ok(());
         for namespace in due {
-            match self.expire(namespace).await {
+            match usage::shared_step(&manifest, [(namespace, 1)]).scope(self.expire(namespace)).await {
                 Ok(()) => {}
                 // The store or the group is away, for the others as well.
                 Err(error) if error.kind().is_retryable() => return Err(error),

@@ -13,6 +13,7 @@ use crate::assignment::Assignment;
 use crate::commit::{CommitError, Committer};
 use crate::job::JobLife;
 use crate::problems::Problems;
+use crate::usage;
 use crate::view::{PackedChunk, Packs, VectorIndexes, ViewError};
 use parking_lot::Mutex as SyncMutex;
 use rustc_hash::FxHashSet;
@@ -130,7 +131,7 @@ impl VectorIndexer {
                     continue;
                 }
                 let Some(plan) = plan.or_else(|| IndexPlan::of(namespace, field, &is_barren, &self.config, all)) else { continue };
-                match self.index(&manifest, namespace, plan).await {
+                match usage::charge(&namespace.name, self.index(&manifest, namespace, plan)).await {
                     Ok(()) => return Ok(true),
                     // Vectors that can't be read stop no other field.
                     Err(error) => failed = failed.and(Err(error)),
@@ -149,9 +150,8 @@ impl VectorIndexer {
             return Ok(());
         }
         let options = BuildOptions { threads: self.threads, ..BuildOptions::default() };
-        let (bytes, vectors) = tokio::task::spawn_blocking(move || (siltstone_vector::write(&set, &options), set.len() as u32))
-            .await
-            .map_err(|_| ViewError::Stopping)?;
+        let (bytes, vectors) =
+            usage::spawn_blocking(move || (siltstone_vector::write(&set, &options), set.len() as u32)).await.map_err(|_| ViewError::Stopping)?;
         let mut object = self.committer.begin(1).await?;
         let stored_addresses = object.add(SectionKind::VectorIndex, &encode_addresses(&addresses));
         let stored_index = object.add(SectionKind::VectorIndex, &bytes);

@@ -10,6 +10,7 @@ use super::push::SlicePusher;
 use crate::Patience;
 use crate::keys;
 use crate::storage::StorageHealth;
+use crate::usage::{self, WorkContext};
 use crate::view::LiveRows;
 use bytes::Bytes;
 use siltstone_core::{BatchId, CommitToken, Epoch, ErrorKind, NamespaceId};
@@ -100,8 +101,9 @@ impl Flusher {
             turn.pass_on();
             return Ok(Flushed { token, duplicates: Vec::new(), dropped: Vec::new() });
         }
-        let encoded = tokio::task::spawn_blocking(move || encode(flush, epoch, batch)).await.map_err(|_| IngestError::Stopping)?;
+        let encoded = usage::spawn_blocking(move || encode(flush, epoch, batch)).await.map_err(|_| IngestError::Stopping)?;
         let Encoded { bytes, mut commit, rows } = encoded;
+        WorkContext::current().share_by_id(&self.metadata.manifest(), commit.slices.iter().map(|slice| (slice.namespace, slice.range.len.into())));
         self.pusher.push(&commit, &bytes);
         self.put(&keys::of_batch(&self.metadata.manifest(), epoch, batch), bytes).await?;
         // Before the commit, so that no view ever has to read back what is in memory here.

@@ -18,6 +18,7 @@ use crate::keys;
 use crate::metrics::Counters;
 use crate::node::Shared;
 use crate::storage::StorageTrouble;
+use crate::usage::{Usage, WorkKind};
 use rustc_hash::FxHashMap;
 use siltstone_core::{BatchId, CallerScope, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId};
 use siltstone_format::command::{ClientKey, NAME_LEN_MAX, Rejection};
@@ -114,6 +115,7 @@ struct Inner {
     inbox: Arc<Inbox>,
     router: Router,
     counters: Arc<Counters>,
+    usage: Usage,
     /// The key of a batch that there never is.
     spare_key: ObjectKey,
 }
@@ -130,7 +132,7 @@ impl Ingest {
     /// # Errors
     /// [`IngestError::Metadata`] when the group can't be reached.
     pub(crate) async fn start(mut config: IngestConfig, gc: &GcConfig, shared: &Shared) -> Result<Self, IngestError> {
-        let Shared { store, storage, metadata, keeper, live, rivals, counters, clock, cluster, .. } = shared;
+        let Shared { store, storage, metadata, keeper, live, rivals, counters, clock, cluster, usage, .. } = shared;
         config.writer.writer = cluster.id().map_or(config.writer.writer, writer_of);
         let (store, metadata, keeper, live) = (store.clone(), metadata.clone(), keeper.clone(), live.clone());
         let (rivals, clock) = (rivals.clone(), clock.clone());
@@ -153,14 +155,14 @@ impl Ingest {
             runtime: tokio::runtime::Handle::current(),
             counters: counters.clone(),
         };
-        let writer = Writer::new(config.writer, parts);
+        let (writer, context) = (Writer::new(config.writer, parts), usage.background(WorkKind::Ingest));
         // A thread of its own: splitting a megabyte of bodies takes milliseconds, too long for a task among others.
         std::thread::Builder::new()
             .name("siltstone-writer".to_owned())
             .spawn(move || {
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
                 match runtime {
-                    Ok(runtime) => runtime.block_on(writer.run()),
+                    Ok(runtime) => runtime.block_on(context.scope(writer.run())),
                     Err(error) => tracing::error!(%error, "start the writer's runtime"),
                 }
             })
@@ -178,7 +180,7 @@ impl Ingest {
         let retired_kept = Duration::from_millis(u64::try_from(gc.keep_ms).unwrap_or(0));
         let forwarder = Forwarder { cluster: cluster.clone(), metadata: metadata.clone(), patience, retired_kept };
         let router = Router::new(inbox.clone(), forwarder, counters.clone());
-        Ok(Self { inner: Arc::new(Inner { config, metadata, clock, inbox, router, counters: counters.clone(), spare_key }) })
+        Ok(Self { inner: Arc::new(Inner { config, metadata, clock, inbox, router, counters: counters.clone(), usage: usage.clone(), spare_key }) })
     }
 
     /// Takes a request's entries. Returns when those that were admitted are durable and visible.
@@ -207,7 +209,9 @@ impl Ingest {
     where
         I: IntoIterator<Item = Arrival>,
     {
-        let outcome = self.take(scope, key, arrivals, is_last).await;
+        let context = self.inner.usage.begin(WorkKind::Ingest);
+        let outcome = context.scope(self.take(scope, key, arrivals, is_last)).await;
+        context.share_among(outcome.iter().flat_map(|receipt| &receipt.parts).map(|part| (&part.namespace, part.body_bytes)));
         self.inner.counters.entries.learn(&outcome);
         outcome
     }

@@ -15,6 +15,7 @@ use crate::Patience;
 use crate::metrics::Counters;
 use crate::repeats::Repeats;
 use crate::rivals::Rivals;
+use crate::usage::{self, WorkContext};
 use restart::Doubted;
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
@@ -317,8 +318,9 @@ impl Writer {
         // The group may have kept it waiting.
         let Some(job) = job.in_time() else { return };
         let now_ns = self.clock.now_ns();
+        let manifest = self.flusher.metadata.manifest();
         for batch in &job.batches {
-            self.appender.append(batch, now_ns);
+            usage::shared_step(&manifest, [(batch.namespace, 1)]).enter(|| self.appender.append(batch, now_ns));
         }
         if let Some(tracking) = job.tracking {
             let _ = tracking.appended.send(BatchId(self.batch_ids.start));
@@ -366,12 +368,12 @@ impl Writer {
         let (turn, progress) = Turn::after(self.newest.take());
         self.newest = Some(progress.clone());
         let counters = self.counters.clone();
-        let task = self.runtime.spawn(async move {
+        let task = self.runtime.spawn(WorkContext::current().step().scope(async move {
             let begun = Instant::now();
             let flushed = flusher.flush(flush, epoch, batch, turn).await;
             counters.entries.flushed(begun.elapsed(), flushed.is_ok());
             flushed
-        });
+        }));
         self.on_its_way.push_back(OnItsWay { batch, task, progress, waiting, closers });
     }
 

@@ -18,6 +18,7 @@ use crate::commit::Committer;
 use crate::job::JobLife;
 use crate::problems::Problems;
 use crate::seal::{DEFAULT_DEFINITION_VERSION, SealError};
+use crate::usage;
 use crate::view::{Packs, Segments, ViewError};
 use siltstone_core::{ObjectId, PackId, SegmentId};
 use siltstone_format::command::MergePart;
@@ -88,6 +89,10 @@ impl Merger {
         let Some((namespace, plan)) = planned else {
             return Ok(false);
         };
+        usage::charge(&namespace.name, self.merge(manifest, namespace, plan)).await.map(|()| true)
+    }
+
+    async fn merge(&self, manifest: &Manifest, namespace: &NamespaceManifest, plan: MergePlan) -> Result<(), SealError> {
         let mut object = self.committer.begin(2).await?;
         let (id, pack, segment) = (object.id(), PackId(object.next_id()), SegmentId(object.next_id()));
         let mut part = MergePart {
@@ -115,7 +120,7 @@ impl Merger {
             self.segments.forget(&segments);
             self.packs.forget(&packs);
         }
-        Ok(true)
+        Ok(())
     }
 
     async fn join_segments(
@@ -132,7 +137,7 @@ impl Merger {
         }
         let mut chunks: Vec<_> = inputs.iter().flat_map(|input| input.chunks.iter()).collect();
         chunks.sort_unstable();
-        let bytes = tokio::task::spawn_blocking(move || siltstone_segment::merge(&readers.iter().map(Arc::as_ref).collect::<Vec<_>>()))
+        let bytes = usage::spawn_blocking(move || siltstone_segment::merge(&readers.iter().map(Arc::as_ref).collect::<Vec<_>>()))
             .await
             .map_err(|_| ViewError::Stopping)??;
         let record = SegmentRecord {

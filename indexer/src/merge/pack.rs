@@ -1,6 +1,7 @@
 //! Chunks of packs as a pack of their own: what merging and removing share.
 
 use crate::seal::{SealError, UnplacedPack};
+use crate::usage;
 use crate::view::{PackedChunk, Packs, ViewError};
 use siltstone_core::{NamespaceId, ObjectId, PackId};
 use siltstone_format::manifest::{ByteRange, Manifest, PackChunk, PackChunks, PackRecord};
@@ -24,10 +25,10 @@ pub(crate) async fn write_pack(
     for (chunk, pack) in &chunks {
         let id = chunk.chunk;
         let rows = packs.chunk_rows_once(manifest, PackedChunk { namespace, pack, chunk: id }).await?;
-        let added = tokio::task::spawn_blocking(move || writer.add_chunk(id, &rows.rows, &rows.offsets).map(|()| writer));
+        let added = usage::spawn_blocking(move || writer.add_chunk(id, &rows.rows, &rows.offsets).map(|()| writer));
         writer = added.await.map_err(|_| ViewError::Stopping)??;
     }
-    let finished = tokio::task::spawn_blocking(move || writer.finish()).await.map_err(|_| ViewError::Stopping)?;
+    let finished = usage::spawn_blocking(move || writer.finish()).await.map_err(|_| ViewError::Stopping)?;
     let sealed: Vec<PackChunk> = chunks.into_iter().map(|(chunk, _)| chunk).collect();
     let record = PackRecord {
         id,

@@ -9,6 +9,7 @@ use crate::commit::Committer;
 use crate::job::JobLife;
 use crate::problems::Problems;
 use crate::seal::{DEFAULT_DEFINITION_VERSION, SealError};
+use crate::usage;
 use crate::view::{Packs, Segments};
 use parking_lot::Mutex as SyncMutex;
 use rustc_hash::FxHashSet;
@@ -119,7 +120,7 @@ impl Rebuilder {
         let Some(plan) = RebuildPlan::of(manifest, assignment, self.chunks_max, &|segment| self.given_up.lock().contains(&segment)) else {
             return Ok(false);
         };
-        let outcome = self.rebuild(manifest, &plan).await;
+        let outcome = usage::charge(&plan.namespace.name, self.rebuild(manifest, &plan)).await;
         if outcome.as_ref().is_err_and(|error| !error.kind().is_retryable()) {
             self.given_up.lock().extend(plan.segments.iter().map(|segment| segment.id));
         }

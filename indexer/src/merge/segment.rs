@@ -3,6 +3,7 @@
 use super::PlacedChunk;
 use crate::commit::NewObject;
 use crate::seal::{DEFAULT_DEFINITION_VERSION, SealError};
+use crate::usage;
 use crate::view::{PackedChunk, Packs, ViewError};
 use rustc_hash::FxHashSet;
 use siltstone_core::{ChunkId, NamespaceId, SegmentId};
@@ -31,10 +32,10 @@ pub(crate) async fn write_segment(
     for (chunk, pack) in chunks {
         let id = chunk.chunk;
         let rows = packs.chunk_texts_once(manifest, PackedChunk { namespace, pack, chunk: id }).await?;
-        let added = tokio::task::spawn_blocking(move || builder.add(id, &rows.rows, &rows.offsets).map(|()| builder));
+        let added = usage::spawn_blocking(move || builder.add(id, &rows.rows, &rows.offsets).map(|()| builder));
         builder = added.await.map_err(|_| ViewError::Stopping)??;
     }
-    let bytes = tokio::task::spawn_blocking(move || builder.finish()).await.map_err(|_| ViewError::Stopping)??;
+    let bytes = usage::spawn_blocking(move || builder.finish()).await.map_err(|_| ViewError::Stopping)??;
     let at = object.add(SectionKind::Segment, &bytes);
     let ids: Vec<ChunkId> = chunks.iter().map(|(chunk, _)| chunk.chunk).collect();
     Ok(SegmentRecord {

@@ -11,6 +11,7 @@ use crate::assignment::Assignment;
 use crate::commit::{CommitError, Committer, NewObject};
 use crate::job::JobLife;
 use crate::problems::Problems;
+use crate::usage;
 use crate::view::{LiveRows, Packs, ViewError};
 use build::{Built, build_unit};
 pub(crate) use build::{DEFAULT_DEFINITION_VERSION, UnplacedPack};
@@ -128,7 +129,8 @@ impl Sealer {
         if plan.is_empty() {
             return Ok(false);
         }
-        self.seal(&manifest, plan).await?;
+        let bytes_of = |unit: &SealUnit| (unit.namespace, unit.chunks.iter().map(|(_, chunk)| chunk.body_bytes).sum());
+        usage::shared_step(&manifest, plan.units.iter().map(bytes_of)).scope(self.seal(&manifest, plan)).await?;
         Ok(true)
     }
 
@@ -158,7 +160,7 @@ impl Sealer {
             chunks.push((*id, record.clone(), slices));
         }
         let namespace = unit.namespace;
-        tokio::task::spawn_blocking(move || build_unit(namespace, chunks, object, pack, segment)).await.map_err(|_| ViewError::Stopping)?
+        usage::spawn_blocking(move || build_unit(namespace, chunks, object, pack, segment)).await.map_err(|_| ViewError::Stopping)?
     }
 
     fn forget_live(&self, plan: &SealPlan) {

@@ -3,6 +3,7 @@
 use super::queue::Turn;
 use super::{Cost, LimitError, Resource, Usage, WorkKind};
 use parking_lot::Mutex;
+use siltstone_core::NamespaceId;
 use siltstone_format::manifest::Manifest;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -142,6 +143,11 @@ impl WorkContext {
         if let Some(work) = &self.0 {
             *work.shares.lock() = shares.into_iter().map(|(name, weight)| (name.into(), weight)).collect();
         }
+    }
+
+    /// The same by ids.
+    pub(crate) fn share_by_id(&self, manifest: &Manifest, shares: impl IntoIterator<Item = (NamespaceId, u64)>) {
+        self.share_among(shares.into_iter().filter_map(|(id, weight)| Some((&*manifest.namespace(id)?.name, weight))));
     }
 
     /// Has the namespaces of a query pay by their rows. Names that do not exist get no account: anybody can make them up.

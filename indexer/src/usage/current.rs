@@ -4,6 +4,8 @@
 
 use super::{LimitError, Resource, WorkContext};
 use cpu_time::ThreadTime;
+use siltstone_core::NamespaceId;
+use siltstone_format::manifest::Manifest;
 use std::cell::RefCell;
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -63,6 +65,13 @@ pub fn charge<F: Future>(namespace: &str, step: F) -> impl Future<Output = F::Ou
     let context = WorkContext::current().step();
     context.share_among([(namespace, 1)]);
     context.scope(step)
+}
+
+/// The context of a step of the current job that several namespaces pay for, each by its weight.
+pub fn shared_step(manifest: &Manifest, shares: impl IntoIterator<Item = (NamespaceId, u64)>) -> WorkContext {
+    let context = WorkContext::current().step();
+    context.share_by_id(manifest, shares);
+    context
 }
 
 /// As [`tokio::spawn`], for the current context.

@@ -15,7 +15,7 @@ mod store;
 
 pub use context::WorkContext;
 pub use cost::{Cost, Resource, WorkKind};
-pub use current::{charge, check, spawn, spawn_blocking};
+pub use current::{charge, check, shared_step, spawn, spawn_blocking};
 pub use ledger::{NamespaceUsage, UsageReport};
 pub use limits::{LimitError, QueryLimits};
 

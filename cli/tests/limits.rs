@@ -1,0 +1,74 @@
+//! Limits of queries as callers meet them, and what the metrics say that work has cost.
+
+use crate::support::{Server, cli_with, get, settle, text, wait_until};
+use std::path::Path;
+
+const LINES: &str = "/loki/api/v1/query_range?query=%7Bnamespace%3D%22shop%22%7D&limit=";
+
+/// A server with 500 entries of some 1,000 bytes in each of two namespaces, sealed.
+async fn filled(data: &Path, variables: &[(&str, &str)]) -> Server {
+    let server = Server::start_with(data, &["--listen-metrics", "127.0.0.1:0"], variables);
+    let lines: String = (0..500).map(|number| format!("order {number} placed {}\n", "and waits ".repeat(100))).collect();
+    for namespace in ["shop", "bank"] {
+        let import = cli_with(&["import", "-", "--namespace", namespace], Some(server.grpc), Some(lines.as_bytes()));
+        assert!(import.status.success(), "{}", text(&import.stderr));
+    }
+    settle(&server).await;
+    server
+}
+
+fn metrics(server: &Server) -> String {
+    get(server.ready.split_whitespace().find_map(|word| word.strip_prefix("metrics=")).unwrap(), "/metrics")
+}
+
+/// The sum of the series of a metric that have all of these values among their labels.
+fn sum(metrics: &str, name: &str, values: &[&str]) -> u64 {
+    let start = format!("siltstone_indexer_{name}{{");
+    let series = metrics.lines().filter(|line| line.starts_with(&start) && values.iter().all(|value| line.contains(&format!("=\"{value}\""))));
+    series.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+}
+
+fn assert_refused(server: &Server, flag: &str, reason: &str) {
+    let refused = server.cli(&["search", "-n", "shop", "order", "--limit", "500"]);
+    assert!(!refused.status.success() && text(&refused.stderr).contains(flag), "{}", text(&refused.stderr));
+    let refused = get(server.http, &format!("{LINES}500"));
+    assert!(refused.starts_with("HTTP/1.1 400") && refused.contains(flag), "{refused:.300}");
+    assert_eq!(sum(&metrics(server), "queries_stopped_total", &[reason]), 2);
+    wait_until("no query keeps its turn", || sum(&metrics(server), "queries", &[]) == 0);
+}
+
+#[tokio::test]
+async fn a_query_past_a_limit_is_told_which_over_grpc_and_logql_and_smaller_ones_pass() {
+    let dir = tempfile::tempdir().unwrap();
+    drop(filled(dir.path(), &[]).await);
+    let start = |flag, limit| Server::start(dir.path(), &["--listen-metrics", "127.0.0.1:0", flag, limit]);
+    for (flag, limit, reason) in [("--query-rows", "100", "query_rows"), ("--query-memory", "60000", "query_memory")] {
+        let server = start(flag, limit);
+        assert_refused(&server, flag, reason);
+        assert_eq!(server.ok(&["search", "-n", "shop", "order", "--limit", "5", "--raw"]).lines().count(), 5);
+        assert!(server.ok(&["count", "-n", "shop", "order", "-o", "json"]).contains("\"count\":500"));
+        assert!(get(server.http, &format!("{LINES}5")).starts_with("HTTP/1.1 200"));
+    }
+    assert_refused(&start("--query-timeout", "1ns"), "--query-timeout", "query_timeout");
+}
+
+#[tokio::test]
+async fn usage_is_counted_by_namespace_work_and_pool_and_adds_up_to_what_the_store_saw() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = filled(dir.path(), &[("SILTSTONE_POOL", "night")]).await;
+    server.ok(&["search", "-n", "shop", "-n", "made-up", "order", "--limit", "7"]);
+    let of_namespace = |resource: &str, values: &[&str]| sum(&metrics(&server), &format!("namespace_usage_{resource}_total"), values);
+    wait_until("the query is booked", || of_namespace("rows", &["night", "shop", "query"]) == 7);
+    assert!(of_namespace("rows", &["bank"]) == 0 && !metrics(&server).contains("made-up"));
+    for (namespace, work) in ["shop", "bank"].into_iter().flat_map(|namespace| ["ingest", "seal", "embed"].map(|work| (namespace, work))) {
+        for resource in ["cpu_nanoseconds", "written_bytes"] {
+            wait_until(&format!("{namespace} has {resource} of {work}"), || of_namespace(resource, &["night", namespace, work]) > 0);
+        }
+    }
+    wait_until("the sums agree", || {
+        let told = metrics(&server);
+        let sum = |name, values: &[&str]| sum(&told, name, values);
+        sum("usage_written_bytes_total", &[]) == sum("store_bytes_total", &["put"])
+            && sum("usage_written_bytes_total", &["seal"]) == sum("namespace_usage_written_bytes_total", &["seal"])
+    });
+}
