@@ -3,7 +3,7 @@
 use super::packs::{ChunkVectors, PackedChunk, Packs};
 use super::vector_indexes::{OpenedIndex, VectorIndexes};
 use super::{NamespaceView, ViewError};
-use crate::usage::WorkContext;
+use crate::usage::{self, WorkContext};
 use bytes::Bytes;
 use rustc_hash::FxHashMap;
 use siltstone_core::{ChunkId, ErrorKind};
@@ -40,6 +40,13 @@ impl Chunks {
         Ok(PackedChunk { namespace: self.namespace.id, pack, chunk })
     }
 
+    /// The place of a chunk whose rows the running query looks at one by one, if it may.
+    fn place_to_scan(&self, chunk: ChunkId) -> Result<PackedChunk<'_>, ViewError> {
+        let at = self.place_of(chunk)?;
+        WorkContext::current().read_rows(at.pack.chunks.iter().find(|packed| packed.chunk == chunk).map_or(0, |packed| packed.rows.into()))?;
+        Ok(at)
+    }
+
     /// All rows of a chunk.
     pub(super) fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, ViewError> {
         let at = self.place_of(chunk)?;
@@ -47,6 +54,7 @@ impl Chunks {
     }
 
     fn timestamps(&self, chunk: ChunkId) -> Result<Arc<[i64]>, ViewError> {
+        usage::check()?;
         let at = self.place_of(chunk)?;
         self.runtime.block_on(self.packs.chunk_timestamps(&self.manifest, at))
     }
@@ -58,6 +66,7 @@ impl Chunks {
 
     /// The vectors of a chunk, and the offsets of its rows.
     pub(super) fn vectors(&self, chunk: ChunkId) -> Result<(ChunkVectors, Arc<[u16]>), ViewError> {
+        usage::check()?;
         let at = self.place_of(chunk)?;
         self.runtime.block_on(async {
             let vectors = self.packs.chunk_vectors(&self.manifest, at).await?;
@@ -77,6 +86,7 @@ impl Chunks {
 
     /// Bytes of an opened index.
     pub(super) fn fetch_of_index(&self, opened: &OpenedIndex, range: &ByteRange) -> Result<Bytes, ViewError> {
+        usage::check()?;
         self.runtime.block_on(self.indexes.fetch(opened, range))
     }
 
@@ -120,11 +130,11 @@ impl ChunkFetcher for Chunks {
     }
 
     fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, FetchError> {
-        self.rows(chunk).map_err(fetch_error)
+        self.place_to_scan(chunk).and_then(|_| self.rows(chunk)).map_err(fetch_error)
     }
 
     fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, FetchError> {
-        let at = self.place_of(chunk).map_err(fetch_error)?;
+        let at = self.place_to_scan(chunk).map_err(fetch_error)?;
         self.runtime.block_on(self.packs.chunk_field(&self.manifest, at, field)).map_err(fetch_error)
     }
 }
