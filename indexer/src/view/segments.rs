@@ -83,7 +83,7 @@ impl Segments {
         let range = record.range.offset..record.range.end();
         let bytes = self.store.get_range(&key, range).await.map_err(|source| ViewError::Store { what: what(), source })?;
         let len = bytes.len() as u64;
-        let opened = tokio::task::spawn_blocking(move || SegmentReader::open(bytes)).await.map_err(|_| ViewError::Stopping)?;
+        let opened = crate::usage::spawn_blocking(move || SegmentReader::open(bytes)).await.map_err(|_| ViewError::Stopping)?;
         let reader = opened.map_err(|source| ViewError::Segment { segment: record.id, key: key.to_string(), source })?;
         Ok(Opened { reader: Arc::new(reader), bytes: len * MEMORY_FACTOR })
     }
