@@ -23,6 +23,8 @@ from typing import Any
 
 PROGRAM = os.environ.get("SILTSTONE_PROGRAM", "target/release/siltstone")
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("SILTSTONE_")} | {"AWS_EC2_METADATA_DISABLED": "true"}
+# The group would warn of every lease that the process before has left.
+ENVIRONMENT.setdefault("RUST_LOG", "warn,openraft=off,siltstone_raft::leases=error")
 NAMESPACES = ["shop", "payments", "platform", "kube-system", "observability", "analytics"]
 RATIO_MIN = 2.5
 GROWTH = 1.19

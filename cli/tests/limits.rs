@@ -7,7 +7,7 @@ const LINES: &str = "/loki/api/v1/query_range?query=%7Bnamespace%3D%22shop%22%7D
 
 /// A server with 500 entries of some 1,000 bytes in each of two namespaces, sealed.
 async fn filled(data: &Path, variables: &[(&str, &str)]) -> Server {
-    let server = Server::start_with(data, &["--listen-metrics", "127.0.0.1:0"], variables);
+    let server = Server::start_with(data, &["--listen-metrics", "127.0.0.1:0", "--store-answer-ms-max", "20000"], variables);
     let lines: String = (0..500).map(|number| format!("order {number} placed {}\n", "and waits ".repeat(100))).collect();
     for namespace in ["shop", "bank"] {
         let import = cli_with(&["import", "-", "--namespace", namespace], Some(server.grpc), Some(lines.as_bytes()));

@@ -4,10 +4,13 @@ use crate::support::indexers::Indexers;
 use crate::support::{Server, cli_with, text, wait_until};
 use serde_json::Value;
 
+/// A loaded machine must not look like a store that is away.
+const PATIENT: [&str; 2] = ["--store-answer-ms-max", "20000"];
+
 #[test]
 fn a_run_sends_what_it_says_and_ends_at_the_knee() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start(&dir.path().join("data"), &[]);
+    let server = Server::start(&dir.path().join("data"), &PATIENT);
     let file = |name: &str, content: &str| {
         std::fs::write(dir.path().join(name), content).unwrap();
         dir.path().join(name).display().to_string()
@@ -42,7 +45,7 @@ fn a_run_sends_what_it_says_and_ends_at_the_knee() {
 
 #[test]
 fn no_request_fails_and_no_entry_is_doubled_while_one_of_three_servers_is_killed_and_one_is_paused() {
-    let (dir, mut indexers) = (tempfile::tempdir().unwrap(), Indexers::start(3, &[]));
+    let (dir, mut indexers) = (tempfile::tempdir().unwrap(), Indexers::start(3, &PATIENT));
     let file = dir.path().join("lines").display().to_string();
     std::fs::write(&file, "order placed\n").unwrap();
     let servers = [0, 1, 2].map(|number| indexers[number].grpc.to_string()).join(",");

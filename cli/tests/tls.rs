@@ -36,6 +36,10 @@ async fn whoever_is_not_understood_or_not_trusted_is_told_the_flag() {
     assert!(output.status.success(), "{}", text(&output.stderr));
     let output = status(process.grpc.to_string(), &["--ca", ca, "--token-file", token]).await;
     assert!(output.status.success(), "who names an authority means TLS: {}", text(&output.stderr));
+    let several = format!("{https},{}", process.grpc);
+    let output = status(several.clone(), &["--ca", ca, "--token-file", token]).await;
+    assert!(output.status.success(), "{}", text(&output.stderr));
+    assert!(refused(several, &["--ca", wrong]).await.contains("authority that is not trusted here"));
     let told = refused(https.clone(), &["--ca", wrong]).await;
     assert!(told.contains("authority that is not trusted here") && told.contains("--ca FILE"), "{told}");
     let told = refused(process.grpc.to_string(), &[]).await;

@@ -2,8 +2,8 @@
 //!
 //! [`Client::connect`] makes sure that a server answers, and gives generated clients that carry the caller's token. What these return as a
 //! `tonic::Status` becomes a [`CallError`] by `?`, where a program must decide by it. With several servers, reads and writes that have a key are
-//! repeated at another. What is deliberately not here: repeating calls to a single server, flags and hints
-//! for people (`cli`), and the metadata group (`siltstone-metadata-client`).
+//! repeated at another. What is deliberately not here: repeating calls to a single server, flags and hints for people (`cli`), and the
+//! metadata group (`siltstone-metadata-client`).
 
 mod balance;
 mod client;

@@ -251,7 +251,7 @@ impl DiskCache {
     /// Works on the files, on a thread that may block. `None` when the process is ending.
     async fn on_disk<T: Send + 'static>(&self, work: impl FnOnce(&BlockFiles) -> T + Send + 'static) -> Option<T> {
         let inner = self.inner.clone();
-        tokio::task::spawn_blocking(move || work(&inner.files)).await.ok()
+        crate::usage::spawn_blocking(move || work(&inner.files)).await.ok()
     }
 }
 
