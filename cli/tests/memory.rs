@@ -39,10 +39,11 @@ fn write_lines(path: &Path, lines: u64) {
     file.flush().unwrap();
 }
 
-/// The most memory that a process ever had resident, in bytes (`VmHWM` of proc(5)); nothing once it is gone.
-fn peak_bytes(process: u32) -> Option<u64> {
+/// The resident memory of a process, in bytes (`RssAnon` of proc(5)); nothing once it is gone. The program's own pages are left out: how many of
+/// them are mapped depends on the page cache.
+fn resident_bytes(process: u32) -> Option<u64> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;
     Some(line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() << 10)
 }
 
@@ -58,7 +59,7 @@ fn peak_of_import(server: &Server, file: &Path, lines: u64) -> u64 {
         .unwrap();
     let mut peak = 0;
     while child.try_wait().unwrap().is_none() {
-        peak = peak_bytes(child.id()).unwrap_or(0).max(peak);
+        peak = resident_bytes(child.id()).unwrap_or(0).max(peak);
         std::thread::sleep(Duration::from_millis(2));
     }
     let output = child.wait_with_output().unwrap();
@@ -78,9 +79,9 @@ fn the_peak_memory_of_an_import_does_not_grow_with_the_file() {
         write_lines(&file, lines);
         let peak = peak_of_import(&server, &file, lines);
         println!(
-            "{lines} lines, {} bytes: the importer's peak is {peak} bytes, the server's so far {:?}",
+            "{lines} lines, {} bytes: the importer's peak is {peak} bytes, the server has {:?}",
             file.metadata().unwrap().len(),
-            peak_bytes(server.id())
+            resident_bytes(server.id())
         );
         peak
     });
