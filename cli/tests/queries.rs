@@ -4,6 +4,7 @@
 //! The real lines come with a file of queries and their counts. Its tokens are runs of ASCII letters and digits, the analyzer's are runs of any
 //! letters and digits: the referee by the first rule must agree with the file, the server with the one by the second.
 
+use crate::support::indexers::Indexers;
 use crate::support::{Server, count, rows, settle};
 use serde_json::Value;
 use siltstone_proto::v1::Order;
@@ -69,6 +70,26 @@ async fn every_query_equals_brute_force() {
     let referee = Referee::new(lines.iter().map(|line| line.body.as_str()), tokens);
     let queries = own_queries(&referee, 300);
     Truth { lines: &lines, referee, queries }.check_life().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn queries_on_three_indexers_equal_brute_force_while_one_is_paused_and_one_is_killed() {
+    let lines = own_lines(6_000);
+    let referee = Referee::new(lines.iter().map(|line| line.body.as_str()), tokens);
+    let truth = Truth { lines: &lines, queries: own_queries(&referee, 60), referee };
+    let (mut indexers, folder) = (Indexers::start(3, &["--small-view-bytes-max", "0"]), tempfile::tempdir().unwrap());
+    for (number, part) in lines.chunks(lines.len().div_ceil(3)).enumerate() {
+        // The last part stays live.
+        settle(&indexers[number]).await;
+        let path = folder.path().join(format!("part-{number}.ndjson"));
+        std::fs::write(&path, write_ndjson(part)).unwrap();
+        indexers[number].ok(&["import", path.to_str().unwrap()]);
+    }
+    truth.check(&indexers[2], 1).await;
+    indexers.signal(0, "STOP");
+    truth.check(&indexers[2], 3).await;
+    indexers.kill(1);
+    truth.check(&indexers[2], 3).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

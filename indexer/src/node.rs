@@ -254,6 +254,7 @@ impl Indexer {
             receive_slices(&shared.cluster, &shared.live);
             tasks.spawn(shared.live.clone().sweep(shared.metadata.watch()));
         }
+        shared.views.join(&shared.cluster, &shared.usage);
         let mut ingest = None;
         if roles.has(Role::Ingest) {
             ingest = Some(Ingest::start(config.ingest, &config.gc, &shared).await?);

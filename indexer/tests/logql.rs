@@ -6,11 +6,11 @@ use siltstone_indexer::logql::{LogQlAnswer, LogQlAnswers};
 use siltstone_logql::{Answer, Direction, Query, parse, parse_selector};
 use std::fmt::Debug;
 
-const ENTRIES: i64 = 1_200;
-const END_NS: i64 = MONDAY_NS + ENTRIES * SECOND_NS;
+pub(crate) const ENTRIES: i64 = 1_200;
+pub(crate) const END_NS: i64 = MONDAY_NS + ENTRIES * SECOND_NS;
 
 /// Entries of few kinds in no order that repeats soon.
-fn entry(number: i64) -> Entry {
+pub(crate) fn entry(number: i64) -> Entry {
     let pick = |salt: i64, of: i64| ((number + 1) * (7_919 + salt * 104_729) / 31 % of) as usize;
     let took = number % 90;
     let body = match pick(1, 8) {
@@ -43,7 +43,7 @@ fn entry(number: i64) -> Entry {
     }
 }
 
-const QUERIES: &[&str] = &[
+pub(crate) const QUERIES: &[&str] = &[
     r#"{namespace="shop"}"#,
     r#"{namespace=~"shop.*", deployment!="web"} |= "refused""#,
     r#"{namespace=~".+"} |= "Refused" or "500" != "GET""#,

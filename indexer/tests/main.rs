@@ -12,4 +12,5 @@ mod lives;
 mod logql;
 mod logql_fields;
 mod otlp;
+mod scatter;
 mod store_away;

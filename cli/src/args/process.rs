@@ -163,6 +163,9 @@ pub(crate) struct TuningArgs {
     /// Segments of earlier versions are built anew with so many chunks each, or not at all.
     #[arg(long, hide = true, value_name = "N")]
     pub rebuild_chunks_max: Option<usize>,
+    /// Views with more bytes of segments are searched on all indexers.
+    #[arg(long, hide = true, value_name = "BYTES")]
+    pub small_view_bytes_max: Option<u64>,
     /// What was retired is kept for so long.
     #[arg(long, hide = true, value_name = "MS")]
     pub gc_keep_ms: Option<i64>,

@@ -76,6 +76,7 @@ pub(super) fn tuned(mut config: NodeConfig, tuning: &TuningArgs) -> NodeConfig {
     set(&mut indexer.merge.fan_in, tuning.merge_fan_in);
     set(&mut indexer.merge.rebuild_chunks_max, tuning.rebuild_chunks_max);
     set(&mut indexer.storage.answer_ms_max, tuning.store_answer_ms_max);
+    set(&mut indexer.view.small_view_bytes_max, tuning.small_view_bytes_max);
     set(&mut indexer.gc.keep_ms, tuning.gc_keep_ms);
     set(&mut indexer.gc.round_ms, tuning.gc_round_ms);
     set(&mut indexer.gc.rounds_per_list, tuning.gc_round_ms.map(|_| 1));

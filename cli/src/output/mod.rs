@@ -104,7 +104,9 @@ fn write_failure(error: &io::Error) -> Failure {
 pub(crate) fn summary(screen: &mut Screen, what: &str, info: Option<&AnswerInfo>) -> Result<(), Failure> {
     screen.flush()?;
     let elapsed = info.map_or_else(String::new, |info| format!(" in {:.1} ms", info.elapsed_ms));
-    screen.note(&format!("{what}{elapsed}"));
+    let spread = info.and_then(|info| info.searched).filter(|searched| searched.indexers > 1);
+    let spread = spread.map_or_else(String::new, |of| format!("; {} indexers searched {}", of.indexers, counted(of.entries, "entry", "entries")));
+    screen.note(&format!("{what}{elapsed}{spread}"));
     if let Some(info) = info {
         remarks(screen, info);
     }
@@ -126,8 +128,14 @@ pub(crate) fn remarks(screen: &mut Screen, info: &AnswerInfo) {
     }
 }
 
-/// Why the answer took a longer way than it should: told whoever reads the answer.
+/// A view is told to be old from this age on: longer than an election of the metadata group takes.
+const OLD_VIEW_MS: u64 = 10_000;
+
+/// Why the answer took a longer way than it should, or may lack the newest entries: told whoever reads the answer.
 pub(crate) fn degraded(screen: &mut Screen, info: &AnswerInfo) {
+    if info.view_age_ms >= OLD_VIEW_MS {
+        screen.note(&format!("degraded: the server has not heard its metadata group for {} s; newer entries are missing", info.view_age_ms / 1_000));
+    }
     for reason in &info.degraded {
         screen.note(&format!("degraded: {}", printable(reason.as_bytes())));
     }

@@ -78,6 +78,8 @@ impl Asked {
         hints.extend(hints_of_unknown(&self.scope, &view.manifest, &view.unknown));
         AnswerInfo {
             view: view.token,
+            view_age: view.age,
+            searched: view.searched(),
             elapsed: self.started.elapsed(),
             hints,
             unknown_namespaces: view.unknown.clone(),

@@ -1,6 +1,7 @@
 //! What is answered: what was found, and what is to be said beside it.
 
 use crate::query::FoundRow;
+use crate::view::Searched;
 use siltstone_core::{CommitToken, ModelId};
 use std::time::Duration;
 
@@ -18,6 +19,10 @@ pub struct Answer<T> {
 pub struct AnswerInfo {
     /// The view that answered.
     pub view: CommitToken,
+    /// How long before that the metadata group was last heard.
+    pub view_age: Duration,
+    /// What the view covers, and who has searched it.
+    pub searched: Searched,
     /// How long it took.
     pub elapsed: Duration,
     /// What is valid but perhaps not what was meant.

@@ -59,8 +59,6 @@ struct Joined {
     metadata: Arc<dyn MetadataClient>,
     incarnation: Incarnation,
     me: Member,
-    /// The epoch that keeps it a member at present.
-    lease: RwLock<Epoch>,
     peers: RwLock<BTreeMap<Epoch, Arc<Peer>>>,
     tls: Option<ClientTls>,
     handlers: RwLock<BTreeMap<&'static str, Handler>>,
@@ -85,7 +83,6 @@ impl Cluster {
         let joined = Arc::new(Joined {
             incarnation: metadata.incarnation(),
             metadata,
-            lease: RwLock::new(held.epoch()),
             me: Member { id: held.epoch(), address: port.address.clone(), roles },
             peers: RwLock::default(),
             tls: port.tls.as_ref().map(|(_, client)| client.clone()),
@@ -102,7 +99,8 @@ impl Cluster {
     /// Takes no more calls of peers, lets those end that are under way, and gives its identity back.
     pub async fn leave(&self) {
         let Some(joined) = &self.joined else { return };
-        let (lease, closing) = (*joined.lease.read(), joined.clone());
+        let lease = joined.metadata.manifest().jobs.get(member::job_name_again(&joined.me).as_str()).copied().unwrap_or(joined.me.id);
+        let closing = joined.clone();
         // A task, so that no new call comes in where an old one outlasts the wait.
         let closed = tokio::spawn(async move { *closing.takes_calls.write().await = false });
         let _ = timeout(LEAVE_WAIT, async { tokio::join!(closed, joined.metadata.fence_epoch(lease)) }).await;

@@ -24,7 +24,6 @@ impl Joined {
                 // The lease ran out while this process was paused or cut off.
                 if let Ok(epoch) = self.metadata.register_job(&job_name_again(&self.me)).await {
                     held = keeper.hold(epoch);
-                    *self.lease.write() = epoch;
                 }
                 tokio::time::sleep(REGISTER_PAUSE).await;
                 continue;

@@ -1,6 +1,7 @@
 //! Exact counts.
 
 use super::{QueryError, RowFilter, in_namespace};
+use crate::usage;
 use crate::view::NamespaceView;
 use siltstone_query::Expr;
 
@@ -36,5 +37,8 @@ pub(super) fn count_in(view: &NamespaceView, expr: &Expr) -> Result<u64, QueryEr
     if *expr == Expr::Nothing {
         return Ok(0);
     }
-    view.sources().iter().try_fold(0, |sum, source| Ok(sum + source.count(expr).map_err(in_namespace(view))?))
+    view.sources().iter().try_fold(0, |sum, source| {
+        usage::check()?;
+        Ok(sum + source.count(expr).map_err(in_namespace(view))?)
+    })
 }

@@ -1,6 +1,7 @@
 //! What a view has of what a query names.
 
 use super::{QueryError, RowFilter, in_namespace};
+use crate::usage;
 use crate::view::NamespaceView;
 use siltstone_query::{Expr, Field, Literal, Predicate};
 use std::collections::BTreeSet;
@@ -19,6 +20,7 @@ pub fn has_field(views: &[NamespaceView], name: &str) -> Result<bool, QueryError
 fn is_there(views: &[NamespaceView], expr: &Expr) -> Result<bool, QueryError> {
     for view in views {
         for source in view.sources() {
+            usage::check()?;
             if source.count(expr).map_err(in_namespace(view))? > 0 {
                 return Ok(true);
             }
@@ -35,6 +37,7 @@ pub fn field_names(views: &[NamespaceView]) -> Result<BTreeSet<String>, QueryErr
     let mut names = BTreeSet::new();
     for view in views {
         for source in view.sources() {
+            usage::check()?;
             names.append(&mut source.field_names().map_err(in_namespace(view))?);
         }
     }

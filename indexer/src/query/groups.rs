@@ -1,6 +1,7 @@
 //! Counts by what rows have, columns of rows, and what there is to count by.
 
 use super::{Hit, QueryError, RowFilter, in_namespace};
+use crate::usage;
 use crate::view::NamespaceView;
 use rustc_hash::FxHashMap;
 use siltstone_core::RowAddress;
@@ -17,6 +18,7 @@ use std::collections::hash_map::Entry;
 pub fn count_groups(view: &NamespaceView, expr: &Expr, counts: &mut GroupCounts) -> Result<(), QueryError> {
     let (start_ns, end_ns) = counts.bounds_ns();
     for source in view.sources() {
+        usage::check()?;
         if !source.is_outside(&TimeRange { start_ns, end_ns }) {
             source.count_groups(expr, counts).map_err(in_namespace(view))?;
         }
@@ -32,6 +34,7 @@ pub fn count_groups(view: &NamespaceView, expr: &Expr, counts: &mut GroupCounts)
 pub fn select(view: &NamespaceView, filter: &RowFilter, selection: &mut Selection) -> Result<Option<Vec<SelectedRows>>, QueryError> {
     let (expr, mut found) = (filter.for_namespace(view.name()), Vec::new());
     for source in view.sources().iter().filter(|source| !source.is_outside(&filter.range)) {
+        usage::check()?;
         let Some(selected) = source.select(&expr, selection).map_err(in_namespace(view))? else { return Ok(None) };
         selection.rows_max = selection.rows_max.saturating_sub(selected.rows.len());
         found.push(selected);
@@ -61,6 +64,7 @@ pub fn attribute_names(views: &[NamespaceView]) -> Result<Option<BTreeSet<String
     let mut names = BTreeSet::new();
     for view in views {
         for source in view.sources() {
+            usage::check()?;
             match source.attribute_names().map_err(in_namespace(view))? {
                 Some(more) => names.extend(more),
                 None => return Ok(None),
@@ -77,6 +81,7 @@ pub fn attribute_names(views: &[NamespaceView]) -> Result<Option<BTreeSet<String
 pub fn pattern_bytes(view: &NamespaceView, expr: &Expr) -> Result<FxHashMap<PatternHash, Box<[u8]>>, QueryError> {
     let mut patterns = FxHashMap::default();
     for source in view.sources() {
+        usage::check()?;
         let SourcePatterns { rows, lookup } = source.patterns(expr).map_err(in_namespace(view))?;
         for pattern in rows {
             if let Entry::Vacant(place) = patterns.entry(pattern.hash) {

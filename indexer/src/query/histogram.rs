@@ -2,6 +2,7 @@
 
 use super::search::first_in;
 use super::{QueryError, RowFilter, choose_step_ns, in_namespace};
+use crate::usage;
 use crate::view::NamespaceView;
 use siltstone_query::{Expr, TimeRange};
 use siltstone_segment::{TimeBuckets, TimeOrder};
@@ -46,6 +47,7 @@ pub fn histogram(views: &[NamespaceView], filter: &RowFilter, step_ns: u64) -> R
     let mut buckets = TimeBuckets::new(step_ns, BUCKETS_MAX);
     for (view, expr) in asked {
         for source in view.sources() {
+            usage::check()?;
             source.histogram(&expr, &mut buckets).map_err(in_namespace(view))?;
         }
     }

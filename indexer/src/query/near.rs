@@ -5,6 +5,7 @@
 
 use super::search::{Hit, best_in, first_in};
 use super::{QueryError, RowFilter, in_namespace};
+use crate::usage;
 use crate::view::{NamespaceView, VectorSet, ViewError};
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::ModelId;
@@ -137,6 +138,7 @@ impl<'a> NearNamespace<'a> {
         let mut statistics = TextStatistics::default();
         let mut patterns: FxHashMap<PatternHash, Known> = FxHashMap::default();
         for source in view.sources() {
+            usage::check()?;
             if !terms.is_empty() {
                 statistics.add(&source.statistics(&terms).map_err(in_namespace(view))?);
             }
@@ -235,13 +237,11 @@ impl<'a> NearNamespace<'a> {
     }
 
     fn add(&self, rows: Vec<ScoredRow>, candidates: &mut Vec<(ScoredRow, PatternHash)>) -> Result<(), QueryError> {
-        for row in rows {
-            for source in self.view.sources() {
-                if let Some(hash) = source.pattern_of(row.position.address).map_err(in_namespace(self.view))? {
-                    candidates.push((row, hash));
-                    break;
-                }
-            }
+        let addresses: Vec<_> = rows.iter().map(|row| row.position.address).collect();
+        for source in self.view.sources() {
+            usage::check()?;
+            let hashes = source.patterns_of(&addresses).map_err(in_namespace(self.view))?;
+            candidates.extend(rows.iter().zip(hashes).filter_map(|(row, hash)| Some((*row, hash?))));
         }
         Ok(())
     }

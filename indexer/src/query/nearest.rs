@@ -2,6 +2,7 @@
 
 use super::near::similarities;
 use super::{Near, QueryError, in_namespace};
+use crate::usage;
 use crate::view::NamespaceView;
 use rustc_hash::FxHashMap;
 use siltstone_core::pattern::PatternHash;
@@ -31,6 +32,7 @@ pub fn nearest_patterns(views: &[NamespaceView], near: &Near, count: usize) -> R
     let mut scores: FxHashMap<PatternHash, f32> = FxHashMap::default();
     for view in views {
         for source in view.sources() {
+            usage::check()?;
             let SourcePatterns { rows, lookup } = source.patterns(&expr).map_err(in_namespace(view))?;
             for pattern in rows {
                 let similarity = by_hash.get(&pattern.hash).copied().unwrap_or(0.0);

@@ -3,6 +3,7 @@
 use super::near::{Near, similarities};
 use super::{QueryError, RowFilter, in_namespace, search::found_row};
 use crate::query::FoundRow;
+use crate::usage;
 use crate::view::NamespaceView;
 use rustc_hash::FxHashMap;
 use siltstone_core::pattern::PatternHash;
@@ -67,6 +68,7 @@ pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&Near>
             continue;
         }
         for source in view.sources() {
+            usage::check()?;
             let SourcePatterns { rows, lookup } = source.patterns(&expr).map_err(in_namespace(view))?;
             let source = sources.len() as u32;
             parts.extend(rows.iter().map(|of| Part { hash: of.hash, rows: of.rows, source, number: of.number }));

@@ -1,6 +1,7 @@
 //! The first rows of an order. They are found first, all of them, and read as they are wanted: only the winners' columns are fetched.
 
 use super::{QueryError, Ranks, RowFilter, in_namespace};
+use crate::usage;
 use crate::view::NamespaceView;
 use siltstone_core::{Entry, EntryFlags, RowAddress};
 use siltstone_query::Expr;
@@ -138,6 +139,7 @@ fn best_by_own_words(view: &NamespaceView, expr: &Expr, limit: usize) -> Result<
     let terms = ScoringTerms::of(expr);
     let mut statistics = TextStatistics::default();
     for source in view.sources() {
+        usage::check()?;
         statistics.add(&source.statistics(&terms).map_err(in_namespace(view))?);
     }
     best_in(view, expr, &terms, &statistics, limit)
@@ -153,6 +155,7 @@ pub(super) fn best_in(
 ) -> Result<Vec<ScoredRow>, QueryError> {
     let mut rows = Vec::new();
     for source in view.sources() {
+        usage::check()?;
         rows.extend(source.top_k(expr, terms, statistics, limit).map_err(in_namespace(view))?);
         rows.sort_unstable_by(ScoredRow::best_first);
         rows.truncate(limit);
@@ -172,6 +175,7 @@ pub(super) fn first_in(
     sources.sort_by_key(|(first, _)| std::cmp::Reverse(*first));
     let mut found: Vec<Position> = Vec::new();
     for (first, source) in sources {
+        usage::check()?;
         if found.len() >= limit && found.last().is_some_and(|last| order.turn(*last).timestamp_ns > first) {
             break;
         }

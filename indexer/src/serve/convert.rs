@@ -2,6 +2,7 @@
 
 use crate::answer::{AnswerInfo, TailFrame};
 use crate::query::{FoundPattern, FoundRow, Ranks};
+use crate::view::Searched;
 use siltstone_core::pattern::{Piece, pieces};
 use siltstone_core::{Entry, EntryVector, Severity, Value};
 use siltstone_proto::v1;
@@ -106,6 +107,7 @@ pub(super) fn wire_frame(frame: TailFrame) -> v1::TailResponse {
 }
 
 pub(super) fn wire_info(info: AnswerInfo) -> v1::AnswerInfo {
+    let Searched { entries, live_entries, segments, indexers, retries } = info.searched;
     v1::AnswerInfo {
         view: info.view.to_string(),
         elapsed_ms: info.elapsed.as_secs_f64() * 1e3,
@@ -114,7 +116,8 @@ pub(super) fn wire_info(info: AnswerInfo) -> v1::AnswerInfo {
         patterns_waiting: info.patterns_waiting,
         model: info.model.map_or_else(String::new, |model| model.to_string()),
         degraded: info.degraded,
-        ..v1::AnswerInfo::default()
+        view_age_ms: u64::try_from(info.view_age.as_millis()).unwrap_or(u64::MAX),
+        searched: Some(v1::Searched { entries, live_entries, segments, indexers, retries }),
     }
 }
 

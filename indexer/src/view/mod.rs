@@ -14,6 +14,7 @@ mod packs;
 mod pattern_vectors;
 mod pins;
 mod read_ahead;
+mod scatter;
 mod segments;
 mod vector_indexes;
 
@@ -32,11 +33,13 @@ use crate::storage::DiskCache;
 use futures::future::try_join_all;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use pins::{PinId, Pinned, Pins};
+use scatter::{Placement, Split};
 use siltstone_core::{CommitToken, ModelId};
 use siltstone_format::manifest::{Manifest, NamespaceManifest};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_store::ObjectStore;
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// Namespaces of one view that are read side by side.
@@ -55,6 +58,8 @@ pub struct ViewConfig {
     pub vector_set_bytes_max: u64,
     /// Bytes of segments and live rows that queries hold open at once, kept ones included.
     pub query_bytes_max: u64,
+    /// Bytes of opened segments up to which a view searches here what is here. Larger ones are searched on all indexers side by side.
+    pub small_view_bytes_max: u64,
     /// Bytes of the entries of one answer.
     pub answer_bytes_max: u64,
     /// How long a query waits for the commit that it asks for, and for memory.
@@ -69,6 +74,7 @@ impl Default for ViewConfig {
             index_bytes_max: 1 << 30,
             vector_set_bytes_max: 256 << 20,
             query_bytes_max: u64::MAX,
+            small_view_bytes_max: 128 << 20,
             answer_bytes_max: u64::MAX,
             min_commit_wait_ms: 10_000,
         }
@@ -103,6 +109,8 @@ struct Inner {
     indexes: Arc<VectorIndexes>,
     live: Arc<LiveRows>,
     pins: Arc<Pins>,
+    /// Empty where the process works alone.
+    placement: OnceLock<Arc<Placement>>,
 }
 
 /// One version of some namespaces.
@@ -115,9 +123,41 @@ pub struct View {
     pub namespaces: Vec<NamespaceView>,
     /// Names that were asked for and do not exist: they are empty.
     pub unknown: Vec<String>,
+    /// How long before it was opened the metadata group was last heard.
+    pub age: Duration,
+}
+
+/// What a view covers, and who has searched it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Searched {
+    /// Entries, matching or not.
+    pub entries: u64,
+    /// Those of them that are not sealed yet.
+    pub live_entries: u64,
+    /// Segments.
+    pub segments: u64,
+    /// Indexers that have searched some of it, this one included.
+    pub indexers: u32,
+    /// How often a part went to another indexer, because the first was slow or gone.
+    pub retries: u32,
 }
 
 impl View {
+    /// What it covers, and who has searched it so far.
+    #[must_use]
+    pub fn searched(&self) -> Searched {
+        let (mut searched, mut peers) = (Searched::default(), BTreeSet::new());
+        for namespace in &self.namespaces {
+            let answered = namespace.gather.as_ref().map(|gather| gather.answered()).unwrap_or_default();
+            searched.entries += namespace.manifest().totals.rows;
+            searched.live_entries += namespace.live_rows;
+            searched.segments += namespace.manifest().totals.segments;
+            searched.retries += answered.retries;
+            peers.extend(answered.peers);
+        }
+        Searched { indexers: 1 + peers.len() as u32, ..searched }
+    }
+
     /// Whoever answers in parts has room for each of them.
     pub(crate) fn begin_part(&self) {
         self.namespaces.iter().for_each(NamespaceView::begin_part);
@@ -145,7 +185,7 @@ impl Views {
         let indexes = Arc::new(VectorIndexes::new(store.clone(), config.index_bytes_max));
         let packs = Arc::new(Packs::new(store, cache, config.chunk_bytes_max));
         let pins = Arc::new(Pins::new(config.query_bytes_max, config.answer_bytes_max));
-        Self { inner: Arc::new(Inner { config, metadata, segments, packs, vector_sets, indexes, live, pins }) }
+        Self { inner: Arc::new(Inner { config, metadata, segments, packs, vector_sets, indexes, live, pins, placement: OnceLock::new() }) }
     }
 
     /// The newest view of these namespaces that covers a commit.
@@ -172,18 +212,19 @@ impl Views {
                 None => unknown.push(name.clone()),
             }
         }
+        let (known, age) = (self.split(&known), self.inner.metadata.manifest_age());
         let pinned = self.pin(&known).await?;
         let opening: Vec<_> = known.into_iter().map(|namespace| self.open_namespace(manifest, namespace, pinned.clone())).collect();
         let namespaces = self.side_by_side(opening).await?;
-        Ok(View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown })
+        Ok(View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown, age })
     }
 
     /// Room for all that a view of these namespaces holds open.
-    async fn pin(&self, namespaces: &[&Arc<NamespaceManifest>]) -> Result<Arc<Pinned>, ViewError> {
+    async fn pin(&self, namespaces: &[Split]) -> Result<Arc<Pinned>, ViewError> {
         let mut wanted = Vec::new();
-        for namespace in namespaces {
+        for Split { namespace, here, .. } in namespaces {
             wanted.push((PinId::Live(namespace.id), live_bytes(namespace)));
-            wanted.extend(namespace.segments.values().map(|record| (PinId::Segment(record.id), Segments::memory_bytes(record))));
+            wanted.extend(here.iter().map(|record| (PinId::Segment(record.id), Segments::memory_bytes(record))));
         }
         Ok(Arc::new(self.inner.pins.pin(wanted, Duration::from_millis(self.inner.config.min_commit_wait_ms)).await?))
     }

@@ -2,6 +2,7 @@
 
 use super::chunks::Chunks;
 use super::pins::Pinned;
+use super::scatter::{Gather, Holder, ScatteredSource, Split};
 use super::{Inner, ViewError, Views};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_core::analyze::ANALYZER_VERSION;
@@ -12,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Segments that are read at once when a view is opened cold.
-const READS_AT_ONCE: usize = 8;
+const READS_AT_ONCE: usize = 64;
 
 /// Slices of batches that are read at once then. They are small, and there are many: one for each flush of the last minutes or hours.
 const SLICES_AT_ONCE: usize = 64;
@@ -26,7 +27,9 @@ pub struct NamespaceView {
     segments: usize,
     /// Those of them that another version of the analyzer made.
     segments_outdated: usize,
-    live_rows: u64,
+    pub(super) live_rows: u64,
+    /// The segments that are asked where they are placed.
+    pub(super) gather: Option<Arc<Gather>>,
     /// Memory for all of it, and for what is read of it.
     pinned: Arc<Pinned>,
 }
@@ -115,30 +118,37 @@ impl NamespaceView {
     }
 }
 
+fn is_outdated(reader: &SegmentReader) -> bool {
+    reader.analyzer_version() != ANALYZER_VERSION
+}
+
+pub(super) fn source_of(reader: Arc<SegmentReader>, chunks: Arc<Chunks>) -> Box<dyn Source> {
+    match is_outdated(&reader) {
+        true => Box::new(OutdatedSegment::new(reader, chunks)),
+        false => Box::new(SegmentSource::new(reader, chunks)),
+    }
+}
+
 impl Views {
-    pub(super) async fn open_namespace(
-        &self,
-        manifest: &Manifest,
-        namespace: &Arc<NamespaceManifest>,
-        pinned: Arc<Pinned>,
-    ) -> Result<NamespaceView, ViewError> {
-        let inner = &self.inner;
-        let chunks = Arc::new(Chunks::new(inner.packs.clone(), inner.indexes.clone(), manifest.clone(), namespace.clone()));
-        let open = |record| async move { inner.segments.open(manifest, namespace.id, record).await };
-        let records: Vec<_> = namespace.segments.values().map(|record| open(record.as_ref())).collect();
-        let readers: Vec<_> = stream::iter(records).buffered(READS_AT_ONCE).try_collect().await?;
-        let segments = readers.len();
+    pub(super) fn chunks_of(&self, manifest: &Manifest, namespace: &Arc<NamespaceManifest>) -> Arc<Chunks> {
+        Arc::new(Chunks::new(self.inner.packs.clone(), self.inner.indexes.clone(), manifest.clone(), namespace.clone()))
+    }
+
+    pub(super) async fn open_namespace(&self, manifest: &Manifest, split: Split, pinned: Arc<Pinned>) -> Result<NamespaceView, ViewError> {
+        let (inner, namespace) = (&self.inner, &split.namespace);
+        let chunks = self.chunks_of(manifest, namespace);
+        let here = || Holder { views: self.clone(), manifest: manifest.clone(), namespace: namespace.clone(), chunks: chunks.clone() };
+        let gather = inner.placement.get().and_then(|placement| placement.scatter(&split, here));
+        let opening: Vec<_> = split.here.iter().map(|record| inner.segments.open(manifest, namespace.id, record)).collect();
+        let readers = stream::iter(opening).buffered(READS_AT_ONCE).try_collect::<Vec<_>>();
+        let (readers, live) = tokio::try_join!(readers, inner.live_slices(manifest, namespace))?;
+        let segments = namespace.segments.size();
         let segment_rows: u64 = namespace.segments.values().map(|record| record.rows).sum();
-        let is_outdated = |reader: &Arc<SegmentReader>| reader.analyzer_version() != ANALYZER_VERSION;
         let segments_outdated = readers.iter().filter(|reader| is_outdated(reader)).count();
-        let source = |reader| -> Box<dyn Source> {
-            match is_outdated(&reader) {
-                true => Box::new(OutdatedSegment::new(reader, chunks.clone())),
-                false => Box::new(SegmentSource::new(reader, chunks.clone())),
-            }
-        };
-        let mut sources: Vec<Box<dyn Source>> = readers.into_iter().map(source).collect();
-        let live = inner.live_slices(manifest, namespace).await?;
+        let mut sources: Vec<_> = readers.into_iter().map(|reader| source_of(reader, chunks.clone())).collect();
+        if let Some(gather) = &gather {
+            sources.push(Box::new(ScatteredSource(gather.clone())));
+        }
         let live_rows: u64 = live.values().flatten().map(|slice| slice.rows.len() as u64).sum();
         let mut scanned: Vec<ScanSlice> = live.values().flatten().cloned().collect();
         if segment_rows + live_rows != namespace.totals.rows {
@@ -147,7 +157,7 @@ impl Views {
         if !scanned.is_empty() {
             sources.push(Box::new(ScanSource::new(namespace.id, scanned)));
         }
-        Ok(NamespaceView { manifest: namespace.clone(), sources, live, chunks, segments, segments_outdated, live_rows, pinned })
+        Ok(NamespaceView { manifest: namespace.clone(), sources, live, chunks, segments, segments_outdated, live_rows, gather, pinned })
     }
 
     /// Sealed chunks that no segment covers are scanned, never silently missing.
@@ -156,7 +166,7 @@ impl Views {
         let missing: Vec<_> =
             namespace.sealed_chunks().filter(|(_, chunk)| chunk.rows > 0 && !covered.contains(&chunk.chunk)).map(|(_, chunk)| chunk.chunk).collect();
         let chunks = chunks.clone();
-        tokio::task::spawn_blocking(move || missing.into_iter().map(|chunk| chunks.scan_slices(chunk)).collect::<Result<Vec<_>, _>>())
+        crate::usage::spawn_blocking(move || missing.into_iter().map(|chunk| chunks.scan_slices(chunk)).collect::<Result<Vec<_>, _>>())
             .await
             .map_err(|_| ViewError::Stopping)?
             .map(|slices| slices.into_iter().flatten().collect())
@@ -165,6 +175,9 @@ impl Views {
 
 impl Inner {
     async fn live_slices(&self, manifest: &Manifest, namespace: &NamespaceManifest) -> Result<BTreeMap<ChunkId, Vec<ScanSlice>>, ViewError> {
+        if let Some(placement) = self.placement.get() {
+            placement.fetch_slices(namespace, &self.live).await;
+        }
         let mut wanted = Vec::new();
         for (&chunk, record) in namespace.chunks.iter() {
             wanted.extend(record.slices.iter().map(|slice| (chunk, *slice)));

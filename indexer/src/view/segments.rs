@@ -67,6 +67,11 @@ impl Segments {
         check(manifest, namespace, record, opened.reader)
     }
 
+    /// Whether a segment is kept now.
+    pub(super) fn is_open(&self, segment: SegmentId) -> bool {
+        self.cache.contains_key(&segment)
+    }
+
     /// What a segment takes in memory once it is open.
     pub(super) fn memory_bytes(record: &SegmentRecord) -> u64 {
         u64::from(record.range.len) * MEMORY_FACTOR

@@ -16,6 +16,7 @@ use target::Target;
 
 use super::search::Hit;
 use super::{Counts, QueryError, RowFilter, in_namespace};
+use crate::usage;
 use crate::view::{NamespaceView, OpenedIndex};
 use rustc_hash::FxHashSet;
 use siltstone_core::{ChunkId, RowAddress};
@@ -191,6 +192,7 @@ where
 fn matching(view: &NamespaceView, expr: &Expr) -> Result<Vec<RowAddress>, QueryError> {
     let mut rows = Vec::new();
     for source in view.sources() {
+        usage::check()?;
         rows.extend(source.rows(expr).map_err(in_namespace(view))?.iter());
     }
     rows.sort_unstable();
