@@ -13,6 +13,10 @@ use rustc_hash::FxHashMap;
 /// The place of `__error__` among the names.
 const ERROR: usize = 0;
 
+/// Each pattern and record has a cell for each name and parser. What a query has beyond these is left to the evaluator.
+const NAMES_MAX: usize = 16;
+const PARSERS_MAX: usize = 3;
+
 /// What of a query runs on columns.
 #[derive(Clone, Debug)]
 pub struct ColumnPlan<'q> {
@@ -98,6 +102,7 @@ impl<'q> ColumnPlan<'q> {
     fn add(&mut self, stage: &'q Stage) -> Option<()> {
         let step = match stage {
             Stage::Line(_) | Stage::Near(_) | Stage::ShardLike(_) => return Some(()),
+            Stage::Parse(_) if self.steps.iter().filter(|step| matches!(step, Step::Parse)).count() == PARSERS_MAX => return None,
             Stage::Parse(Parser::Json(_) | Parser::Logfmt(_)) => {
                 self.wanted.parsers.push_str(&format!(" {stage}"));
                 Step::Parse
@@ -119,15 +124,16 @@ impl<'q> ColumnPlan<'q> {
         })
     }
 
-    /// `None` for labels that depend on more than the values of their own name.
+    /// `None` for labels that depend on more than the values of their own name, and where there are too many.
     fn place_of(&mut self, name: &str) -> Option<usize> {
         if name == ERROR_DETAILS_LABEL || name.ends_with("_extracted") {
             return None;
         }
         let names = &mut self.wanted.names;
         names.iter().position(|other| other == name).or_else(|| {
+            let place = Some(names.len()).filter(|place| *place < NAMES_MAX)?;
             names.push(name.to_owned());
-            Some(names.len() - 1)
+            Some(place)
         })
     }
 

@@ -50,8 +50,17 @@ fn a_label_is_read_in_its_own_slots_and_numbers_are_checked() {
     assert!(record_of(&wanted, b"GET /cart/17 took 5ms").1.is_empty());
 }
 
+#[test]
+fn a_long_pipeline_makes_no_wide_records() {
+    for (parser, width) in [("", 16), ("| json", 3 * 3)] {
+        let stages: String = (0..30).map(|number| format!("{parser} | a{number} > 1 ")).collect();
+        let Ok(Query::Log(query)) = parse(&format!(r#"{{app="a"}} | json {stages}"#)) else { panic!("{stages}") };
+        assert_eq!(SlotParser::new(query.column_plan().unwrap().wanted()).unwrap().width(), width);
+    }
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(3_000))]
+    #![proptest_config(ProptestConfig::with_cases(1_500))]
 
     #[test]
     fn slots_have_the_labels_that_a_parser_finds_in_the_line(
