@@ -150,12 +150,14 @@ async fn a_disk_that_refuses_writes_or_everything_changes_no_byte() {
     assert_eq!((bed.read(PART).await, bed.read(PART).await), (10, 10));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_start_removes_the_blocks_of_an_earlier_process_and_nothing_else() {
     let bed = Bed::new(RealDisk, 100).await;
     bed.read(PART).await;
     let other = bed.directory.path.join("notes");
     std::fs::write(&other, b"x").unwrap();
     DiskCache::open(CacheConfig::default(), bed.directory.clone(), bed.store.clone()).await;
+    // Paused time moves only once no blocking task runs.
+    tokio::time::sleep(Duration::from_secs(1)).await;
     assert_eq!(bed.files(), [(other, 1)]);
 }

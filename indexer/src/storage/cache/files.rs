@@ -56,7 +56,7 @@ struct State {
     counts: FileCounts,
     next_number: u64,
     write_failed_at: Option<Instant>,
-    /// Files that the disk would not remove, with their bytes, which still count.
+    /// Numbers of files that are yet to be removed, with their bytes, which still count.
     unremoved: Vec<(u64, u64)>,
 }
 
@@ -144,7 +144,7 @@ impl BlockFiles {
             let mut state = self.state.lock();
             if state.counts.bytes + bytes <= self.bytes_max && state.files.len() < self.files_max {
                 state.counts.bytes += bytes;
-                state.next_number += 1;
+                state.next_number = state.next_number.wrapping_add(1);
                 return Some(state.next_number);
             }
             drop(state);
@@ -166,18 +166,20 @@ impl BlockFiles {
         self.delete(file.number, allocated_bytes(block));
     }
 
-    /// Removes the files of an earlier process. Must come before the first write.
-    pub(super) fn remove_leftovers(&self) {
+    /// Marks the files of an earlier process for removal. Must come before the first write.
+    pub(super) fn find_leftovers(&self) {
         for entry in self.directory.disk.list_dir(&self.directory.path).unwrap_or_default() {
-            if let Some(number) = entry.name.strip_suffix(SUFFIX).and_then(|number| number.parse().ok()) {
-                self.state.lock().counts.bytes += entry.len;
-                self.delete(number, entry.len);
+            if let Some(number) = entry.name.strip_suffix(SUFFIX).and_then(|number| number.parse::<u64>().ok()) {
+                let mut state = self.state.lock();
+                state.counts.bytes += entry.len;
+                state.next_number = state.next_number.max(number);
+                state.unremoved.push((number, entry.len));
             }
         }
     }
 
-    /// Tries again to remove what the disk would not.
-    pub(super) fn retry_removals(&self) {
+    /// Removes what an earlier process left, and what the disk would not remove before.
+    pub(super) fn remove_unused(&self) {
         let unremoved = std::mem::take(&mut self.state.lock().unremoved);
         for (number, bytes) in unremoved {
             self.delete(number, bytes);

@@ -103,7 +103,10 @@ impl DiskCache {
             prefetches: AtomicU64::new(0),
         };
         let cache = Self { inner: Arc::new(inner) };
-        cache.on_disk(BlockFiles::remove_leftovers).await;
+        cache.on_disk(BlockFiles::find_leftovers).await;
+        // Removing thousands of files takes many seconds, which a start must not wait for.
+        let inner = cache.inner.clone();
+        tokio::task::spawn_blocking(move || inner.files.remove_unused());
         cache
     }
 

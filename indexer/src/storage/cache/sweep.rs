@@ -25,7 +25,7 @@ impl DiskCache {
             tokio::time::sleep(pause).await;
             let metadata = metadata.clone();
             let sweep = self.on_disk(move |files| {
-                files.retry_removals();
+                files.remove_unused();
                 // Listed before the manifest is taken, so that no block is newer than that.
                 let blocks = files.blocks();
                 unnamed(blocks, &metadata.manifest()).iter().for_each(|block| files.remove(block));
