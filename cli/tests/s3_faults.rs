@@ -63,7 +63,8 @@ async fn a_slow_or_failing_store_fails_no_call_and_what_is_cached_is_read_while_
     server.kill();
 
     proxy.set(Faults::default());
-    let server = Server::start_with(data.path(), &arguments, &variables);
+    // A seal between the last search and an outage would bring a segment that is not cached.
+    let server = Server::start_with(data.path(), &[&arguments[..], &["--seal-wait-ms-max", "3600000"]].concat(), &variables);
     let metrics = server.ready.split_whitespace().find_map(|word| word.strip_prefix("metrics=")).unwrap();
     let told = get(metrics, "/metrics");
     let named: Vec<_> = include_str!("../../docs/caches.md").split('`').filter(|word| word.starts_with("siltstone_indexer_")).collect();

@@ -66,6 +66,8 @@ impl Process {
     /// Returns when it is ready.
     pub(crate) async fn start(command: &mut Command) -> Result<Self> {
         let data = TempDir::new()?;
+        // Processes come and go all the time, and the warnings of the others would hide the figures.
+        command.env("RUST_LOG", "error");
         command.arg("--data").arg(data.path()).env("AWS_EC2_METADATA_DISABLED", "true").stdin(Stdio::null()).stdout(Stdio::piped());
         let child = command.spawn().with_context(|| format!("start {}", command.get_program().display()))?;
         let mut process = Self { child, ready_line: String::new(), _data: data };

@@ -46,6 +46,9 @@ enum Bench {
         entries: u64,
         #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..))]
         namespaces: u64,
+        /// So many of them are searched; all are counted.
+        #[arg(long, default_value_t = 1_000)]
+        searched: u64,
         /// The memory of each.
         #[arg(long, default_value = "1GiB", value_parser = siltstone_node::parse_bytes)]
         memory: u64,
@@ -54,9 +57,6 @@ enum Bench {
 
 const QUERIES: [&str; 3] = ["timeout", "\"connection refused\"", "near:\"the database does not answer\""];
 
-/// Namespaces that are searched; further ones are only counted.
-const SEARCHED_MAX: u64 = 1_000;
-
 #[tokio::main]
 async fn main() -> Result<()> {
     let Arguments { program, delay_ms, seconds_max, bench } = Arguments::parse();
@@ -64,7 +64,7 @@ async fn main() -> Result<()> {
     let run = async {
         match bench {
             Bench::Cold { entries, indexers, cache_bytes } => cold(&cluster, entries, indexers, &cache_bytes).await,
-            Bench::Namespaces { entries, namespaces, memory } => many_namespaces(&cluster, entries, namespaces, memory).await,
+            Bench::Namespaces { entries, namespaces, searched, memory } => many_namespaces(&cluster, entries, namespaces, searched, memory).await,
         }
     };
     tokio::time::timeout(Duration::from_secs(seconds_max), run).await.context("end within --seconds-max")?
@@ -107,7 +107,7 @@ async fn reads_until_quiet(cluster: &Cluster) -> Vec<Request> {
     }
 }
 
-async fn many_namespaces(cluster: &Cluster, entries: u64, namespaces: u64, memory_bytes: u64) -> Result<()> {
+async fn many_namespaces(cluster: &Cluster, entries: u64, namespaces: u64, searched: u64, memory_bytes: u64) -> Result<()> {
     let (mut indexers, mut channels) = (Vec::new(), Vec::new());
     for _ in 0..3 {
         let indexer = Process::start(cluster.indexer().args(["--memory", &memory_bytes.to_string()])).await?;
@@ -116,7 +116,7 @@ async fn many_namespaces(cluster: &Cluster, entries: u64, namespaces: u64, memor
     }
     let empty_bytes = idle_bytes(cluster).await?;
     traffic::fill(&indexers, entries, namespaces).await?;
-    for (namespace, channel) in (0..namespaces.min(SEARCHED_MAX)).zip(channels.iter().cycle()) {
+    for (namespace, channel) in (0..namespaces.min(searched)).zip(channels.iter().cycle()) {
         for query in QUERIES {
             traffic::search(channel, namespace, query).await?;
         }
