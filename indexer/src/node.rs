@@ -187,7 +187,7 @@ impl Shared {
 }
 
 impl Indexer {
-    /// Starts some roles: each registers a new life, which fences what an earlier process left behind. Views are there in any case.
+    /// Starts some roles: each registers a new life, which fences an earlier process that worked alone. Views are there in any case.
     ///
     /// # Errors
     /// [`IndexerError`]

@@ -203,9 +203,9 @@ async fn a_collector_that_was_fenced_begins_a_new_life() {
     clock.advance_ns(1_000_000_000);
     write(&indexer, "shop").await.unwrap();
     assert_eq!(group.manifest().batches_retired_before(i64::MAX).count(), 1);
-    group.register_job("gc").await.unwrap();
-    assert_eq!(indexer.collector().unwrap().collect(false).await.unwrap_err().kind(), ErrorKind::Fenced);
+    let other = group.register_job("gc").await.unwrap();
     assert_eq!(indexer.collector().unwrap().collect(false).await.unwrap().retired, 1);
+    assert!(group.manifest().is_fenced(other), "it saw the fence, and registered before its command");
     assert_eq!(group.manifest().batches_retired_before(i64::MAX).count(), 0);
 }
 

@@ -8,6 +8,7 @@ mod damaged_indexes;
 mod damaged_manifests;
 mod dropped;
 mod expire;
+mod forwarding;
 mod lives;
 mod logql;
 mod logql_fields;
