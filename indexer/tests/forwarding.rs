@@ -55,7 +55,7 @@ impl Bed {
         (config.ingest.writer.flush_interval_ms, config.ingest.answer_ms_max) = (1, 1_000);
         (config.seal.wait_ms_max, config.merge.fan_in) = (0, 2);
         let (roles, store) = ("ingest,build".parse().unwrap(), Arc::new(FaultyStore::new(self.objects.clone())));
-        let indexer = Indexer::start_with_peers(port, roles, config, store.clone(), self.group.clone(), self.clock.clone()).await.unwrap();
+        let indexer = Indexer::start_with_peers(port, None, roles, config, store.clone(), self.group.clone(), self.clock.clone()).await.unwrap();
         Process { indexer, store, is_muted: watch::Sender::new(false) }
     }
 

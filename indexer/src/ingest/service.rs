@@ -178,7 +178,7 @@ impl Ingest {
         });
         forward::serve(cluster, inbox.clone(), metadata.clone());
         let retired_kept = Duration::from_millis(u64::try_from(gc.keep_ms).unwrap_or(0));
-        let forwarder = Forwarder { cluster: cluster.clone(), metadata: metadata.clone(), patience, retired_kept };
+        let forwarder = Forwarder { cluster: cluster.clone(), metadata: metadata.clone(), patience, retired_kept, named_batches: Default::default() };
         let router = Router::new(inbox.clone(), forwarder, counters.clone());
         Ok(Self { inner: Arc::new(Inner { config, metadata, clock, inbox, router, counters: counters.clone(), usage: usage.clone(), spare_key }) })
     }

@@ -64,11 +64,12 @@ async fn main() -> anyhow::Result<()> {
     let cluster = Cluster::start(&args.program)?;
     let (channels, background) = (cluster.channels(), load::start(cluster.channels(), lines, args.background));
     sleep(WARM_UP).await;
+    // Makes the namespaces of all probes.
+    time_until_written(channels[0].clone(), 0).await?;
     let times = probe(window, |number| time_until_found(channels.clone(), number)).await?;
     let [p50, p99, max] = [50, 99, 100].map(|percent| times[(times.len() * percent).div_ceil(100) - 1].as_millis());
     println!("\nacknowledged to found on all three, beside {} MB/s: p50 {p50} ms, p99 {p99} ms, max {max} ms of {}", args.background, times.len());
     drop(background);
-    time_until_written(channels[0].clone(), 1).await?;
     for (signal, victim) in ["STOP", "KILL"].into_iter().zip(&cluster.indexers[1..]) {
         let fault = async {
             sleep(Duration::from_secs(1)).await;
@@ -123,18 +124,18 @@ fn probe_entry(namespace: usize, body: &str) -> LogEntry {
     LogEntry { namespace: format!("probe-{namespace}"), body: body.as_bytes().to_vec().into(), ..LogEntry::default() }
 }
 
-/// From the acknowledgement of an entry until the last indexer has counted it, asked again and again without a commit token.
+/// From the acknowledgement of an entry until the last indexer has counted it, asked every 20 ms without a commit token.
 async fn time_until_found(channels: Vec<Channel>, number: usize) -> anyhow::Result<Duration> {
     let word = format!("probe{number}");
     let entry = probe_entry(number % 8, &word);
     let spec = QuerySpec { namespaces: vec![entry.namespace.clone()], query: word, ..QuerySpec::default() };
-    IngestClient::new(channels[number % channels.len()].clone()).write(WriteRequest { entries: vec![entry], ..WriteRequest::default() }).await?;
+    write(&channels[number % channels.len()], &WriteRequest { entries: vec![entry], ..WriteRequest::default() }).await?;
     let (acknowledged, mut searches) = (Instant::now(), JoinSet::new());
     for channel in channels {
         let (mut search, request) = (SearchClient::new(channel), CountRequest { spec: Some(spec.clone()) });
         searches.spawn(async move {
-            while !search.count(request.clone()).await.is_ok_and(|answer| answer.get_ref().count == 1) {
-                sleep(Duration::from_millis(5)).await;
+            while !search.count(request.clone()).await.is_ok_and(|answer| answer.get_ref().count > 0) {
+                sleep(Duration::from_millis(20)).await;
             }
         });
     }
@@ -144,14 +145,22 @@ async fn time_until_found(channels: Vec<Channel>, number: usize) -> anyhow::Resu
 
 /// Until a request that needs every writer is acknowledged, and how often it was repeated. Every second one has a key.
 async fn time_until_written(channel: Channel, number: usize) -> anyhow::Result<(Duration, u32)> {
-    let (begun, mut repeats) = (Instant::now(), 0);
+    let begun = Instant::now();
     let producer = if number.is_multiple_of(2) { format!("probe {number} at {begun:?}") } else { String::new() };
-    let entries = (0..24).map(|namespace| probe_entry(namespace, "probe")).collect();
+    let entries = (0..24).map(|namespace| probe_entry(namespace, "written")).collect();
     let request = WriteRequest { producer, sequence: 1, entries, ..WriteRequest::default() };
+    let repeats = write(&channel, &request).await?;
+    Ok((begun.elapsed(), repeats))
+}
+
+/// Sends a request until it is acknowledged. How often it was repeated.
+async fn write(channel: &Channel, request: &WriteRequest) -> anyhow::Result<u32> {
+    let (begun, mut repeats) = (Instant::now(), 0);
     while let Err(status) = IngestClient::new(channel.clone()).write(request.clone()).await {
         ensure!(begun.elapsed() < PROBE_MAX, "write: {status}");
+        eprintln!("a probe is repeated: {}", status.message());
         repeats += 1;
         sleep(PROBE_INTERVAL).await;
     }
-    Ok((begun.elapsed(), repeats))
+    Ok(repeats)
 }

@@ -20,6 +20,8 @@ use crate::peer_handler::{refused, serve_with};
 use crate::roles::Role;
 use bytes::Bytes;
 use outcome::{has_committed_between, is_committed};
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
 use siltstone_core::{BatchId, Epoch, ErrorKind};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
@@ -65,6 +67,8 @@ pub(super) struct Forwarder {
     pub(super) patience: Patience,
     /// How long the manifest remembers a batch whose rows were sealed.
     pub(super) retired_kept: Duration,
+    /// The batch that each writer has named last. What is sent to it later can be in no earlier one.
+    pub(super) named_batches: Mutex<FxHashMap<Epoch, BatchId>>,
 }
 
 impl Forwarder {
@@ -91,6 +95,7 @@ impl Forwarder {
     async fn forward_unkeyed(&self, to: &Member, delivery: &Delivery) -> Result<Written, ForwardError> {
         let (before, sent_at) = (self.metadata.manifest(), Instant::now());
         let epoch = before.writers.get(&writer_of(to.id)).copied();
+        let earliest = epoch.and_then(|epoch| self.named_batches.lock().get(&epoch).copied()).unwrap_or(BatchId(0));
         // A writer that is fenced takes nothing of this, but registers anew for the next.
         let answer = self.call(to, delivery, epoch).await;
         let epoch = epoch.ok_or_else(|| ForwardError::resend("the writer is fenced"))?;
@@ -100,6 +105,8 @@ impl Forwarder {
             Err(error) => return Err(ForwardError::resend(error)),
         };
         if let Some(batch) = batch {
+            self.named_batches.lock().retain(|epoch, _| !before.is_fenced(*epoch));
+            self.named_batches.lock().insert(epoch, batch);
             // Where all of a batch's namespaces were dropped, it is never committed.
             let is_done = |manifest: &Manifest| {
                 is_committed(manifest, epoch, batch) || delivery.batches.iter().all(|batch| manifest.namespace(batch.namespace).is_none())
@@ -118,7 +125,7 @@ impl Forwarder {
             if is_done(&after) {
                 return Ok(written(delivery, &after));
             }
-        } else if has_committed_between(&before, &self.fence(epoch).await.map_err(ForwardError::unknown)?, epoch) {
+        } else if has_committed_between(&before, &self.fence(epoch).await.map_err(ForwardError::unknown)?, epoch, earliest) {
             return Err(ForwardError::Unknown(format!("the indexer at {} has committed a batch and not said what is in it", to.address)));
         }
         if sent_at.elapsed() >= self.retired_kept {

@@ -7,10 +7,11 @@ pub(super) fn is_committed(manifest: &Manifest, epoch: Epoch, batch: BatchId) ->
     matches!(manifest.batch_fate(epoch, batch), Fate::Named | Fate::Retired { .. })
 }
 
-/// Whether a writer has committed any batch between two manifests. Its id would be one that the writer had left, or that was given out since.
-pub(super) fn has_committed_between(before: &Manifest, after: &Manifest, epoch: Epoch) -> bool {
-    let left = before.epochs.get(&epoch).into_iter().flat_map(|record| record.ids.iter()).flat_map(|(first, count)| first..first + count);
-    left.chain(before.counters.id..after.counters.id).any(|id| is_committed(after, epoch, BatchId(id)))
+/// Whether a writer has committed `first` or a later batch between two manifests. Its id would be one that the writer had left, or that was given
+/// out since.
+pub(super) fn has_committed_between(before: &Manifest, after: &Manifest, epoch: Epoch, first: BatchId) -> bool {
+    let left = before.epochs.get(&epoch).into_iter().flat_map(|record| record.ids.iter()).flat_map(|(id, count)| id..id + count);
+    left.chain(before.counters.id..after.counters.id).any(|id| id >= first.0 && is_committed(after, epoch, BatchId(id)))
 }
 
 #[cfg(test)]
@@ -45,9 +46,11 @@ mod tests {
         let before = group.manifest();
         commit(&group, writers[1].0, writers[1].1).await;
         commit(&group, writers[2].0, group.allocate_ids(writers[2].0, 1).await.unwrap()).await;
-        for ((epoch, _), expected) in writers.into_iter().zip([false, true, true]) {
+        for ((epoch, next), expected) in writers.iter().copied().zip([false, true, true]) {
             group.fence_epoch(epoch).await.unwrap();
-            assert_eq!(has_committed_between(&before, &group.manifest(), epoch), expected, "{epoch}");
+            assert_eq!(has_committed_between(&before, &group.manifest(), epoch, BatchId(next)), expected, "{epoch}");
         }
+        let (epoch, committed) = writers[1];
+        assert!(!has_committed_between(&before, &group.manifest(), epoch, BatchId(committed + 1)), "that batch was closed before the forward");
     }
 }
