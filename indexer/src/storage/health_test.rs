@@ -114,6 +114,13 @@ async fn a_store_that_takes_no_writes_is_read_from_still() {
     tokio::time::sleep(Duration::from_secs(30)).await;
     assert!(health.check().is_err());
     assert_eq!(reads.get(&key).await.unwrap(), &b"x"[..]);
+    store.heal();
+    store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(3_600))).on(Operation::Put));
+    store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(2))).on(Operation::Get));
+    for _ in 0..5 {
+        assert_eq!(reads.get(&key).await.unwrap(), &b"x"[..], "slow reads go on while others are answered");
+    }
+    assert!(health.check().is_err());
 }
 
 #[tokio::test(start_paused = true)]

@@ -5,6 +5,7 @@
 use super::StorageHealth;
 use async_trait::async_trait;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use siltstone_store::{Fault, ListPage, ObjectKey, ObjectStore, Operation, StoreError};
 use std::ops::Range;
 use std::sync::Arc;
@@ -21,11 +22,13 @@ const READ_WAIT_MIN: Duration = Duration::from_millis(700);
 pub(crate) struct ReadStore {
     store: Arc<dyn ObjectStore>,
     health: StorageHealth,
+    /// When a read last succeeded. A store that still answers some is busy: reads that were given up would only come again, and keep it so.
+    answered: Mutex<Instant>,
 }
 
 impl ReadStore {
     pub(crate) fn new(store: Arc<dyn ObjectStore>, health: StorageHealth) -> Self {
-        Self { store, health }
+        Self { store, health, answered: Mutex::new(Instant::now()) }
     }
 
     async fn bounded<T, R>(&self, operation: Operation, key: &(dyn std::fmt::Display + Sync), read: R) -> Result<T, StoreError>
@@ -36,10 +39,12 @@ impl ReadStore {
         let away = async {
             loop {
                 let away = self.health.gone().await;
-                tokio::time::sleep_until((away.since + READS_WAIT).max(begun + READ_WAIT_MIN)).await;
+                let answered = *self.answered.lock();
+                tokio::time::sleep_until((away.since.max(answered) + READS_WAIT).max(begun + READ_WAIT_MIN)).await;
                 // It may have been back, and be away anew.
                 if let Err(still) = self.health.check()
                     && still.since == away.since
+                    && *self.answered.lock() == answered
                 {
                     return still;
                 }
@@ -47,7 +52,7 @@ impl ReadStore {
         };
         tokio::select! {
             biased;
-            read = read => read,
+            read = read => read.inspect(|_| *self.answered.lock() = Instant::now()),
             away = away => Err(Fault::Unreachable { place: self.store.place(), detail: away.to_string() }.at(operation, &key)),
         }
     }
