@@ -45,6 +45,7 @@ pub(crate) fn spec_of(args: &QueryArgs, clock: &dyn Clock) -> Result<QuerySpec, 
         wait_vectors: args.wait_vectors,
         model: args.model.clone(),
         vector: None,
+        max_cost_micros: None,
     })
 }
 

@@ -20,7 +20,7 @@ fn what_is_generated_is_of_the_protocol_files() {
 }
 
 fn generate(folder: &Path) {
-    let api = ["common", "ingest", "search", "admin"].map(|name| format!("siltstone/v1/{name}.proto"));
+    let api = ["common", "ingest", "search", "admin", "costs"].map(|name| format!("siltstone/v1/{name}.proto"));
     let metadata = ["peers", "group"].map(|name| format!("siltstone/metadata/v1/{name}.proto"));
     compile(&api, &[".siltstone.v1.LogEntry.body"], folder, Some("siltstone.bin"));
     let shared_bytes = ["AppendRequest.entries", "SnapshotPart.machine", "ProposeRequest.command", "SnapshotPiece.bytes", "Delta.command"];

@@ -33,7 +33,7 @@ pub mod metadata {
     /// Bytes of a message at most. Messages carry about 1 MiB, appends some 4 MiB, and both may carry one command or entry alone, of 64 MiB at most.
     pub const MESSAGE_BYTES_MAX: usize = 80 << 20;
 
-    /// Seconds after which a silent connection between members, or to one, is probed; it is dropped when no answer comes within as long again. A host
+    /// Seconds after which a silent connection between members is probed; it is dropped when no answer comes within as long again. A host
     /// that is gone says nothing.
     pub const KEEPALIVE_S: u64 = 2;
 

@@ -149,6 +149,6 @@ impl search_server::Search for SearchService {
     async fn explain(&self, request: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
         let (scope, ask, _) = self.open(request, |message| message.spec.take()).await?;
         let Answer { found, info } = self.answers.explain(&scope, ask).await.map_err(status_of_answer)?;
-        Ok(Response::new(ExplainResponse { canonical: found.canonical, plan: found.plan, info: Some(wire_info(info)) }))
+        Ok(Response::new(ExplainResponse { canonical: found.canonical, plan: found.plan, info: Some(wire_info(info)), cost: None }))
     }
 }

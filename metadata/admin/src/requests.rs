@@ -135,7 +135,7 @@ impl Group {
                 async move { client.list_settings(request).await }
             })
             .await?;
-        Ok(answer.settings.into_iter().map(|pb::Setting { key, value }| Setting { key, value }).collect())
+        Ok(answer.settings.into_iter().map(|pb::Setting { key, value, .. }| Setting { key, value }).collect())
     }
 
     /// Gives a setting a value, or removes it.

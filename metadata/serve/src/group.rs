@@ -170,7 +170,8 @@ impl Group for GroupService {
         let pb::ListSettingsRequest { prefix } = request.into_inner();
         let manifest = self.node.linearizable_manifest().await.map_err(|error| of_client_error(&self.node, &error))?;
         let settings = manifest.settings.iter().filter(|(key, _)| key.starts_with(&prefix));
-        let settings = settings.map(|(key, setting)| pb::Setting { key: key.to_string(), value: setting.value.clone() });
+        let settings =
+            settings.map(|(key, setting)| pb::Setting { key: key.to_string(), value: setting.value.clone(), changed_at: setting.changed_at.0 });
         Ok(Response::new(pb::ListSettingsResponse { settings: settings.collect() }))
     }
 }
