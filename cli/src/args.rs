@@ -58,6 +58,8 @@ pub(crate) enum Command {
     Explain(CountArgs),
     /// Shows what a server holds, namespace by namespace.
     Status(StatusArgs),
+    /// Shows what the cluster has cost, by pool, kind of work, team and namespace.
+    Cost(crate::commands::cost::CostArgs),
     /// Sends queries and writes at a rising rate, and shows how many a second are answered in time.
     Load(crate::commands::load::LoadArgs),
     /// Shows and sets how long entries are kept: for all namespaces, and for single ones.
@@ -126,6 +128,9 @@ pub(crate) struct QueryArgs {
     /// Where the order is by meaning: rank by this model's vectors, not by those of the model that serves.
     #[arg(long, value_name = "ID", default_value = "", hide_default_value = true)]
     pub model: String,
+    /// Refuse the query if it is estimated at more US dollars than this, such as 0.0001. explain tells the estimate.
+    #[arg(long, value_name = "DOLLARS")]
+    pub max_cost: Option<siltstone_cost::Micros>,
     /// How the answer is printed.
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,

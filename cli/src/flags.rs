@@ -12,6 +12,7 @@ pub(crate) fn flags_of(fields: &str) -> Vec<(&str, &'static str)> {
         "wait_vectors" => Some("--wait-vectors"),
         "model" => Some("--model"),
         "vector" => Some("--vector"),
+        "max_cost_micros" => Some("--max-cost"),
         "limit" => Some("--limit"),
         "order" => Some("--order"),
         "collapse_patterns" => Some("--collapse"),

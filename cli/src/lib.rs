@@ -83,6 +83,7 @@ async fn run(command: Command, screen: &mut Screen) -> Result<(), Failure> {
         Command::Tail(args) => commands::tail::tail(&args, clock, screen).await,
         Command::Explain(args) => commands::query::explain(&args, clock, screen).await,
         Command::Status(args) => commands::status::status(&args, screen).await,
+        Command::Cost(args) => commands::cost::cost(&args, clock, screen).await,
         Command::Load(args) => commands::load::load(&args, clock, screen).await,
         Command::Retention(args) => commands::retention::retention(&args, screen).await,
         Command::Model(command) => commands::model::model(&command, screen).await,

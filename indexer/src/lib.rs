@@ -10,6 +10,7 @@ mod assignment;
 mod build;
 pub mod cluster;
 mod commit;
+pub mod costs;
 pub mod embed;
 pub mod expire;
 pub mod gc;

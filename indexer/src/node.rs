@@ -4,6 +4,7 @@
 
 use crate::build::Build;
 use crate::cluster::{Cluster, PeerError, PeerPort};
+use crate::costs::{CostConfig, Costs};
 use crate::embed::{EmbedConfig, EmbedJob, EmbedJobError, EmbedProgress, EmbedSources, Models};
 use crate::expire::ExpireConfig;
 use crate::gc::{GarbageCollector, GcConfig};
@@ -50,6 +51,8 @@ pub struct IndexerConfig {
     pub expire: ExpireConfig,
     /// Limits of queries, and how work is counted.
     pub usage: UsageConfig,
+    /// How usage is kept for cost reports.
+    pub costs: CostConfig,
     /// Garbage.
     pub gc: GcConfig,
     /// Reading.
@@ -143,6 +146,7 @@ struct Inner {
     ingest: Option<Ingest>,
     build: Option<Arc<Build>>,
     settler: Arc<Settler>,
+    costs: Costs,
     embedder: Option<Arc<EmbedJob>>,
     /// Dropped last: dropping it ends the background tasks.
     _tasks: JoinSet<()>,
@@ -255,6 +259,7 @@ impl Indexer {
             tasks.spawn(shared.live.clone().sweep(shared.metadata.watch()));
         }
         shared.views.join(&shared.cluster, &shared.usage);
+        let costs = Costs::start(config.costs, &shared);
         let mut ingest = None;
         if roles.has(Role::Ingest) {
             ingest = Some(Ingest::start(config.ingest, &config.gc, &shared).await?);
@@ -275,7 +280,7 @@ impl Indexer {
             embedder = Some(shared.embed(config.embed, &mut tasks).await?);
         }
         let settler = Settler::start(&shared, ingest.clone(), build.clone(), embedder.clone());
-        Ok(Self { inner: Arc::new(Inner { roles, requests: config.requests, shared, ingest, build, settler, embedder, _tasks: tasks }) })
+        Ok(Self { inner: Arc::new(Inner { roles, requests: config.requests, shared, ingest, build, settler, costs, embedder, _tasks: tasks }) })
     }
 
     /// The roles that run here.
@@ -341,13 +346,19 @@ impl Indexer {
         if let Some(embedder) = embedder {
             families.gauge("patterns_waiting", "Patterns that have no vector of some model yet.", embedder.patterns_waiting() as f64);
         }
-        [families.into_vec(), shared.counters.collect(), shared.usage.metrics()].concat()
+        [families.into_vec(), shared.counters.collect(), shared.usage.metrics(), self.costs().metrics()].concat()
     }
 
     /// The limits of queries, and what all work has cost.
     #[must_use]
     pub fn usage(&self) -> &Usage {
         &self.inner.shared.usage
+    }
+
+    /// The meter of this process, and cost reports.
+    #[must_use]
+    pub fn costs(&self) -> &Costs {
+        &self.inner.costs
     }
 
     pub(crate) fn counters(&self) -> &Arc<Counters> {

@@ -4,6 +4,7 @@
 
 mod answers;
 mod cold;
+mod costs;
 mod damaged_indexes;
 mod damaged_manifests;
 mod dropped;

@@ -56,6 +56,7 @@ impl NodeConfig {
     #[must_use]
     pub fn within(mut self, memory_bytes_max: u64) -> Self {
         memory::fit(&mut self.indexer, self.roles, memory_bytes_max);
+        self.indexer.costs.memory_bytes = memory_bytes_max;
         Self { memory_bytes_max: Some(memory_bytes_max), ..self }
     }
 

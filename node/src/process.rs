@@ -17,7 +17,7 @@ use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
-use tokio::task::{JoinError, JoinHandle};
+use tokio::task::{JoinError, JoinHandle, JoinSet};
 
 /// What a process serves, where, and to whom.
 pub struct ProcessConfig {
@@ -160,6 +160,7 @@ pub struct Process {
     pub http: SocketAddr,
     node: Node,
     reporting: Reporting,
+    metering: JoinSet<()>,
     stop: watch::Sender<bool>,
     served: JoinHandle<Result<(), ServeError>>,
     fatal: watch::Receiver<Option<NodeEnd>>,
@@ -241,7 +242,8 @@ impl Process {
             Ok(node) => {
                 startup.open(node.indexer().clone()).await;
                 reporting.begin(node.running());
-                Ok(Self { grpc: grpc_addr, http: http_addr, node, reporting, stop, served, fatal, signals, _lock: lock })
+                let metering = JoinSet::from_iter([node.indexer().costs().clone().run()]);
+                Ok(Self { grpc: grpc_addr, http: http_addr, node, reporting, metering, stop, served, fatal, signals, _lock: lock })
             }
             Err(error) => {
                 served.abort();
@@ -280,6 +282,8 @@ impl Process {
         if !self.served.is_finished() {
             let _ = self.served.await;
         }
+        drop(self.metering);
+        self.node.indexer().costs().save_last().await;
         self.reporting.end();
         self.node.shutdown().await;
     }

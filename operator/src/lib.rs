@@ -13,6 +13,7 @@ mod backup;
 pub mod certificates;
 mod cluster;
 mod controller;
+mod costs;
 pub mod crd;
 mod events;
 mod lease;

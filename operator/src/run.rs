@@ -3,6 +3,7 @@
 use crate::backup;
 use crate::cluster::{Context, Writer, told};
 use crate::controller;
+use crate::costs;
 use crate::events::Events;
 use crate::lease::{Leadership, LeaseError};
 use crate::metrics::Metrics;
@@ -137,6 +138,7 @@ pub async fn run(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<(),
         tokio::select! {
             lost = leadership.keep() => Err(OperatorError::from(lost)),
             () = controller::run(context.clone(), wakes) => Ok(()),
+            () = costs::run(context.clone()) => Ok(()),
             () = backup::run(backups, context) => Ok(()),
         }
     };

@@ -8,6 +8,7 @@
 mod chaos;
 mod chart;
 mod connection;
+mod costs;
 mod door;
 mod evidence;
 mod failure;

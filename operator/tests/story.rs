@@ -2,6 +2,7 @@
 
 use crate::chart;
 use crate::connection::{GRPC_PORT, Server};
+use crate::costs;
 use crate::failure::{Result, ensure, fail};
 use crate::faults::{self, PAST_LEASES};
 use crate::images::{self, NEW, OLD};
@@ -57,6 +58,8 @@ pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
     quickstart.patch(&json!({"metadata": {"replicas": 3}}))?;
     quickstart.settled(3, OLD).await?;
     teller.tell(&format!("the metadata group has grown from 1 to 3 members: {}", oracle.stopped(since)));
+
+    teller.tell(&format!("a CostReport adds up to ${}", costs::reported(nodes, NAMESPACE, CLUSTER).await?));
 
     oracle.hold(true);
     operator_is_upgraded(quickstart).await?;

@@ -23,6 +23,10 @@ rules:
   - apiGroups: [siltstone.dev]
     resources: [searchclusters, lognamespaces, searchbackups]
     verbs: [create, update, patch, delete, deletecollection]
+  # Not part of view: a report names the namespaces of others.
+  - apiGroups: [siltstone.dev]
+    resources: [costreports]
+    verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 {{- end }}
 ---
 # For whoever shall search with kubectl siltstone, in the namespace of a search cluster: what leads to its indexers. It gives no right to any logs.

@@ -35,9 +35,9 @@ metadata:
   {{- end }}
   labels: {{- include "siltstone.labels" . | nindent 4 }}
 rules:
-  - {apiGroups: [siltstone.dev], resources: [searchclusters, lognamespaces], verbs: [get, list, watch]}
+  - {apiGroups: [siltstone.dev], resources: [searchclusters, lognamespaces, costreports], verbs: [get, list, watch]}
   - {apiGroups: [siltstone.dev], resources: [searchbackups], verbs: [get, list, watch, patch]}
-  - {apiGroups: [siltstone.dev], resources: [searchclusters/status, searchbackups/status, lognamespaces/status], verbs: [patch]}
+  - {apiGroups: [siltstone.dev], resources: [searchclusters/status, searchbackups/status, lognamespaces/status, costreports/status], verbs: [patch]}
   # Where the API server insists on it for objects that go with their owner.
   - {apiGroups: [siltstone.dev], resources: [searchclusters/finalizers], verbs: [update]}
   - {apiGroups: [apps], resources: [deployments, statefulsets], verbs: [get, list, watch, create, patch, delete]}

@@ -28,11 +28,15 @@ pub(crate) struct LimitArgs {
     /// So many of the busiest namespaces have usage metrics of their own; with 0 no metric names a namespace. Left out: 100.
     #[arg(long, env = "SILTSTONE_USAGE_NAMESPACES", value_name = "N")]
     usage_namespaces: Option<usize>,
+    /// Usage is stored for cost reports this often, and a kill loses that much of it. An idle process stores it hourly. Left out: 10m.
+    #[arg(long, env = "SILTSTONE_USAGE_SAVE_INTERVAL", value_name = "DURATION", value_parser = parse_duration)]
+    usage_save_interval: Option<Duration>,
 }
 
 impl LimitArgs {
     /// A configuration with what was given.
     pub(crate) fn applied_to(&self, mut node: NodeConfig) -> NodeConfig {
+        node.indexer.costs.save_interval = self.usage_save_interval.unwrap_or(node.indexer.costs.save_interval);
         let usage = &mut node.indexer.usage;
         let limits = &mut usage.limits;
         limits.timeout = self.query_timeout.unwrap_or(limits.timeout);

@@ -158,6 +158,7 @@ async fn examples(server: &ServerArgs, shell: &Shell, incidents: &[Incident], cl
         min_commit: String::new(),
         wait_vectors: true,
         model: String::new(),
+        max_cost: None,
         output: Output::Table,
         server: server.clone(),
     };

@@ -2,8 +2,8 @@
 //!
 //! What is deliberately not here: the way to the cluster and its state (`siltstone-kubectl`).
 
-use super::{query, tail};
-use crate::args::{Cli, Command, CountArgs, HistogramArgs, PatternsArgs, QueryArgs, SearchArgs, TailArgs};
+use super::{cost, query, tail};
+use crate::args::{Cli, Command, CountArgs, HistogramArgs, PatternsArgs, QueryArgs, SearchArgs, ServerArgs, TailArgs};
 use crate::failure::Failure;
 use crate::output::{Screen, printable};
 use clap::builder::Resettable;
@@ -46,6 +46,9 @@ enum KubectlCommand {
     /// Shows how a query is understood and would be answered.
     #[command(mut_args(as_plugin))]
     Explain(CountArgs),
+    /// Shows what the cluster has cost, by pool, kind of work, team and namespace.
+    #[command(mut_args(as_plugin))]
+    Cost(cost::CostArgs),
 }
 
 /// The kubeconfig says where the server is and who asks, and which namespace is meant where none is given, as everywhere in `kubectl`.
@@ -100,6 +103,10 @@ pub(crate) async fn kubectl(args: KubectlArgs, clock: &dyn Clock, screen: &mut S
             let _open = lead(&kubernetes, &mut args.query).await?;
             tail::tail(&args, clock, screen).await
         }
+        KubectlCommand::Cost(mut args) => {
+            let _open = lead_calls(&kubernetes, &mut args.server).await?;
+            cost::cost(&args, clock, screen).await
+        }
         KubectlCommand::Explain(mut args) => {
             let _open = lead(&kubernetes, &mut args.query).await?;
             query::explain(&args, clock, screen).await
@@ -109,7 +116,14 @@ pub(crate) async fn kubectl(args: KubectlArgs, clock: &dyn Clock, screen: &mut S
 
 /// Makes a query go to the cluster, for as long as what is returned lives.
 async fn lead(kubernetes: &Kubernetes, query: &mut QueryArgs) -> Result<Forward, Failure> {
-    let QueryArgs { server, namespace, .. } = query;
+    if query.namespace.is_empty() {
+        query.namespace.push(kubernetes.namespace().to_owned());
+    }
+    lead_calls(kubernetes, &mut query.server).await
+}
+
+/// The same for any call.
+async fn lead_calls(kubernetes: &Kubernetes, server: &mut ServerArgs) -> Result<Forward, Failure> {
     if !server.server.is_empty() || server.ca.is_some() {
         return Err(Failure::usage(
             "the API server leads to the cluster; to use --server or --ca, leave kubectl out: siltstone search --server ADDR",
@@ -117,9 +131,6 @@ async fn lead(kubernetes: &Kubernetes, query: &mut QueryArgs) -> Result<Forward,
     }
     if server.caller.token.is_none() && server.caller.token_file.is_none() {
         server.caller.token = Some(kubernetes.token().await?);
-    }
-    if namespace.is_empty() {
-        namespace.push(kubernetes.namespace().to_owned());
     }
     let Opened { forward, authorities, tls_name } = kubernetes.open().await?;
     server.server = format!("https://{}", forward.address);

@@ -2,6 +2,7 @@
 
 mod compare;
 mod context;
+pub(crate) mod cost;
 pub(crate) mod demo;
 pub(crate) mod dev;
 pub(crate) mod import;
@@ -26,26 +27,25 @@ use siltstone_proto::v1::QuerySpec;
 /// What to do about a time that is not understood.
 const TIME_HELP: &str = "write 15m, 2h, 21:10, 2026-01-31 or 2026-01-31T08:00:00Z; without an offset it is UTC";
 
+/// The time that a flag names, in nanoseconds.
+fn time_of(flag: &str, text: Option<&str>, now_ns: i64) -> Result<Option<i64>, Failure> {
+    let told = |error| Failure::usage(format!("read {flag}: {error}\n  help: {TIME_HELP}"));
+    text.map(|text| siltstone_query::parse_time(text, now_ns).map_err(told)).transpose()
+}
+
 /// What a query's arguments ask, with times made absolute.
 pub(crate) fn spec_of(args: &QueryArgs, clock: &dyn Clock) -> Result<QuerySpec, Failure> {
     let now_ns = clock.now_ns();
-    let time = |flag: &str, text: &Option<String>| match text {
-        None => Ok(None),
-        Some(text) => {
-            let told = |error| Failure::usage(format!("read {flag}: {error}\n  help: {TIME_HELP}"));
-            siltstone_query::parse_time(text, now_ns).map(Some).map_err(told)
-        }
-    };
     Ok(QuerySpec {
         namespaces: args.namespace.clone(),
         query: args.query.clone(),
-        start_ns: time("--since", &args.since)?,
-        end_ns: time("--until", &args.until)?,
+        start_ns: time_of("--since", args.since.as_deref(), now_ns)?,
+        end_ns: time_of("--until", args.until.as_deref(), now_ns)?,
         min_commit: args.min_commit.clone(),
         wait_vectors: args.wait_vectors,
         model: args.model.clone(),
         vector: None,
-        max_cost_micros: None,
+        max_cost_micros: args.max_cost.map(|cost| cost.0),
     })
 }
 

@@ -9,8 +9,9 @@ use crate::output::table::{Item, Table};
 use crate::output::{self, Screen};
 use crate::similar::similar;
 use siltstone_core::Clock;
+use siltstone_cost::Micros;
 use siltstone_proto::v1::{
-    AnswerInfo, CountRequest, ExplainRequest, HistogramRequest, Order, PatternsRequest, QuerySpec, SearchRequest, StatusRequest,
+    AnswerInfo, CostEstimate, CountRequest, ExplainRequest, HistogramRequest, Order, PatternsRequest, QuerySpec, SearchRequest, StatusRequest,
 };
 use siltstone_query::ParseOptions;
 
@@ -108,11 +109,18 @@ pub(crate) async fn explain(args: &CountArgs, clock: &dyn Clock, screen: &mut Sc
     let mut answer = client.search().explain(request).await?.into_inner();
     name_similar(&client, args.query.output, answer.info.as_mut()).await;
     if args.query.output == Output::Json {
-        return screen.json(&serde_json::json!({"canonical": answer.canonical, "plan": answer.plan}));
+        let estimate = answer.cost.map(|CostEstimate { cost_micros, cpu_ns, get_requests, entries }| {
+            serde_json::json!({"cost_micros": cost_micros, "cpu_ns": cpu_ns, "get_requests": get_requests, "entries": entries})
+        });
+        return screen.json(&serde_json::json!({"canonical": answer.canonical, "plan": answer.plan, "estimate": estimate}));
     }
     screen.line(&format!("understood as  {}", output::printable(answer.canonical.as_bytes())))?;
     screen.line("")?;
     answer.plan.trim_end().lines().try_for_each(|line| screen.line(&output::printable(line.as_bytes())))?;
+    if let Some(CostEstimate { cost_micros, cpu_ns, get_requests, .. }) = answer.cost.filter(|cost| cost.cpu_ns > 0) {
+        let (cost, cpu_ms, requests) = (Micros(cost_micros), cpu_ns.div_ceil(1_000_000), output::counted(get_requests, "request", "requests"));
+        screen.line(&format!("\nestimated cost ${cost} with empty caches: {cpu_ms} ms of CPU, {requests} to the object store"))?;
+    }
     output::summary(screen, "explained", answer.info.as_ref())
 }
 

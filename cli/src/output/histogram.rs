@@ -33,7 +33,7 @@ pub(crate) fn print(screen: &mut Screen, output: Output, answer: &HistogramRespo
 }
 
 /// A bar to an eighth of a column; what is not zero is always seen.
-fn bar_of(count: u64, largest: u64, columns: u64) -> String {
+pub(crate) fn bar_of(count: u64, largest: u64, columns: u64) -> String {
     const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
     let eighths = (u128::from(count) * u128::from(columns * 8) / u128::from(largest)) as u64;
     let eighths = if count > 0 { eighths.max(1) } else { 0 };

@@ -5,6 +5,7 @@ use crate::dial::Dialler;
 use crate::error::ClientError;
 use crate::token::Token;
 use siltstone_proto::v1::admin_client::AdminClient;
+use siltstone_proto::v1::costs_client::CostsClient;
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_tls::Authorities;
@@ -113,6 +114,12 @@ impl Client {
     #[must_use]
     pub fn ingest(&self) -> IngestClient<AuthorizedChannel> {
         IngestClient::with_interceptor(self.channel.clone(), self.authorization.clone())
+    }
+
+    /// Cost reports and prices.
+    #[must_use]
+    pub fn costs(&self) -> CostsClient<AuthorizedChannel> {
+        CostsClient::with_interceptor(self.channel.clone(), self.authorization.clone()).max_decoding_message_size(ANSWER_BYTES_MAX)
     }
 
     /// Status, settling, models.

@@ -7,6 +7,7 @@ use super::{AnswerError, AnswerInfo, Ask};
 use crate::query::{EntryVectorAsk, FoundRow};
 use crate::view::View;
 use siltstone_core::{CallerScope, CommitToken, ModelId};
+use siltstone_cost::Micros;
 use siltstone_query::{Expr, Hint, ParseOptions, Query, Span, TimeRange, parse, question_words};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ pub(super) struct Asked {
     pub(super) wait_pattern_vectors: bool,
     pub(super) entry_vectors: Option<EntryVectorAsk>,
     pub(super) model: Option<ModelId>,
+    pub(super) max_cost: Option<Micros>,
     /// Whether an answer by meaning can be had instead.
     pub(super) may_rank: bool,
     /// What relative times count from.
@@ -35,7 +37,7 @@ impl Asked {
     /// Checks a request. A text that reads like a question is one only where there is an order to give.
     pub(super) fn new(scope: &CallerScope, ask: Ask, may_be_question: bool, now_ns: i64) -> Result<Self, AnswerError> {
         let started = Instant::now();
-        let Ask { namespaces, query: text, start_ns, end_ns, min_commit, wait_pattern_vectors, model, entry_vectors } = ask;
+        let Ask { namespaces, query: text, start_ns, end_ns, min_commit, wait_pattern_vectors, model, entry_vectors, max_cost } = ask;
         if namespaces.len() > NAMESPACES_MAX {
             return Err(AnswerError::TooManyNamespaces);
         }
@@ -66,6 +68,7 @@ impl Asked {
             wait_pattern_vectors,
             entry_vectors,
             model,
+            max_cost,
             may_rank: false,
             now_ns,
             at_view: None,

@@ -10,6 +10,7 @@ use crate::view::ViewError;
 use siltstone_core::ids::ParseCommitTokenError;
 use siltstone_core::model::ModelIdError;
 use siltstone_core::{ErrorKind, ModelId, Principal, ScopeError};
+use siltstone_cost::Micros;
 use siltstone_query::ParseError;
 
 /// Namespaces that one query may name.
@@ -49,6 +50,14 @@ pub enum AnswerError {
     Limit {
         /// What was asked for.
         limit: u32,
+    },
+    /// It is expected to cost more than the caller allows.
+    #[error("answer a query: it is estimated at ${estimate}, and `max_cost_micros` allows ${max}; narrow its time range or its namespaces")]
+    MaxCost {
+        /// What it would cost.
+        estimate: Micros,
+        /// What it may.
+        max: Micros,
     },
     /// Nothing to go on from.
     #[error("go on with an answer: `page` is what the answer before gave for the next one, and nothing else")]
@@ -184,6 +193,7 @@ impl AnswerError {
             Self::CommitToken(_) => ("commit_token", &["min_commit"]),
             Self::ModelId(_) => ("model_id", &["model"]),
             Self::Limit { .. } => ("limit", &["limit"]),
+            Self::MaxCost { .. } => ("max_cost", &["max_cost_micros"]),
             Self::Page => ("page", &["page"]),
             Self::Step => ("step", &["step_ns"]),
             Self::Like { .. } => ("like", &["vector"]),

@@ -1,5 +1,6 @@
 //! What is answered: what was found, and what is to be said beside it.
 
+use crate::costs::CostEstimate;
 use crate::query::FoundRow;
 use crate::view::Searched;
 use siltstone_core::{CommitToken, ModelId};
@@ -44,6 +45,8 @@ pub struct Explanation {
     pub canonical: String,
     /// A line a step, indented.
     pub plan: String,
+    /// What it is expected to cost.
+    pub estimate: CostEstimate,
 }
 
 /// Rows that arrived.

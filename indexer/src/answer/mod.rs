@@ -26,6 +26,6 @@ pub use pages::{Page, PageAsk, PageToken, PartSize};
 pub use request::{Ask, HistogramAsk, PatternsAsk, SearchAsk, TailAsk, commit_token_of, like_of, model_id_of};
 pub use rows::RowStream;
 pub use service::Answers;
-pub(crate) use status::not_administered;
 pub use status::{NamespaceStatus, StoreStatus, Volume};
+pub(crate) use status::{bytes_of, not_administered};
 pub use tail::TailStream;

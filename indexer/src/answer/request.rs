@@ -3,6 +3,7 @@
 use super::AnswerError;
 use crate::query::{EntryVectorAsk, Like, Order};
 use siltstone_core::{CommitToken, ModelId, RowAddress};
+use siltstone_cost::Micros;
 
 /// Rows or patterns of one answer when nobody says how many, and at most.
 pub(super) const LIMIT_DEFAULT: u32 = 20;
@@ -27,6 +28,8 @@ pub struct Ask {
     pub model: Option<ModelId>,
     /// Entries by their own vectors.
     pub entry_vectors: Option<EntryVectorAsk>,
+    /// It is refused if its estimate is above this.
+    pub max_cost: Option<Micros>,
 }
 
 /// Rows, the first ones of an order.

@@ -5,11 +5,13 @@ use super::pages::KeptViews;
 use super::reading::Reading;
 use super::request::{LIMIT_DEFAULT, limit_of};
 use super::{Answer, AnswerError, Ask, Explanation, HistogramAsk, PatternsAsk};
+use crate::costs::CostEstimate;
 use crate::embed::Models;
 use crate::query::{self, Counts, Histogram, Patterns, QueryError, RowFilter};
 use crate::usage::{self, Usage, WorkContext};
 use crate::view::{NamespaceView, View, Views};
 use siltstone_core::{CallerScope, Clock, CommitToken};
+use siltstone_cost::PodGroup;
 use std::sync::Arc;
 
 /// Answers whoever asks. Cheap to clone.
@@ -20,19 +22,37 @@ pub struct Answers {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) pages: Arc<KeptViews>,
     usage: Usage,
+    /// By which estimates are priced.
+    process: Arc<PodGroup>,
 }
 
 impl Answers {
     /// Answers from views, with these models.
     #[must_use]
     pub fn new(views: Views, models: Arc<Models>, clock: Arc<dyn Clock>) -> Self {
-        Self { views, models, clock, pages: Arc::default(), usage: Usage::default() }
+        Self { views, models, clock, pages: Arc::default(), usage: Usage::default(), process: Arc::default() }
     }
 
     /// The same under the limits of a process, and counted there.
     #[must_use]
     pub fn with_usage(self, usage: Usage) -> Self {
         Self { usage, ..self }
+    }
+
+    pub(crate) fn priced_as(self, process: &PodGroup) -> Self {
+        Self { process: Arc::new(process.clone()), ..self }
+    }
+
+    fn estimate(&self, asked: &Asked) -> CostEstimate {
+        let (manifest, wording) = (self.views.metadata().manifest(), &asked.wording);
+        CostEstimate::new(&manifest, &self.process, &asked.names, &wording.query.expr, wording.range, asked.entry_vectors.is_some())
+    }
+
+    pub(super) fn check_cost(&self, asked: &Asked) -> Result<(), AnswerError> {
+        match asked.max_cost.map(|max| (self.estimate(asked).cost, max)) {
+            Some((estimate, max)) if estimate > max => Err(AnswerError::MaxCost { estimate, max }),
+            _ => Ok(()),
+        }
     }
 
     pub(crate) const fn usage(&self) -> &Usage {
@@ -112,7 +132,7 @@ impl Answers {
     /// [`AnswerError`]
     pub async fn explain(&self, scope: &CallerScope, ask: Ask) -> Result<Answer<Explanation>, AnswerError> {
         self.as_query(async {
-            let asked = self.asked(scope, ask, true)?;
+            let asked = self.asked(scope, Ask { max_cost: None, ..ask }, true)?;
             let view = self.view(&asked).await?;
             let (wording, entry_vectors) = (asked.wording.clone(), asked.entry_vectors.clone());
             let explained = on_query_thread(move || {
@@ -129,7 +149,7 @@ impl Answers {
                 canonical = format!("near:{:?} {canonical}", meaning.text);
                 plan = format!("{}\n{plan}", meaning.describe(&filter.expr, &view.manifest, asked.model.as_ref()));
             }
-            Ok(Answer { found: Explanation { canonical, plan }, info: asked.info(&view, hints) })
+            Ok(Answer { found: Explanation { canonical, plan, estimate: self.estimate(&asked) }, info: asked.info(&view, hints) })
         })
         .await
     }
@@ -163,6 +183,7 @@ impl Answers {
     /// The view that an answer goes on from, as long as it is remembered, else the newest.
     pub(super) async fn view(&self, asked: &Asked) -> Result<View, AnswerError> {
         self.admit(&asked.names, asked.at_view.or(asked.min_commit)).await?;
+        self.check_cost(asked)?;
         if let Some(manifest) = asked.at_view.and_then(|view| self.pages.get(view)) {
             return Ok(self.views.open_at(&manifest, &asked.names).await?);
         }

@@ -86,7 +86,7 @@ impl Answers {
     }
 }
 
-fn bytes_of(namespace: &NamespaceManifest) -> u64 {
+pub(crate) fn bytes_of(namespace: &NamespaceManifest) -> u64 {
     let totals = &namespace.totals;
     totals.pack_bytes + totals.segment_bytes + totals.slice_bytes + totals.vector_bytes + index_bytes_of(namespace)
 }

@@ -35,6 +35,7 @@ impl Answers {
         let asked = self.asked(scope, ask, false)?;
         asked.refuse_near("follow what arrives")?;
         asked.refuse_entry_vectors("follow what arrives")?;
+        self.check_cost(&asked)?;
         let (frames, stream) = mpsc::channel(FRAMES_MAX);
         let answers = self.clone();
         tokio::spawn(async move {

@@ -24,6 +24,10 @@ pub enum Method {
     FetchSlices,
     /// To do now what it would do later.
     Settle,
+    /// To give the usage that it holds in memory.
+    Usage,
+    /// To sum up the costs of a period. The operator asks this: it is no member, and may be of another version.
+    CostSummary,
     /// To tell how many patterns wait for their vectors.
     EmbedProgress,
     /// To answer its part of a query.
@@ -38,6 +42,8 @@ impl Method {
             Self::Slices => "slices",
             Self::FetchSlices => "fetch_slices",
             Self::Settle => "settle",
+            Self::Usage => "usage",
+            Self::CostSummary => siltstone_cost::SUMMARY_METHOD,
             Self::EmbedProgress => "embed_progress",
             Self::Part => "part",
         }

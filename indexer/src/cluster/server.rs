@@ -58,13 +58,14 @@ impl peer_server::Peer for Service {
         let CallRequest { incarnation, member, version, method, body } = request.into_inner();
         let stopping = || Status::unimplemented("it is stopping");
         let joined = self.0.upgrade().ok_or_else(stopping)?;
-        if incarnation != joined.incarnation.0 || member != joined.me.id.0 {
+        let is_of_member = method != Method::CostSummary.as_str();
+        if is_of_member && (incarnation != joined.incarnation.0 || member != joined.me.id.0) {
             return Err(Status::unimplemented("another process has its address now"));
         }
         if method == Method::Ping.as_str() {
             return Ok(Response::new(CallResponse::default()));
         }
-        if version != VERSION {
+        if is_of_member && version != VERSION {
             return Err(Status::unimplemented(format!("it speaks version {VERSION} with peers, not {version}")));
         }
         let _under_way = joined.takes_calls.try_read().ok().filter(|takes_calls| **takes_calls).ok_or_else(stopping)?;

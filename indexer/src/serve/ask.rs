@@ -17,6 +17,7 @@ pub(super) fn ask_of(spec: QuerySpec) -> Result<Ask, AnswerError> {
         start_ns: spec.start_ns,
         end_ns: spec.end_ns,
         wait_pattern_vectors: spec.wait_vectors,
+        max_cost: spec.max_cost_micros.map(siltstone_cost::Micros),
     })
 }
 

@@ -8,6 +8,7 @@ mod admin;
 mod ask;
 mod caller;
 mod convert;
+mod costs;
 mod door;
 mod health;
 mod http1;
@@ -36,6 +37,7 @@ use absent::Absent;
 use admin::AdminService;
 use axum::Router;
 use axum::middleware::from_fn_with_state;
+use costs::CostsService;
 use door::{Door, Hello};
 use futures::future::BoxFuture;
 use ingest::IngestService;
@@ -46,6 +48,7 @@ use refused::Refused;
 use search::SearchService;
 use siltstone_core::{Clock, ErrorKind};
 use siltstone_proto::v1::admin_server::AdminServer;
+use siltstone_proto::v1::costs_server::CostsServer;
 use siltstone_proto::v1::ingest_server::IngestServer;
 use siltstone_proto::v1::search_server::SearchServer;
 use siltstone_tls::{Protocol, ServerTls};
@@ -194,6 +197,7 @@ fn services(
     let refused = Refused::new(clock.clone());
     let metadata = indexer.views().metadata().clone();
     let answers = Answers::new(indexer.views().clone(), indexer.models().clone(), clock.clone()).with_usage(indexer.usage().clone());
+    let answers = answers.priced_as(indexer.costs().process());
     let asks = indexer.roles().check(Role::Search).map(|()| Loki {
         logql: LogQlAnswers::new(answers.clone()),
         answers: answers.clone(),
@@ -204,7 +208,8 @@ fn services(
     });
     let search = SearchService { answers: answers.clone(), authenticator: authenticator.clone(), stop };
     let admin = AdminService { indexer: indexer.clone(), answers, authenticator: authenticator.clone(), refused: refused.clone(), tls };
-    let routes = Routes::new(AdminServer::new(admin));
+    let costs = CostsService { costs: indexer.costs().clone(), metadata: metadata.clone(), authenticator: authenticator.clone() };
+    let routes = Routes::new(AdminServer::new(admin)).add_service(CostsServer::new(costs));
     let routes = match indexer.roles().check(Role::Search) {
         Ok(()) => routes.add_service(SearchServer::new(search)),
         Err(reason) => routes.add_service(Absent::<SearchServer<SearchService>>::new(&reason)),

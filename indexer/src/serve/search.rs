@@ -7,11 +7,12 @@ use super::revoked::while_allowed;
 use super::status::status_of_answer;
 use super::stopped;
 use crate::answer::{Answer, AnswerError, Answers, Ask, HistogramAsk, NAMESPACES_MAX, Page, PatternsAsk, TailAsk};
+use crate::costs::CostEstimate;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use siltstone_access::{Asked, Authenticator, Right};
 use siltstone_core::CallerScope;
-use siltstone_proto::v1::search_server;
+use siltstone_proto::v1::{self, search_server};
 use siltstone_proto::v1::{
     Bucket, CountRequest, CountResponse, ExplainRequest, ExplainResponse, HistogramRequest, HistogramResponse, NamespaceCount, PatternsRequest,
     PatternsResponse, QuerySpec, SearchRequest, SearchResponse, TailRequest, TailResponse,
@@ -149,6 +150,8 @@ impl search_server::Search for SearchService {
     async fn explain(&self, request: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
         let (scope, ask, _) = self.open(request, |message| message.spec.take()).await?;
         let Answer { found, info } = self.answers.explain(&scope, ask).await.map_err(status_of_answer)?;
-        Ok(Response::new(ExplainResponse { canonical: found.canonical, plan: found.plan, info: Some(wire_info(info)), cost: None }))
+        let CostEstimate { cost, cpu_ns, get_requests, entries } = found.estimate;
+        let cost = v1::CostEstimate { cost_micros: cost.0, cpu_ns, get_requests, entries };
+        Ok(Response::new(ExplainResponse { canonical: found.canonical, plan: found.plan, info: Some(wire_info(info)), cost: Some(cost) }))
     }
 }

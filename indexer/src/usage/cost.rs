@@ -63,12 +63,14 @@ pub enum Resource {
     ReadBytes,
     /// Bytes to the object store.
     WrittenBytes,
+    /// Nanoseconds of a worker of the GPU pool.
+    GpuNs,
 }
 
 impl Resource {
     /// Every resource.
-    pub const ALL: [Self; 7] =
-        [Self::CpuNs, Self::Rows, Self::GetRequests, Self::PutRequests, Self::DeleteRequests, Self::ReadBytes, Self::WrittenBytes];
+    pub const ALL: [Self; 8] =
+        [Self::CpuNs, Self::Rows, Self::GetRequests, Self::PutRequests, Self::DeleteRequests, Self::ReadBytes, Self::WrittenBytes, Self::GpuNs];
 }
 
 /// An amount of each resource: `cost[Resource::CpuNs]`.
@@ -116,7 +118,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_parts_of_a_cost_add_up_to_it(cost: [u64; 7], weights in prop::collection::vec(prop_oneof![0..9u64, any::<u64>()], 1..20), phase: u64) {
+        fn the_parts_of_a_cost_add_up_to_it(cost: [u64; 8], weights in prop::collection::vec(prop_oneof![0..9u64, any::<u64>()], 1..20), phase: u64) {
             let mut sum = Cost::default();
             Cost(cost).split(weights.iter().copied(), phase).for_each(|part| sum += part);
             prop_assert_eq!(sum, Cost(cost));

@@ -45,6 +45,7 @@ struct Account {
     generation: u64,
     booked_at: Instant,
     cost: Cost,
+    unbilled: Cost,
 }
 
 #[derive(Default)]
@@ -53,6 +54,8 @@ struct Book {
     total: Cost,
     closed: Cost,
     unassigned: Cost,
+    /// Of no open account.
+    unbilled: Cost,
     phase: u64,
 }
 
@@ -76,16 +79,28 @@ impl Ledger {
         book.total += cost;
         if shares.is_empty() {
             book.unassigned += cost;
+            book.unbilled += cost;
         }
         book.phase = book.phase.wrapping_add(PHASE_STEP);
         for ((name, _), cost) in shares.iter().zip(cost.split(shares.iter().map(|(_, weight)| *weight), book.phase)) {
             if let Some(account) = book.accounts.get_mut(name) {
                 account.cost += cost;
+                account.unbilled += cost;
                 account.booked_at = now;
             } else {
-                book.accounts.insert(name.clone(), Account { generation: self.sweeps, booked_at: now, cost });
+                book.accounts.insert(name.clone(), Account { generation: self.sweeps, booked_at: now, cost, unbilled: cost });
             }
         }
+    }
+
+    pub(super) fn take_unbilled(&mut self) -> Vec<(String, WorkKind, Cost)> {
+        let mut taken = Vec::new();
+        for (kind, book) in WorkKind::ALL.into_iter().zip(&mut self.books) {
+            let accounts = book.accounts.iter_mut().map(|(name, account)| (name.as_str(), &mut account.unbilled));
+            let unbilled = accounts.chain([("", &mut book.unbilled)]).filter(|(_, cost)| **cost != Cost::default());
+            taken.extend(unbilled.map(|(name, cost)| (name.to_owned(), kind, std::mem::take(cost))));
+        }
+        taken
     }
 
     fn sweep(&mut self, now: Instant) {
@@ -96,6 +111,7 @@ impl Ledger {
         for book in &mut self.books {
             for (_, account) in book.accounts.extract_if(.., |_, account| now.duration_since(account.booked_at) >= IDLE) {
                 book.closed += account.cost;
+                book.unbilled += account.unbilled;
             }
         }
     }

@@ -9,6 +9,15 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Usage {
+    pub(crate) fn metric_namespaces_max(&self) -> usize {
+        self.0.config.metric_namespaces_max
+    }
+
+    /// Those that have series.
+    pub(crate) fn busiest_namespaces(&self) -> Vec<String> {
+        busiest(&self.report().namespaces, self.metric_namespaces_max()).into_iter().map(str::to_owned).collect()
+    }
+
     pub(crate) fn metrics(&self) -> Vec<MetricFamily> {
         let mut families = Families::new(PREFIX);
         let (running, waiting) = self.0.queue.load();
@@ -52,6 +61,7 @@ fn busiest(accounts: &[NamespaceUsage], count: usize) -> BTreeSet<&str> {
 const fn describe(resource: Resource) -> (&'static str, &'static str) {
     match resource {
         Resource::CpuNs => ("cpu_nanoseconds", "Processor time of work that has ended."),
+        Resource::GpuNs => ("gpu_nanoseconds", "Time that workers of the GPU pool spent on queries of this process."),
         Resource::Rows => ("rows", "Rows that queries read."),
         Resource::GetRequests => ("get_requests", "GET and HEAD requests to the object store."),
         Resource::PutRequests => ("put_requests", "PUT and LIST requests to the object store."),

@@ -89,6 +89,20 @@ impl Usage {
         self.0.ledger.lock().report(self.0.config.pool, Instant::now())
     }
 
+    /// Counts time that a worker of the GPU pool spent on a query of this process.
+    pub fn book_gpu(&self, namespace: &str, busy_ns: u64) {
+        self.book(WorkKind::Query, &[(namespace.to_owned(), 1)], Cost::of(Resource::GpuNs, busy_ns));
+    }
+
+    pub(crate) fn pool(&self) -> &'static str {
+        self.0.config.pool
+    }
+
+    /// What was booked since the last call, by namespace. The empty name stands for none.
+    pub(crate) fn take_unbilled(&self) -> Vec<(String, WorkKind, Cost)> {
+        self.0.ledger.lock().take_unbilled()
+    }
+
     fn book(&self, kind: WorkKind, shares: &[(String, u64)], cost: Cost) {
         self.0.ledger.lock().book(kind, shares, cost, Instant::now());
     }

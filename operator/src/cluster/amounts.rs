@@ -30,7 +30,7 @@ fn read(text: &str, unit: &str) -> Option<f64> {
 }
 
 /// Bytes of an amount as Kubernetes writes it, such as 2Gi.
-pub(super) fn bytes_of(amount: &str) -> Option<f64> {
+pub(crate) fn bytes_of(amount: &str) -> Option<f64> {
     const POWERS: [(&str, f64); 9] = [
         ("Ki", 1024.0),
         ("Mi", 1_048_576.0),

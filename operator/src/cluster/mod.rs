@@ -26,7 +26,7 @@ mod update_status;
 mod validate;
 mod volumes;
 
-pub(crate) use amounts::short_number;
+pub(crate) use amounts::{bytes_of, short_number};
 pub(crate) use apply::{Writer, told};
-pub(crate) use build::Kind;
+pub(crate) use build::{Kind, PEER_PORT};
 pub(crate) use reconcile::{Context, ReconcileError, forget, reconcile};

@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 use serde_json::json;
 use siltstone_core::{Clock, ErrorKind};
 use siltstone_metadata_admin::Group;
+use siltstone_tls::ClientTls;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -127,6 +128,16 @@ impl Context {
         let names = Names::of(cluster);
         let certified = self.certified(cluster, &names, &mut Vec::new()).await;
         members(&self.watched, &names, certified.map(|certified| certified.tls))
+    }
+
+    /// The certificate that the last look at a cluster had, for those who must not make one beside that look.
+    pub(crate) fn known_tls(&self, names: &Names) -> Option<ClientTls> {
+        Some(self.kept.lock().get(names)?.certified.as_ref()?.tls.clone())
+    }
+
+    /// The metadata group, called with that certificate.
+    pub(crate) fn known_members(&self, names: &Names) -> Option<Group> {
+        Some(members(&self.watched, names, Some(self.known_tls(names)?)))
     }
 
     /// What is known of a former cluster of the same name is of no use.

@@ -8,6 +8,7 @@
 #![allow(unreachable_pub, reason = "code that is derived for schemas")]
 
 mod common;
+mod cost_report;
 mod log_namespace;
 mod search_backup;
 mod search_cluster;
@@ -18,6 +19,7 @@ mod yaml;
 mod crd_test;
 
 pub use common::{Amount, Amounts, Condition, DeletionPolicy, Resources};
+pub use cost_report::{CostLine, CostReport, CostReportSpec, CostReportStatus, Costs, Price, PriceList};
 pub use log_namespace::{LogNamespace, LogNamespaceSpec, LogNamespaceStatus};
 pub use search_backup::{BackupStatus, SearchBackup, SearchBackupSpec, TakenBackup};
 pub(crate) use search_cluster::resources_or;
@@ -30,7 +32,7 @@ use kube::CustomResourceExt;
 /// The definitions of all resources.
 #[must_use]
 pub fn all() -> Vec<CustomResourceDefinition> {
-    vec![SearchCluster::crd(), LogNamespace::crd(), SearchBackup::crd()]
+    vec![SearchCluster::crd(), LogNamespace::crd(), SearchBackup::crd(), CostReport::crd()]
 }
 
 /// The definitions as `kubectl apply` takes them.

@@ -1,6 +1,6 @@
 //! `SearchCluster`: a cluster for the logs of a Kubernetes cluster, as somebody wants it.
 
-use super::{Amount, DeletionPolicy, Resources, SearchClusterStatus};
+use super::{Amount, Costs, DeletionPolicy, Resources, SearchClusterStatus};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -78,6 +78,9 @@ pub struct SearchClusterSpec {
     /// Where pods run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pods: Option<Pods>,
+    /// Prices and teams, for cost reports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub costs: Option<Costs>,
 }
 
 /// An S3 bucket.

@@ -19,8 +19,9 @@ const CLIENTS: [&str; 5] =
     ["siltstone-access", "siltstone-client", "siltstone-metadata-admin", "siltstone-metadata-client", "siltstone-metadata-publish"];
 
 /// Crates that are pure or block: what calls them chooses the threads.
-const SYNC_CRATES: [&str; 11] = [
+const SYNC_CRATES: [&str; 12] = [
     "siltstone-core",
+    "siltstone-cost",
     "siltstone-disk",
     "siltstone-embedder",
     "siltstone-format",

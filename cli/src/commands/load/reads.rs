@@ -3,7 +3,7 @@
 use crate::client::Client;
 use crate::failure::Failure;
 use serde::Deserialize;
-use siltstone_proto::v1::{CountRequest, HistogramRequest, Order, PatternsRequest, QuerySpec, SearchRequest};
+use siltstone_proto::v1::{CountRequest, HistogramRequest, Order, PatternsRequest, QuerySpec, SearchRequest, VectorQuery};
 use siltstone_query::{ParseOptions, parse, parse_time, question_words};
 use std::io::Read as _;
 use std::num::NonZeroU32;
@@ -23,6 +23,7 @@ struct Read {
     call: Call,
     namespaces: Vec<String>,
     since: Option<String>,
+    vector: Option<Vec<f32>>,
     /// 0 leaves it to the server.
     limit: u32,
     order: Option<RowOrder>,
@@ -101,9 +102,10 @@ impl Reads {
     }
 
     pub(super) fn next_call(&mut self, client: &Client, now_ns: i64) -> impl Future<Output = Result<(), Status>> + use<> {
-        let Read { query, call, namespaces, since, limit, order, .. } = self.next_read();
+        let Read { query, call, namespaces, since, vector, limit, order, .. } = self.next_read();
+        let vector = vector.map(|values| VectorQuery { values, ..VectorQuery::default() });
         let start_ns = since.and_then(|since| parse_time(&since, now_ns).ok());
-        let (mut search, spec) = (client.search(), Some(QuerySpec { namespaces, query, start_ns, ..QuerySpec::default() }));
+        let (mut search, spec) = (client.search(), Some(QuerySpec { namespaces, query, start_ns, vector, ..QuerySpec::default() }));
         let order = match order {
             None => Order::Unspecified,
             Some(RowOrder::Best) => Order::Best,

@@ -38,9 +38,12 @@ impl Repeat {
     fn of(path: &str, body: &[u8]) -> Self {
         match path.strip_prefix("/siltstone.v1.").and_then(|name| name.split_once('/')) {
             Some(("Search", "Tail" | "SearchStream")) => Self::BeforeStream,
-            Some(("Search", _) | ("Ingest", "GetReadPositions" | "GetProducer") | ("Admin", "Status" | "Settle" | "ListModels" | "GetRetention")) => {
-                Self::Always
-            }
+            Some(
+                ("Search", _)
+                | ("Costs", "GetCosts")
+                | ("Ingest", "GetReadPositions" | "GetProducer")
+                | ("Admin", "Status" | "Settle" | "ListModels" | "GetRetention"),
+            ) => Self::Always,
             // Not compressed, four bytes of length, and the tag of `producer`: prost writes field 1 first, and only where it is not empty.
             Some(("Ingest", "Write")) if matches!(body, [0, _, _, _, _, 0x0a, ..]) => Self::Always,
             _ => Self::IfNotSent,

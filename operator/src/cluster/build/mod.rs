@@ -34,7 +34,7 @@ const MEMBER_METRICS_PORT: u16 = 7402;
 const GRPC_PORT: u16 = 7070;
 const HTTP_PORT: u16 = 7071;
 const METRICS_PORT: u16 = 7072;
-const PEER_PORT: u16 = 7073;
+pub(crate) const PEER_PORT: u16 = 7073;
 
 /// The kinds of objects that the operator writes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

@@ -1,0 +1,107 @@
+//! Hourly rows in the columns of FOCUS 1.2, the FinOps Foundation's format for bills, and those as CSV.
+
+use super::hour_text;
+use crate::failure::Failure;
+use serde_json::json;
+use siltstone_cost::{HOUR_MS, Micros, Period, Resource};
+use siltstone_proto::v1::CostRow;
+
+const PRODUCT: &str = "Siltstone";
+
+/// A file that is written piece by piece. Both methods give the next bytes of it.
+pub(super) trait Export {
+    fn add(&mut self, rows: &[CostRow]) -> Result<Vec<u8>, Failure>;
+    fn finish(self: Box<Self>) -> Result<Vec<u8>, Failure>;
+}
+
+/// A value. All of a column are of one variant.
+pub(super) enum Cell {
+    /// An empty one is null.
+    Text(String),
+    Money(Micros),
+    Quantity(f64),
+    TimeMs(i64),
+}
+
+/// The names and values of a row.
+pub(super) fn cells(row: &CostRow, account: &str) -> Vec<(&'static str, Cell)> {
+    let (text, cost, month) = (|text: &str| Cell::Text(text.to_owned()), || Cell::Money(Micros(row.cost_micros)), Period::month_of(row.hour_ms));
+    let (service, category, subcategory, unit) = match row.resource.as_str() {
+        name if name == Resource::Pods.as_str() => ("Siltstone pods", "Compute", "Containers", "Hours"),
+        name if name == Resource::StoredBytes.as_str() => ("Siltstone object store", "Storage", "Object Storage", "GiB-Hours"),
+        _ => ("Siltstone object store", "Storage", "Object Storage", "Requests"),
+    };
+    let tags = if row.team.is_empty() { json!({ "pool": row.pool }) } else { json!({ "pool": row.pool, "team": row.team }) };
+    vec![
+        ("BilledCost", cost()),
+        ("BillingAccountId", text(account)),
+        ("BillingAccountName", text(account)),
+        ("BillingCurrency", text("USD")),
+        ("BillingPeriodEnd", Cell::TimeMs(month.end_ms)),
+        ("BillingPeriodStart", Cell::TimeMs(month.start_ms)),
+        ("ChargeCategory", text("Usage")),
+        ("ChargeClass", text("")),
+        ("ChargeDescription", Cell::Text(format!("{} of pool {}: {}", row.resource.replace('_', " "), row.pool, row.kind))),
+        ("ChargeFrequency", text("Usage-Based")),
+        ("ChargePeriodEnd", Cell::TimeMs(row.hour_ms.saturating_add(HOUR_MS))),
+        ("ChargePeriodStart", Cell::TimeMs(row.hour_ms)),
+        ("ConsumedQuantity", Cell::Quantity(row.quantity)),
+        ("ConsumedUnit", text(unit)),
+        ("ContractedCost", cost()),
+        ("EffectiveCost", cost()),
+        ("InvoiceId", text("")),
+        ("InvoiceIssuerName", text(PRODUCT)),
+        ("ListCost", cost()),
+        ("PricingQuantity", Cell::Quantity(row.quantity)),
+        ("PricingUnit", text(unit)),
+        ("ProviderName", text(PRODUCT)),
+        ("PublisherName", text(PRODUCT)),
+        ("ResourceId", Cell::Text(format!("{account}/{}", row.pool))),
+        ("ResourceName", text(&row.pool)),
+        ("ResourceType", text("Pool")),
+        ("ServiceCategory", text(category)),
+        ("ServiceName", text(service)),
+        ("ServiceSubcategory", text(subcategory)),
+        ("SubAccountId", text(&row.namespace)),
+        ("SubAccountName", text(&row.namespace)),
+        ("Tags", Cell::Text(tags.to_string())),
+        ("x_Kind", text(&row.kind)),
+        ("x_Resource", text(&row.resource)),
+        ("x_Team", text(&row.team)),
+    ]
+}
+
+/// The names of the columns, each with a value of its type.
+pub(super) fn columns() -> Vec<(&'static str, Cell)> {
+    cells(&CostRow::default(), "")
+}
+
+/// RFC 4180, with a header.
+pub(super) struct Csv {
+    account: String,
+    unwritten: String,
+}
+
+impl Csv {
+    pub(super) fn new(account: &str) -> Self {
+        Self { account: account.to_owned(), unwritten: columns().iter().map(|(name, _)| *name).collect::<Vec<_>>().join(",") + "\n" }
+    }
+}
+
+impl Export for Csv {
+    fn add(&mut self, rows: &[CostRow]) -> Result<Vec<u8>, Failure> {
+        let field = |(_, cell): (_, Cell)| match cell {
+            Cell::Text(text) if text.contains([',', '"', '\n', '\r']) => format!("\"{}\"", text.replace('"', "\"\"")),
+            Cell::Text(text) => text,
+            Cell::Money(micros) => micros.to_string(),
+            Cell::Quantity(quantity) => format!("{quantity:.12}"),
+            Cell::TimeMs(time_ms) => hour_text(time_ms),
+        };
+        self.unwritten.extend(rows.iter().map(|row| cells(row, &self.account).into_iter().map(field).collect::<Vec<_>>().join(",") + "\n"));
+        Ok(std::mem::take(&mut self.unwritten).into_bytes())
+    }
+
+    fn finish(self: Box<Self>) -> Result<Vec<u8>, Failure> {
+        Ok(self.unwritten.into_bytes())
+    }
+}

@@ -1,0 +1,108 @@
+//! Makes records of what one process uses. A record ends with the hour, and when prices or pods change.
+
+use crate::record::{ClusterUsage, Record};
+use crate::{DAY_MS, DayFile, HOUR_MS, Kind, PodGroup, Prices, Used, floor};
+use std::collections::BTreeMap;
+
+/// What holds for a process until it is told otherwise.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Terms {
+    /// The price list.
+    pub prices: Prices,
+    /// The pods of the cluster, as far as somebody has declared them.
+    pub pods: Vec<PodGroup>,
+    /// Whether this process is one of those that record these pods and the stored bytes.
+    pub records_cluster: bool,
+}
+
+/// The usage of one process.
+#[derive(Clone, Debug)]
+pub struct Meter {
+    process: PodGroup,
+    terms: Terms,
+    open: Record,
+    days: BTreeMap<i64, DayFile>,
+    /// No clock leads back before this: a new file of a forgotten day would replace the stored one.
+    forgotten_until_ms: i64,
+}
+
+impl Meter {
+    /// Begins to count. `process` has the pool, and what the process is charged for where no pods of that pool are declared.
+    #[must_use]
+    pub fn new(process: PodGroup, terms: Terms, now_ms: i64) -> Self {
+        Self { open: begin(&process, &terms, now_ms), process, terms, days: BTreeMap::new(), forgotten_until_ms: i64::MIN }
+    }
+
+    /// Adds work that has ended. The empty name stands for no namespace.
+    pub fn add(&mut self, namespace: String, kind: Kind, used: Used) {
+        if used != Used::default() {
+            *self.open.work.entry(namespace).or_default().entry(kind).or_default() += used;
+        }
+    }
+
+    /// Counts the time since the last call, in which namespaces stored so many bytes, and goes on under `terms`.
+    ///
+    /// A clock that was set back a little is waited for. A leap of more than an hour, as of a machine that slept, is followed and not counted.
+    pub fn advance(&mut self, now_ms: i64, stored_bytes: &[(&str, u64)], terms: Terms) {
+        if now_ms.abs_diff(self.open.end_ms) > HOUR_MS.unsigned_abs() && now_ms >= self.forgotten_until_ms {
+            self.cut(now_ms);
+        }
+        while self.open.end_ms < now_ms {
+            let hour_end_ms = self.open.hour_ms().saturating_add(HOUR_MS);
+            let end_ms = now_ms.min(hour_end_ms);
+            let passed_ms = u128::from(std::mem::replace(&mut self.open.end_ms, end_ms).abs_diff(end_ms));
+            if let Some(cluster) = &mut self.open.cluster {
+                for (namespace, bytes) in stored_bytes.iter().filter(|(_, bytes)| *bytes > 0) {
+                    *cluster.stored_byte_ms.entry((*namespace).to_owned()).or_default() += u128::from(*bytes) * passed_ms;
+                }
+            }
+            if end_ms == hour_end_ms {
+                self.cut(end_ms);
+            }
+        }
+        if terms != self.terms {
+            self.terms = terms;
+            self.cut(self.open.end_ms);
+        }
+    }
+
+    /// All that was counted and not forgotten, by the start of its day.
+    #[must_use]
+    pub fn files(&self) -> BTreeMap<i64, DayFile> {
+        let mut days = self.days.clone();
+        file(&mut days, &self.open);
+        days
+    }
+
+    /// Forgets a day that is over, if nothing was added since it was stored.
+    pub fn forget(&mut self, day_ms: i64, stored: &DayFile) -> bool {
+        let is_done = day_ms < floor(self.open.start_ms, DAY_MS) && self.days.get(&day_ms) == Some(stored);
+        if is_done {
+            self.days.remove(&day_ms);
+            self.forgotten_until_ms = self.forgotten_until_ms.max(day_ms + DAY_MS);
+        }
+        is_done
+    }
+
+    fn cut(&mut self, next_start_ms: i64) {
+        file(&mut self.days, &std::mem::replace(&mut self.open, begin(&self.process, &self.terms, next_start_ms)));
+    }
+}
+
+fn file(days: &mut BTreeMap<i64, DayFile>, record: &Record) {
+    if !record.is_empty() {
+        days.entry(floor(record.start_ms, DAY_MS)).or_default().push(record);
+    }
+}
+
+fn begin(process: &PodGroup, terms: &Terms, start_ms: i64) -> Record {
+    Record {
+        start_ms,
+        end_ms: start_ms,
+        prices: terms.prices.clone(),
+        pool: process.pool.clone(),
+        own_pod: terms.pods.iter().all(|pods| pods.pool != process.pool).then(|| process.clone()),
+        work: BTreeMap::new(),
+        cluster: terms.records_cluster.then(|| ClusterUsage { pods: terms.pods.clone(), stored_byte_ms: BTreeMap::new() }),
+    }
+}

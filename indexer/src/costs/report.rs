@@ -1,0 +1,97 @@
+//! Gathers the usage of all processes, those that run and those that are gone, for a report.
+
+use super::archive::{self, FileId};
+use super::{CostError, Costs, settings};
+use crate::cluster::{Method, PeerError, decode, encode};
+use crate::peer_handler::{refused, serve_with};
+use bytes::Bytes;
+use futures::future::join_all;
+use futures::{StreamExt, stream};
+use siltstone_core::ErrorKind;
+use siltstone_cost::{DAY_MS, DayFile, Period, Report};
+use siltstone_store::ObjectKey;
+use std::collections::{BTreeMap, BTreeSet};
+
+const READS_AT_ONCE: usize = 16;
+
+type Files = BTreeMap<FileId, DayFile>;
+
+impl Costs {
+    /// What a period has cost, until this moment.
+    ///
+    /// # Errors
+    /// [`CostError`]. A peer that does not answer and a damaged file are warnings of the report.
+    pub async fn report(&self, period: Period, is_hourly: bool) -> Result<Report, CostError> {
+        let _turn = self.0.reporting.lock().await;
+        let mut report = Report::new(period, is_hourly);
+        // Before the list: a process forgets a day only after it has stored it.
+        let mut live = self.live_files(&mut report).await?;
+        let mut stored = archive::list(self.0.store.as_ref(), report.period).await.map_err(CostError::Read)?;
+        stored.retain(|id, _| !live.contains_key(id));
+        let days: BTreeSet<i64> = live.keys().chain(stored.keys()).map(|(day_ms, _)| *day_ms).collect();
+        for day_ms in days {
+            let until = ..(day_ms.saturating_add(DAY_MS), String::new());
+            let mut files: Files = live.extract_if(until.clone(), |_, _| true).collect();
+            let keys = stored.extract_if(until, |_, _| true).collect();
+            files.extend(self.read_files(keys, &mut report).await?);
+            let added = tokio::task::spawn_blocking(move || {
+                report.add_day(&files.into_values().collect::<Vec<_>>());
+                report
+            });
+            report = added.await?;
+        }
+        Ok(report)
+    }
+
+    async fn read_files(&self, keys: Vec<(FileId, ObjectKey)>, report: &mut Report) -> Result<Files, CostError> {
+        let reads = stream::iter(keys).map(|(id, key)| async move { (self.0.store.get(&key).await, id, key) });
+        let (mut reads, mut files) = (reads.buffered(READS_AT_ONCE), Files::new());
+        while let Some((bytes, id, key)) = reads.next().await {
+            match bytes.map(|bytes| DayFile::decode(&bytes)) {
+                Ok(Ok(file)) => drop(files.insert(id, file)),
+                Ok(Err(error)) => report.warn(format!("{key} is left out: {error}")),
+                Err(error) if error.kind() == ErrorKind::NotFound => report.warn(format!("{key} was replaced just now and is left out: ask again")),
+                Err(error) => return Err(CostError::Read(error)),
+            }
+        }
+        Ok(files)
+    }
+
+    /// What the processes that run hold in memory, which includes all that they have stored of these days.
+    async fn live_files(&self, report: &mut Report) -> Result<Files, CostError> {
+        let (cluster, period) = (&self.0.cluster, report.period);
+        let mut files = self.own_files(period).await?;
+        let asked = cluster.roster().into_iter().filter(|(member, _)| !cluster.is_me(member)).map(|(member, _)| async move {
+            let answer = async { decode::<Files>(&cluster.call(&member, Method::Usage, encode(&period)?).await?) };
+            answer.await.map_err(|_| format!("indexer {} does not answer: what it has not stored yet is left out", member.id.0))
+        });
+        for answer in join_all(asked).await {
+            match answer {
+                Ok(more) => files.extend(more),
+                Err(warning) => report.warn(warning),
+            }
+        }
+        Ok(files)
+    }
+
+    async fn own_files(&self, period: Period) -> Result<Files, CostError> {
+        let files = self.files().await?.into_iter().filter(|(day_ms, _)| period.touches_day(*day_ms));
+        Ok(files.map(|(day_ms, file)| ((day_ms, self.0.writer.process.clone()), file)).collect())
+    }
+
+    pub(super) fn serve_peers(&self) {
+        serve_with(&self.0.cluster, Method::Usage, self, Self::answer_usage);
+        serve_with(&self.0.cluster, Method::CostSummary, self, Self::answer_summary);
+    }
+
+    async fn answer_usage(self, request: Bytes) -> Result<Bytes, PeerError> {
+        encode(&self.own_files(decode(&request)?).await.map_err(|error| refused(error.kind(), &error))?)
+    }
+
+    async fn answer_summary(self, request: Bytes) -> Result<Bytes, PeerError> {
+        let period = serde_json::from_slice(&request).map_err(|error| refused(ErrorKind::InvalidInput, &error))?;
+        let report = self.report(period, false).await.map_err(|error| refused(error.kind(), &error))?;
+        let summary = report.summary(&settings::teams(&self.0.metadata.manifest()));
+        serde_json::to_vec(&summary).map(Bytes::from).map_err(|error| refused(ErrorKind::Internal, &error))
+    }
+}

@@ -1,0 +1,141 @@
+//! Tells each cluster's metadata group its prices, the pods that hold room on a node, and the teams of namespaces, when they change.
+//!
+//! Apart from the looks at clusters: pods come and go just when a group is slow to answer, and no step of a roll should wait for this.
+
+use super::{component_of, is_ready};
+use crate::cluster::names::{Component, Names};
+use crate::cluster::{Context, bytes_of};
+use crate::crd::{LogNamespace, SearchCluster};
+use crate::watched::of_cluster;
+use futures::future::join_all;
+use k8s_openapi::api::core::v1::{Pod, PodSpec};
+use kube::ResourceExt;
+use serde_json::json;
+use siltstone_cost::{CostSettings, GPU_POOL, METADATA_POOL, Micros, PodGroup, SETTINGS_PREFIX};
+use siltstone_metadata_admin::{AdminError, Group};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// A look reads only what is watched anyway.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How long a cluster is taken to have what it was told. A restored one has older settings.
+const KEPT: Duration = Duration::from_secs(60);
+/// How long one group may hold up the others.
+const GROUP_WAIT: Duration = Duration::from_secs(5);
+
+type Told = (CostSettings, Instant);
+
+pub(super) async fn run(context: &Context) {
+    let mut told = HashMap::<Option<String>, Told>::new();
+    loop {
+        let looks = context.watched.clusters.state().into_iter().map(|cluster| {
+            let before = told.remove(&cluster.uid());
+            async move { Some((cluster.uid(), tell(&cluster, before, context).await?)) }
+        });
+        told = join_all(looks).await.into_iter().flatten().collect();
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Gives what the group is known to have.
+async fn tell(cluster: &SearchCluster, before: Option<Told>, context: &Context) -> Option<Told> {
+    let pods = of_cluster(&context.watched.pods, &Names::of(cluster));
+    // A group that is still being founded or restored has no indexers.
+    let has_indexer = pods.iter().any(|pod| component_of(pod) == Component::Indexer.as_str());
+    if cluster.metadata.deletion_timestamp.is_some() || !has_indexer || !pods.iter().any(|pod| component_of(pod) == METADATA_POOL && is_ready(pod)) {
+        return None;
+    }
+    let wanted = wanted(cluster, &pods, &context.watched.namespaces.state());
+    if before.as_ref().is_some_and(|(settings, at)| *settings == wanted && at.elapsed() < KEPT) {
+        return before;
+    }
+    let group = context.known_members(&Names::of(cluster))?;
+    let applied = tokio::time::timeout(GROUP_WAIT, apply(&group, &wanted)).await.ok()?;
+    applied.inspect_err(|error| tracing::warn!(%error, cluster = cluster.name_any(), "prices, pods and teams are not set yet")).ok()?;
+    Some((wanted, Instant::now()))
+}
+
+async fn apply(group: &Group, wanted: &CostSettings) -> Result<(), AdminError> {
+    let known: HashMap<_, _> = group.settings(SETTINGS_PREFIX).await?.into_iter().map(|setting| (setting.key, setting.value)).collect();
+    for (key, value) in wanted.encode() {
+        if known.get(&key) != value.as_ref() {
+            group.put_setting(&key, value).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The team of a LogNamespace that is gone stays, for reports about the past.
+fn wanted(cluster: &SearchCluster, pods: &[Arc<Pod>], namespaces: &[Arc<LogNamespace>]) -> CostSettings {
+    let costs = cluster.spec.costs.clone().unwrap_or_default();
+    let label = costs.team_label.as_deref().unwrap_or("team");
+    let team_of = |namespace: &Arc<LogNamespace>| Some((namespace.namespace()?, namespace.labels().get(label).cloned().unwrap_or_default()));
+    CostSettings {
+        // The schema lets nothing through that is not read here.
+        prices: costs.prices.as_ref().and_then(|prices| serde_json::from_value(json!(prices)).ok()),
+        pods: Some(pod_groups(cluster, pods)),
+        teams: namespaces.iter().filter_map(team_of).collect(),
+    }
+}
+
+fn pod_groups(cluster: &SearchCluster, pods: &[Arc<Pod>]) -> Vec<PodGroup> {
+    // Named even without pods, so that a new process never counts itself.
+    let pools = [Component::Indexer.as_str(), Component::Embedder.as_str(), GPU_POOL];
+    let mut counts: BTreeMap<PodGroup, u32> = pools.map(|pool| (PodGroup { pool: pool.to_owned(), ..PodGroup::default() }, 0)).into();
+    let mut paid_nodes = BTreeSet::new();
+    for pod in pods {
+        let has_ended = matches!(pod.status.as_ref().and_then(|status| status.phase.as_deref()), Some("Succeeded" | "Failed"));
+        let Some(spec) = pod.spec.as_ref().filter(|spec| spec.node_name.is_some() && !has_ended) else { continue };
+        let pool = if component_of(pod) == Component::Restore.as_str() { METADATA_POOL } else { component_of(pod) };
+        let node_hour = cluster.spec.costs.as_ref().and_then(|costs| costs.node_hour.as_ref()?.get(pool)?.0.parse::<Micros>().ok());
+        let group = PodGroup {
+            pool: pool.to_owned(),
+            count: 0,
+            cpu_millis: (requested(spec, "cpu") * 1e3).round() as u64,
+            memory_bytes: requested(spec, "memory") as u64,
+            volume_bytes: bytes_of(cluster.spec.storage()).filter(|_| pool == METADATA_POOL).unwrap_or_default() as u64,
+            // A node is paid once, however many pods of the pool it has.
+            node_hour: node_hour.map(|price| if paid_nodes.insert((pool, &spec.node_name)) { price } else { Micros(0) }),
+        };
+        *counts.entry(group).or_default() += 1;
+    }
+    counts.into_iter().map(|(group, count)| PodGroup { count, ..group }).collect()
+}
+
+/// Cores or bytes, of all containers.
+fn requested(pod: &PodSpec, resource: &str) -> f64 {
+    let amounts = pod.containers.iter().filter_map(|container| container.resources.as_ref()?.requests.as_ref()?.get(resource));
+    amounts.filter_map(|amount| amount.0.strip_suffix('m').map_or_else(|| bytes_of(&amount.0), |millis| Some(bytes_of(millis)? / 1e3))).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_cost::Prices;
+
+    #[test]
+    fn pods_on_nodes_pay_for_their_requests_and_an_owned_node_is_paid_once() {
+        let cluster: SearchCluster = serde_json::from_value(json!({"apiVersion": "siltstone.dev/v1alpha1", "kind": "SearchCluster",
+            "metadata": {"name": "logs"}, "spec": {"store": {"bucket": "b"}, "costs": {"prices": Prices::default(), "nodeHour": {"embedder": "2"}}}}))
+        .unwrap();
+        let pods = [
+            ("indexer", Some("a"), "Running"),
+            ("indexer", Some("a"), "Pending"),
+            ("indexer", None, "Pending"),
+            ("indexer", Some("a"), "Failed"),
+            ("metadata", Some("a"), "Running"),
+            ("embedder", Some("b"), "Running"),
+            ("embedder", Some("b"), "Running"),
+        ];
+        let pods = pods.map(|(component, node, phase)| {
+            let pod = json!({"metadata": {"labels": {"app.kubernetes.io/component": component}}, "status": {"phase": phase},
+                "spec": {"nodeName": node, "containers": [{"name": "c", "resources": {"requests": {"cpu": "250m", "memory": "512Mi"}}}]}});
+            Arc::new(serde_json::from_value(pod).unwrap())
+        });
+        let CostSettings { prices: Some(prices), pods: Some(groups), .. } = wanted(&cluster, &pods, &[]) else { panic!("both are set") };
+        let hour_of =
+            |pool: &str| groups.iter().filter(|group| group.pool == pool).map(|group| prices.pod_hour(group).0 * u64::from(group.count)).sum::<u64>();
+        assert_eq!(["indexer", "metadata", "embedder"].map(hour_of), [20_000, 10_219, 2_000_000]);
+    }
+}
