@@ -9,6 +9,7 @@ mod costs;
 mod doubts;
 mod entry_vectors;
 mod entry_vectors_recall;
+mod gpu_pool;
 mod grafana;
 mod group;
 mod growing;

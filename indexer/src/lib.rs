@@ -14,6 +14,7 @@ pub mod costs;
 pub mod embed;
 pub mod expire;
 pub mod gc;
+pub mod gpu;
 pub mod index;
 pub mod ingest;
 mod job;

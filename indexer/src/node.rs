@@ -8,6 +8,7 @@ use crate::costs::{CostConfig, Costs};
 use crate::embed::{EmbedConfig, EmbedJob, EmbedJobError, EmbedProgress, EmbedSources, Models};
 use crate::expire::ExpireConfig;
 use crate::gc::{GarbageCollector, GcConfig};
+use crate::gpu::{BackendKind, Batcher, GpuError, GpuPool, Worker};
 use crate::index::{IndexConfig, IndexError};
 use crate::ingest::{Ingest, IngestConfig, IngestError, receive_slices};
 use crate::job::JobLife;
@@ -53,6 +54,8 @@ pub struct IndexerConfig {
     pub usage: UsageConfig,
     /// How usage is kept for cost reports.
     pub costs: CostConfig,
+    /// What the role `gpu` searches with.
+    pub gpu_backend: BackendKind,
     /// Garbage.
     pub gc: GcConfig,
     /// Reading.
@@ -113,6 +116,9 @@ pub enum IndexerError {
     /// Embedding.
     #[error(transparent)]
     Embed(#[from] EmbedJobError),
+    /// The role `gpu` has no device.
+    #[error(transparent)]
+    Gpu(#[from] GpuError),
     /// Another member did not do its part.
     #[error("settle: {0}")]
     Peer(#[from] PeerError),
@@ -127,6 +133,7 @@ impl IndexerError {
             Self::Ingest(error) => error.kind(),
             Self::Seal(error) => error.kind(),
             Self::Index(error) => error.kind(),
+            Self::Gpu(error) => error.kind(),
             Self::Peer(error) => error.kind(),
             Self::Embed(error) => error.kind(),
         }
@@ -148,6 +155,7 @@ struct Inner {
     settler: Arc<Settler>,
     costs: Costs,
     embedder: Option<Arc<EmbedJob>>,
+    gpu_pool: GpuPool,
     /// Dropped last: dropping it ends the background tasks.
     _tasks: JoinSet<()>,
 }
@@ -246,6 +254,8 @@ impl Indexer {
         if let Some(cache) = cache.clone() {
             tasks.spawn(cache.sweep(metadata.clone(), Duration::from_millis(config.gc.round_ms)));
         }
+        // Before it joins: a worker without a device must not be sent anything.
+        let batcher = if roles.has(Role::Gpu) { Some(Batcher::start(config.gpu_backend).await?) } else { None };
         let cluster = match peers {
             Some(port) => Cluster::join(port, roles, metadata.clone(), keeper.clone(), config.patience, &mut tasks).await?,
             None => Cluster::default(),
@@ -260,6 +270,11 @@ impl Indexer {
         }
         shared.views.join(&shared.cluster, &shared.usage);
         let costs = Costs::start(config.costs, &shared);
+        if let Some(batcher) = batcher {
+            Worker::start(batcher, &shared, &mut tasks);
+        }
+        let gpu_pool =
+            if roles.has(Role::Search) && shared.cluster.id().is_some() { GpuPool::start(&shared, &mut tasks) } else { GpuPool::default() };
         let mut ingest = None;
         if roles.has(Role::Ingest) {
             ingest = Some(Ingest::start(config.ingest, &config.gc, &shared).await?);
@@ -280,7 +295,9 @@ impl Indexer {
             embedder = Some(shared.embed(config.embed, &mut tasks).await?);
         }
         let settler = Settler::start(&shared, ingest.clone(), build.clone(), embedder.clone());
-        Ok(Self { inner: Arc::new(Inner { roles, requests: config.requests, shared, ingest, build, settler, costs, embedder, _tasks: tasks }) })
+        Ok(Self {
+            inner: Arc::new(Inner { roles, requests: config.requests, shared, ingest, build, settler, costs, embedder, gpu_pool, _tasks: tasks }),
+        })
     }
 
     /// The roles that run here.
@@ -301,6 +318,12 @@ impl Indexer {
     #[must_use]
     pub fn cluster(&self) -> &Cluster {
         &self.inner.shared.cluster
+    }
+
+    /// Where its hard searches go.
+    #[must_use]
+    pub fn gpu_pool(&self) -> &GpuPool {
+        &self.inner.gpu_pool
     }
 
     /// Views, for queries.
@@ -334,6 +357,7 @@ impl Indexer {
         let Inner { shared, embedder, .. } = self.inner.as_ref();
         let mut families = Families::new(PREFIX);
         row_families(&mut families, &shared.metadata.manifest(), shared.clock.now_ms());
+        self.gpu_pool().add_metrics(&mut families);
         memory_families(&mut families, &shared.views.held());
         if let Some(cache) = shared.views.packs().disk_cache() {
             cache.families(&mut families);

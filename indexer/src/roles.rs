@@ -19,11 +19,13 @@ pub enum Role {
     Search,
     /// Patterns get vectors.
     Embed,
+    /// Hard searches of other members are done here, as a worker of the GPU pool.
+    Gpu,
 }
 
 impl Role {
     /// All, in the order in which they are written.
-    pub const ALL: [Self; 5] = [Self::Metadata, Self::Ingest, Self::Build, Self::Search, Self::Embed];
+    pub const ALL: [Self; 6] = [Self::Metadata, Self::Ingest, Self::Build, Self::Search, Self::Embed, Self::Gpu];
 
     /// As configurations write it.
     #[must_use]
@@ -34,6 +36,7 @@ impl Role {
             Self::Build => "build",
             Self::Search => "search",
             Self::Embed => "embed",
+            Self::Gpu => "gpu",
         }
     }
 
@@ -45,6 +48,7 @@ impl Role {
             Self::Build => "seal, merge and collect",
             Self::Search => "answer a query",
             Self::Embed => "make vectors of patterns",
+            Self::Gpu => "search vectors for other indexers",
         }
     }
 
@@ -57,7 +61,7 @@ impl Role {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RoleError {
     /// The text has a word that is no role.
-    #[error("read roles {text:?}: {word:?} is none of them; they are {}, several with commas", Roles::ALL)]
+    #[error("read roles {text:?}: {word:?} is none of them; they are {}, several with commas", Roles::from_iter(Role::ALL))]
     Unknown {
         /// The text.
         text: String,
@@ -90,8 +94,8 @@ impl RoleError {
 pub struct Roles(u8);
 
 impl Roles {
-    /// Every role.
-    pub const ALL: Self = Self((1 << Role::ALL.len()) - 1);
+    /// Every role that a cluster needs: all but [`Role::Gpu`].
+    pub const ALL: Self = Self((1 << Role::ALL.len()) - 1).without(Role::Gpu);
 
     /// Whether this one is among them.
     #[must_use]
@@ -161,7 +165,7 @@ mod tests {
     #[test]
     fn roles_are_read_as_they_are_written() {
         assert_eq!(Roles::ALL.to_string(), "metadata,ingest,build,search,embed");
-        for bits in 1..=Roles::ALL.0 {
+        for bits in 1..1 << Role::ALL.len() {
             assert_eq!(Roles(bits).to_string().parse(), Ok(Roles(bits)));
         }
         assert_eq!(" search , ingest,search".parse(), Ok([Role::Ingest, Role::Search].into_iter().collect::<Roles>()));

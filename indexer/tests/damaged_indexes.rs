@@ -6,6 +6,7 @@
 use bytes::Bytes;
 use siltstone_core::{CallerScope, Entry, EntryVector, Incarnation, ManualClock, NamespaceSet, Principal, RowAddress};
 use siltstone_format::manifest::VectorIndexRecord;
+use siltstone_indexer::gpu::GpuPool;
 use siltstone_indexer::ingest::Arrival;
 use siltstone_indexer::query::{EntryVectorAsk, Like, RowFilter, Way, explain_entry_vectors, search_entry_vectors};
 use siltstone_indexer::view::{LiveRows, ViewConfig, Views};
@@ -126,7 +127,9 @@ fn ask(way: Way) -> (RowFilter, EntryVectorAsk) {
 async fn search(views: &Views, name: &str, way: Way) -> Answer {
     let view = views.open(&[name.to_owned()], None).await.unwrap();
     let (filter, ask) = ask(way);
-    let found = tokio::task::spawn_blocking(move || search_entry_vectors(&view.namespaces, &filter, &ask, LIMIT)).await.expect("no panic");
+    let found = tokio::task::spawn_blocking(move || search_entry_vectors(&view.namespaces, &filter, &ask, LIMIT, &GpuPool::default()))
+        .await
+        .expect("no panic");
     let found = found.expect("the stored vectors are sound, so there is an answer");
     (found.rows.iter().map(|row| (row.distance.unwrap(), row.address)).collect(), found.degraded)
 }
@@ -134,7 +137,7 @@ async fn search(views: &Views, name: &str, way: Way) -> Answer {
 async fn explain(views: &Views, name: &str) -> String {
     let view = views.open(&[name.to_owned()], None).await.unwrap();
     let (filter, ask) = ask(Way::Planned);
-    tokio::task::spawn_blocking(move || explain_entry_vectors(&view.namespaces, &filter, &ask, LIMIT)).await.unwrap().unwrap()
+    tokio::task::spawn_blocking(move || explain_entry_vectors(&view.namespaces, &filter, &ask, LIMIT, &GpuPool::default())).await.unwrap().unwrap()
 }
 
 /// Puts damaged bytes in the index's place and asks. Whether it was noticed.

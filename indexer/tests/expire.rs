@@ -3,6 +3,7 @@
 use siltstone_core::{CallerScope, Entry, EntryVector, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_format::command::CommandBody;
 use siltstone_format::manifest::{Manifest, Retention, retention_key};
+use siltstone_indexer::gpu::GpuPool;
 use siltstone_indexer::ingest::Arrival;
 use siltstone_indexer::query::{EntryVectorAsk, Like, Metric, Order, RowFilter, Way, count, patterns, search, search_entry_vectors};
 use siltstone_indexer::{Indexer, IndexerConfig, Patience, Roles};
@@ -85,7 +86,7 @@ async fn answers(indexer: &Indexer, namespace: &str) -> [u64; 4] {
     let near = EntryVectorAsk { like: Like::Vector(vec![1.0, 1.0]), field: None, metric: Metric::Cosine, within: None, way: Way::Planned };
     let ask = move || {
         let found = search(&view.namespaces, &all, Order::Newest, 1_000).unwrap();
-        let by_vector = search_entry_vectors(&view.namespaces, &all, &near, 1_000).unwrap();
+        let by_vector = search_entry_vectors(&view.namespaces, &all, &near, 1_000, &GpuPool::default()).unwrap();
         assert_eq!(by_vector.degraded, Vec::<String>::new());
         let patterns = patterns(&view.namespaces, &all, None, 1_000).unwrap();
         [count(&view.namespaces, &words).unwrap().total(), found.len() as u64, patterns.patterns_total, by_vector.rows.len() as u64]

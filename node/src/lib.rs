@@ -27,6 +27,7 @@ pub use memory::{memory_limit, parse_bytes};
 pub use node::Node;
 pub use peers::{PeerConfig, PeerTls};
 pub use process::{Process, ProcessConfig, ProcessError, Stop, told_to_stop};
+pub use siltstone_indexer::gpu::BackendKind;
 pub use siltstone_indexer::serve::Authenticator;
 pub use siltstone_indexer::{Role, RoleError, Roles};
 pub use siltstone_metadata_remote::RemoteConfig;

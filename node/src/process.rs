@@ -282,6 +282,7 @@ impl Process {
         if !self.served.is_finished() {
             let _ = self.served.await;
         }
+        self.node.indexer().gpu_pool().close().await;
         drop(self.metering);
         self.node.indexer().costs().save_last().await;
         self.reporting.end();

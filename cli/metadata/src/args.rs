@@ -1,6 +1,7 @@
 //! The command line: what `--help` teaches.
 
 use crate::address::member_address;
+use crate::gpu_pool::GpuPoolCommand;
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
 use siltstone_core::Incarnation;
@@ -28,6 +29,9 @@ pub enum MetadataCommand {
     Backup(BackupArgs),
     /// Lists backups, or removes one.
     Backups(BackupsArgs),
+    /// Shows or sets the schedule and the budget of the GPU pool.
+    #[command(subcommand)]
+    GpuPool(GpuPoolCommand),
     /// Prints what a member's files hold, record by record. Changes nothing.
     Dump(DumpArgs),
     /// Begins a new life of a group that is lost, from a backup on the object store: makes the directory of its first member. Says what is lost, and

@@ -11,6 +11,7 @@ mod environment;
 mod error;
 mod first;
 mod former;
+mod gpu_pool;
 mod member;
 mod members;
 mod metrics;
@@ -51,6 +52,7 @@ async fn run_here(command: &MetadataCommand, out: &mut (dyn Write + Send)) -> Re
             None => backups::list(args, out).await,
             Some(BackupsCommand::Remove(args)) => backups::remove(args, out).await,
         },
+        MetadataCommand::GpuPool(command) => gpu_pool::run(command, out).await,
         MetadataCommand::Dump(args) => dump::dump(args, out),
         MetadataCommand::Restore(args) => restore::restore(args, out).await,
         MetadataCommand::Recover(args) => recover::recover(args, out).await,

@@ -3,7 +3,7 @@
 use super::LimitArgs;
 use crate::metadata::TlsArgs;
 use clap::{Args, ValueEnum};
-use siltstone_node::{Role, Roles};
+use siltstone_node::{BackendKind, Role, Roles};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
@@ -51,9 +51,13 @@ pub(crate) struct IndexerArgs {
     /// The object store of the cluster: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or a directory.
     #[arg(long, env = "SILTSTONE_STORE", value_name = "URL")]
     pub store: String,
-    /// What this process does, with commas: ingest (take entries in), build (seal, merge, index, delete garbage), search, embed (vectors by models).
+    /// What this process does, with commas: ingest (take entries in), build (seal, merge, index, delete garbage), search, embed (vectors by models),
+    /// gpu (a worker of the GPU pool).
     #[arg(long, env = "SILTSTONE_ROLES", value_name = "ROLES", default_value = "ingest,build,search,embed", value_parser = roles_under_a_group)]
     pub roles: Roles,
+    /// What the role gpu searches with: cuda or cpu.
+    #[arg(long, env = "SILTSTONE_GPU_BACKEND", value_name = "NAME", default_value = "cuda")]
+    pub gpu_backend: BackendKind,
     #[command(flatten)]
     pub ports: PortArgs,
     #[command(flatten)]

@@ -116,6 +116,9 @@ pub(crate) fn summary(screen: &mut Screen, what: &str, info: Option<&AnswerInfo>
 /// What the server remarked about the query.
 pub(crate) fn remarks(screen: &mut Screen, info: &AnswerInfo) {
     degraded(screen, info);
+    if info.ran_on == "gpu" {
+        screen.note("note: searched on the GPU pool");
+    }
     for hint in &info.hints {
         screen.note(&format!("hint: {}", printable(hint.as_bytes())));
     }

@@ -88,6 +88,7 @@ impl Asked {
             unknown_namespaces: view.unknown.clone(),
             patterns_waiting: 0,
             model: None,
+            ran_on: None,
             degraded: Vec::new(),
         }
     }

@@ -36,6 +36,8 @@ pub struct AnswerInfo {
     pub model: Option<ModelId>,
     /// Why it took longer than it should. The answer is right all the same.
     pub degraded: Vec<String>,
+    /// Where vectors of entries were searched: `gpu` if the GPU pool took part, else `cpu`.
+    pub ran_on: Option<&'static str>,
 }
 
 /// How a query is understood and would be answered.

@@ -136,10 +136,11 @@ impl Answers {
             let Answer { found: NearRows { rows, .. }, info } = answer;
             (rows, view, info)
         } else if let Some(vectors) = asked.entry_vectors.clone() {
-            let ask = move |views: &[_], filter: &_| query::search_entry_vectors(views, filter, &vectors, limit);
+            let pool = self.gpu_pool.clone();
+            let ask = move |views: &[_], filter: &_| query::search_entry_vectors(views, filter, &vectors, limit, &pool);
             let (answer, view) = self.ask(asked, ask, |_| false).await?;
-            let Answer { found: EntryVectorRows { rows, degraded }, info } = answer;
-            (rows, view, AnswerInfo { degraded, ..info })
+            let Answer { found: EntryVectorRows { rows, degraded, used_gpu }, info } = answer;
+            (rows, view, AnswerInfo { degraded, ran_on: Some(if used_gpu { "gpu" } else { "cpu" }), ..info })
         } else {
             let ask = move |views: &[_], filter: &_| query::find(views, filter, order, limit, given);
             let (Answer { found, info }, view) = self.ask(asked, ask, Vec::is_empty).await?;

@@ -7,6 +7,7 @@ use super::request::{LIMIT_DEFAULT, limit_of};
 use super::{Answer, AnswerError, Ask, Explanation, HistogramAsk, PatternsAsk};
 use crate::costs::CostEstimate;
 use crate::embed::Models;
+use crate::gpu::GpuPool;
 use crate::query::{self, Counts, Histogram, Patterns, QueryError, RowFilter};
 use crate::usage::{self, Usage, WorkContext};
 use crate::view::{NamespaceView, View, Views};
@@ -22,6 +23,7 @@ pub struct Answers {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) pages: Arc<KeptViews>,
     usage: Usage,
+    pub(super) gpu_pool: GpuPool,
     /// By which estimates are priced.
     process: Arc<PodGroup>,
 }
@@ -30,7 +32,7 @@ impl Answers {
     /// Answers from views, with these models.
     #[must_use]
     pub fn new(views: Views, models: Arc<Models>, clock: Arc<dyn Clock>) -> Self {
-        Self { views, models, clock, pages: Arc::default(), usage: Usage::default(), process: Arc::default() }
+        Self { views, models, clock, pages: Arc::default(), usage: Usage::default(), gpu_pool: GpuPool::default(), process: Arc::default() }
     }
 
     /// The same under the limits of a process, and counted there.
@@ -53,6 +55,12 @@ impl Answers {
             Some((estimate, max)) if estimate > max => Err(AnswerError::MaxCost { estimate, max }),
             _ => Ok(()),
         }
+    }
+
+    /// The same with a pool for hard searches.
+    #[must_use]
+    pub fn with_gpu_pool(self, gpu_pool: GpuPool) -> Self {
+        Self { gpu_pool, ..self }
     }
 
     pub(crate) const fn usage(&self) -> &Usage {
@@ -135,11 +143,13 @@ impl Answers {
             let asked = self.asked(scope, Ask { max_cost: None, ..ask }, true)?;
             let view = self.view(&asked).await?;
             let (wording, entry_vectors) = (asked.wording.clone(), asked.entry_vectors.clone());
+            let pool = self.gpu_pool.clone();
             let explained = on_query_thread(move || {
                 let reading = wording.read(&view.namespaces)?;
                 let mut plan = query::explain(&view.namespaces, &reading.filter)?;
                 if let Some(ask) = entry_vectors {
-                    plan = format!("{}\n{plan}", query::explain_entry_vectors(&view.namespaces, &reading.filter, &ask, LIMIT_DEFAULT as usize)?);
+                    plan =
+                        format!("{}\n{plan}", query::explain_entry_vectors(&view.namespaces, &reading.filter, &ask, LIMIT_DEFAULT as usize, &pool)?);
                 }
                 Ok((reading, plan, view))
             });

@@ -32,6 +32,8 @@ pub enum Method {
     EmbedProgress,
     /// To answer its part of a query.
     Part,
+    /// To search a vector index, as a worker of the GPU pool.
+    Scan,
 }
 
 impl Method {
@@ -46,6 +48,7 @@ impl Method {
             Self::CostSummary => siltstone_cost::SUMMARY_METHOD,
             Self::EmbedProgress => "embed_progress",
             Self::Part => "part",
+            Self::Scan => "scan",
         }
     }
 }

@@ -118,6 +118,7 @@ pub(super) fn wire_info(info: AnswerInfo) -> v1::AnswerInfo {
         degraded: info.degraded,
         view_age_ms: u64::try_from(info.view_age.as_millis()).unwrap_or(u64::MAX),
         searched: Some(v1::Searched { entries, live_entries, segments, indexers, retries }),
+        ran_on: info.ran_on.unwrap_or_default().to_owned(),
     }
 }
 

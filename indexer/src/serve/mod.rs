@@ -196,7 +196,9 @@ fn services(
 ) -> (Routes, Router) {
     let refused = Refused::new(clock.clone());
     let metadata = indexer.views().metadata().clone();
-    let answers = Answers::new(indexer.views().clone(), indexer.models().clone(), clock.clone()).with_usage(indexer.usage().clone());
+    let answers = Answers::new(indexer.views().clone(), indexer.models().clone(), clock.clone())
+        .with_usage(indexer.usage().clone())
+        .with_gpu_pool(indexer.gpu_pool().clone());
     let answers = answers.priced_as(indexer.costs().process());
     let asks = indexer.roles().check(Role::Search).map(|()| Loki {
         logql: LogQlAnswers::new(answers.clone()),

@@ -103,6 +103,12 @@ impl Usage {
         self.0.ledger.lock().take_unbilled()
     }
 
+    /// Queries that run or wait for their turn.
+    pub(crate) fn queries_under_way(&self) -> usize {
+        let (running, waiting) = self.0.queue.load();
+        running + waiting
+    }
+
     fn book(&self, kind: WorkKind, shares: &[(String, u64)], cost: Cost) {
         self.0.ledger.lock().book(kind, shares, cost, Instant::now());
     }

@@ -43,10 +43,15 @@ impl NamespaceView {
         Ok(vectors.iter().filter_map(of_row).collect())
     }
 
+    /// What the manifest says of the indexes over a field.
+    pub(crate) fn vector_index_records(&self, field: &str) -> impl Iterator<Item = &Arc<VectorIndexRecord>> {
+        self.manifest().vector_indexes.values().filter(move |record| record.field == field)
+    }
+
     /// The indexes over a field; of those that are damaged, what is to be said. Blocks when they are not in memory.
     pub(crate) fn open_vector_indexes(&self, field: &str) -> Result<(Vec<Arc<OpenedIndex>>, Vec<String>), ViewError> {
         let (mut opened, mut degraded) = (Vec::new(), Vec::new());
-        for record in self.manifest().vector_indexes.values().filter(|record| record.field == field) {
+        for record in self.vector_index_records(field) {
             match self.open_vector_index(record) {
                 Ok(index) => opened.push(index),
                 Err(error) => degraded.push(self.give_up_index(record, error)?),

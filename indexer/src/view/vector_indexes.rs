@@ -53,7 +53,7 @@ impl VectorIndexes {
     }
 
     /// What is kept now.
-    pub(super) fn held(&self) -> Held {
+    pub(crate) fn held(&self) -> Held {
         Held::of(self.cache.weight(), self.cache.capacity())
     }
 
@@ -62,7 +62,13 @@ impl VectorIndexes {
         if let Some(text) = self.damaged.text_of(record.id) {
             return Err(ViewError::DamagedIndex { text });
         }
-        self.cache.get_or_insert_async(&record.id, self.read(manifest, record)).await
+        let residence = if u64::from(record.range.len) <= self.bytes_max / WHOLE_PART { Residence::ALL } else { Residence::CODES };
+        self.cache.get_or_insert_async(&record.id, self.read(manifest, record, residence)).await
+    }
+
+    /// The same for whoever needs no full vectors.
+    pub(crate) async fn open_codes(&self, manifest: &Manifest, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ViewError> {
+        self.cache.get_or_insert_async(&record.id, self.read(manifest, record, Residence::CODES)).await
     }
 
     /// Drops indexes that were replaced. Queries under way keep theirs.
@@ -93,7 +99,7 @@ impl VectorIndexes {
         self.store.get_range(key, start..end).await.map_err(|source| ViewError::Store { what: format!("vector index {}", record.id), source })
     }
 
-    async fn read(&self, manifest: &Manifest, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ViewError> {
+    async fn read(&self, manifest: &Manifest, record: &VectorIndexRecord, residence: Residence) -> Result<Arc<OpenedIndex>, ViewError> {
         let epoch = manifest.objects.get(&record.object).map_or_else(Default::default, |object| object.record.epoch);
         let key = keys::of_object(manifest, epoch, record.object);
         let what = format!("the addresses of vector index {}", record.id);
@@ -104,8 +110,7 @@ impl VectorIndexes {
             key: key.to_string(),
             source,
         })?;
-        let is_small = u64::from(record.range.len) <= self.bytes_max / WHOLE_PART;
-        let mut open = Open::new(u64::from(record.range.len), if is_small { Residence::ALL } else { Residence::CODES });
+        let mut open = Open::new(u64::from(record.range.len), residence);
         let damaged = |source| ViewError::VectorIndex { index: record.id, key: key.to_string(), source };
         let mut fetched = Vec::new();
         let index = loop {

@@ -36,6 +36,6 @@ pub use index::{
 };
 pub use plan::{Plan, Strategy};
 pub use request::{Answer, Hit, Request, Work};
-pub use search::{Search, Step, run};
+pub use search::{CodeTable, Cutoff, Search, Shortlist, Step, run};
 pub use space::{DIMENSION_MAX, Metric, SOURCE_BYTES_MAX, VectorSpace};
 pub use vectors::{ROWS_MAX, Vectors};

@@ -107,7 +107,9 @@ pub(crate) fn effort_before_check(input: &PlanInput) -> usize {
     (input.effort as f64 * (input.rows as f64 / input.selected.max(1) as f64).min(TIMES_MAX)).ceil() as usize
 }
 
-fn scan_ns(rows: u64, dimension: usize) -> f64 {
+/// What one thread is thought to take to compare the codes of so many rows.
+#[must_use]
+pub fn scan_ns(rows: u64, dimension: usize) -> f64 {
     rows as f64 * (SCAN_ROW_NS + SCAN_BYTE_NS * dimension as f64)
 }
 

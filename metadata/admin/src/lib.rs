@@ -4,6 +4,7 @@
 //! What is deliberately not here: following the group's state (`siltstone-metadata-remote`), files of certificates, and what to tell people of an
 //! error.
 
+mod budget;
 mod error;
 mod group;
 mod requests;

@@ -143,8 +143,15 @@ impl Group {
     /// # Errors
     /// [`AdminError`]. After one of the kind `Unavailable` the setting may have been changed all the same; repeat the call.
     pub async fn put_setting(&self, key: &str, value: Option<Vec<u8>>) -> Result<(), AdminError> {
-        let wrong = |reason: String| AdminError::Form { call: "put a setting", reason };
         let body = CommandBody::PutSetting { key: key.to_owned(), value, expected: None };
+        match self.propose("put a setting", &body).await? {
+            Reply::Rejected(rejection) => Err(AdminError::Form { call: "put a setting", reason: rejection.to_string() }),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) async fn propose(&self, call: &'static str, body: &CommandBody) -> Result<Reply, AdminError> {
+        let wrong = |reason: String| AdminError::Form { call, reason };
         let request = pb::ProposeRequest { command: body.encode().map_err(|error| wrong(error.to_string()))?.into() };
         let answer = self
             .leader(|mut client| {
@@ -152,9 +159,6 @@ impl Group {
                 async move { client.propose(request).await }
             })
             .await?;
-        match Reply::decode(&answer.reply).map_err(|error| wrong(error.to_string()))? {
-            Reply::Rejected(rejection) => Err(wrong(rejection.to_string())),
-            _ => Ok(()),
-        }
+        Reply::decode(&answer.reply).map_err(|error| wrong(error.to_string()))
     }
 }

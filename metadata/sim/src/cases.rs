@@ -6,7 +6,7 @@ use crate::event;
 use crate::faults::{Faults, calm};
 use crate::plan::Plan;
 use crate::rng::{Rng, Stream};
-use crate::workload::{Client, Holder, burst};
+use crate::workload::{Client, Holder, burst, spend_budget};
 use crate::world::World;
 use siltstone_core::ErrorKind;
 use siltstone_metadata_client::MetadataClient;
@@ -52,11 +52,13 @@ pub enum Case {
     Leases,
     /// A disk loses power at its n-th operation, from its first on: neighbouring seeds take neighbouring operations.
     EachOperation,
+    /// The GPU budget is spent while things break: no cap is passed.
+    Budget,
 }
 
 impl Case {
     /// All cases.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::Random,
         Self::Bridge,
         Self::DeafLeader,
@@ -71,6 +73,7 @@ impl Case {
         Self::SteadyLoad,
         Self::Leases,
         Self::EachOperation,
+        Self::Budget,
     ];
 
     /// Its name on the command line.
@@ -91,6 +94,7 @@ impl Case {
             Self::SteadyLoad => "steady-load",
             Self::Leases => "leases",
             Self::EachOperation => "each-operation",
+            Self::Budget => "budget",
         }
     }
 
@@ -105,7 +109,11 @@ impl Case {
 
     /// What it makes of a seed's plan.
     #[must_use]
-    pub fn plan(self, plan: Plan) -> Plan {
+    pub fn plan(self, mut plan: Plan) -> Plan {
+        if self == Self::Budget {
+            // The oldest programs have no settings.
+            plan.old_ids.clear();
+        }
         if self == Self::Leases { plan.with_leases() } else { plan }
     }
 
@@ -113,6 +121,10 @@ impl Case {
     pub async fn play(self, world: &Arc<World>) {
         if self == Self::Random {
             Faults::new(world).run().await;
+            return;
+        }
+        if self == Self::Budget {
+            world.require(spend_budget(world).await);
             return;
         }
         let mut stage = Stage { world: world.clone(), rng: Rng::new(world.seed, Stream::Faults, 1), client: Client::new(world, 1_000) };
@@ -130,7 +142,7 @@ impl Case {
         }
         let Some(leader) = stage.boot().await else { return };
         match self {
-            Self::Random | Self::Leases | Self::EachOperation => {}
+            Self::Random | Self::Leases | Self::EachOperation | Self::Budget => {}
             Self::Bridge => stage.bridge(leader).await,
             Self::DeafLeader => stage.one_way(leader, false).await,
             Self::MuteLeader => stage.one_way(leader, true).await,

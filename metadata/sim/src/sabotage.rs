@@ -24,11 +24,13 @@ pub enum Sabotage {
     StubbornLeader,
     /// A member that is a quorum alone counts entries before its disk has them (against WA-1).
     CountEarly,
+    /// The GPU budget is written without compare-and-swap (against BG-1).
+    BlindBudget,
 }
 
 impl Sabotage {
     /// All kinds.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::AckBeforeDurable,
         Self::LyingFsync,
         Self::ResumeLeadership,
@@ -36,6 +38,7 @@ impl Sabotage {
         Self::StaleReads,
         Self::StubbornLeader,
         Self::CountEarly,
+        Self::BlindBudget,
     ];
 
     /// Within how many seeds of which case it must be found.
@@ -44,6 +47,7 @@ impl Sabotage {
         match self {
             Self::StubbornLeader => (20, Case::Bridge),
             Self::CountEarly => (20, Case::Shrinking),
+            Self::BlindBudget => (20, Case::Budget),
             _ => (300, Case::Random),
         }
     }
@@ -57,6 +61,7 @@ impl Sabotage {
             Self::LyingFsync => &["WA-1", "CP-1", "LN-1", "LV-1", "LD-1"],
             Self::ResumeLeadership => &["LD-1"],
             Self::ForgetVote | Self::CountEarly => &["WA-1"],
+            Self::BlindBudget => &["BG-1"],
             Self::StaleReads => &["LN-1"],
             Self::StubbornLeader => &["LV-1"],
         }
@@ -71,7 +76,7 @@ impl Sabotage {
             Self::ForgetVote => Some(Inside::ForgetVote),
             Self::StubbornLeader => Some(Inside::StubbornLeader),
             Self::CountEarly => Some(Inside::CountEarly),
-            Self::None | Self::AckBeforeDurable | Self::LyingFsync | Self::StaleReads => None,
+            Self::None | Self::AckBeforeDurable | Self::LyingFsync | Self::StaleReads | Self::BlindBudget => None,
         }
     }
 
@@ -87,6 +92,7 @@ impl Sabotage {
             Self::StaleReads => "stale-reads",
             Self::StubbornLeader => "stubborn-leader",
             Self::CountEarly => "count-early",
+            Self::BlindBudget => "blind-budget",
         }
     }
 }

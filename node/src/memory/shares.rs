@@ -43,7 +43,7 @@ const SHARES: [(Use, u64, &[Role]); 10] = [
     (Use::Live, 10, &[Role::Ingest, Role::Build, Role::Search, Role::Embed]),
     (Use::Chunks, 9, &[Role::Build, Role::Search]),
     (Use::Segments, 11, &[Role::Search]),
-    (Use::Indexes, 8, &[Role::Build, Role::Search]),
+    (Use::Indexes, 8, &[Role::Build, Role::Search, Role::Gpu]),
     (Use::VectorSets, 3, &[Role::Search, Role::Embed]),
     (Use::Building, 13, &[Role::Build, Role::Embed]),
     (Use::Queries, 16, &[Role::Search]),
@@ -96,6 +96,10 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     // Rows, and beside them vectors as much again, patterns and timestamps a quarter each.
     lower(&mut view.chunk_bytes_max, shares.of(Use::Chunks) * 2 / 5);
     lower(&mut view.segment_bytes_max, shares.of(Use::Segments));
+    if roles.has(Role::Gpu) {
+        // The one bound that is raised: a worker is there to hold indexes. The rest is for those that are being read.
+        view.index_bytes_max = shares.of(Use::Indexes) / 5 * 4;
+    }
     lower(&mut view.index_bytes_max, shares.of(Use::Indexes));
     lower(&mut view.vector_set_bytes_max, shares.of(Use::VectorSets));
 

@@ -116,7 +116,7 @@ impl Act<'_> {
         })
     }
 
-    fn voters(&self) -> Vec<u64> {
+    pub(super) fn voters(&self) -> Vec<u64> {
         self.seen.observed.group.iter().flat_map(|group| group.voters().collect::<Vec<_>>()).collect()
     }
 

@@ -256,7 +256,7 @@ where
     }
 }
 
-fn is_of(pod: &Pod, component: Component) -> bool {
+pub(super) fn is_of(pod: &Pod, component: Component) -> bool {
     pod.labels().get("app.kubernetes.io/component").map(String::as_str) == Some(component.as_str())
 }
 

@@ -15,6 +15,7 @@ mod asked;
 mod build;
 mod certify;
 mod dereference;
+mod gpu;
 pub mod names;
 mod namespaces;
 mod observed;

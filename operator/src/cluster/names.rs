@@ -42,6 +42,8 @@ pub enum Component {
     Indexer,
     /// Computes vectors.
     Embedder,
+    /// A worker of the GPU pool.
+    Gpu,
     /// Restores the metadata group.
     Restore,
 }
@@ -54,6 +56,7 @@ impl Component {
             Self::Metadata => "metadata",
             Self::Indexer => "indexer",
             Self::Embedder => "embedder",
+            Self::Gpu => "gpu",
             Self::Restore => "restore",
         }
     }

@@ -203,19 +203,21 @@ pub(crate) async fn reconcile(cluster: Arc<SearchCluster>, context: Arc<Context>
     if is_starting_on_node(&context.watched, &names) {
         context.doubt_certificate(&names);
     }
+    let act = Act { cluster: &cluster, names: &names, seen: &seen, wanted: &wanted, image: &image, writer: &context.writer, now: context.now() };
+    let gpu_pool = act.gpu_pool(&context.watched, &mut failures).await;
     // Pods don't start without a certificate, and members that can't be called look as if they were away.
     if certified.is_some() {
-        let act = Act { cluster: &cluster, names: &names, seen: &seen, wanted: &wanted, image: &image, writer: &context.writer, now: context.now() };
         match act.act(&step).await {
             Ok(done) => context.events.done(&cluster, done).await,
             Err(error) => failures.push(error.to_string()),
         }
     }
     let outcome = Outcome { seen: &seen, step: &step, image: &image, failures: &failures, counts: context.counts(&names, &seen) };
-    write_status(&cluster, &names, &context, status(&cluster, &outcome, context.now())).await?;
+    let status = SearchClusterStatus { gpu_pool: gpu_pool.summary, ..status(&cluster, &outcome, context.now()) };
+    write_status(&cluster, &names, &context, status).await?;
     Ok(Action::requeue(match step {
         _ if !failures.is_empty() => AFTER_FAILURE,
-        Step::Rest | Step::Blocked { .. } => AT_REST,
+        Step::Rest | Step::Blocked { .. } => gpu_pool.next_look.unwrap_or(AT_REST),
         Step::Wait(_) => WHILE_WAITING,
         _ => AFTER_STEP,
     }))

@@ -54,6 +54,7 @@ pub(crate) fn status(cluster: &SearchCluster, outcome: &Outcome<'_>, now: Timest
         metadata: metadata(observed).or_else(|| unknown(observed, before.metadata.clone()?)),
         indexers: ready_pods(observed.indexer.as_ref(), cluster.spec.indexer_replicas()),
         embedders: ready_pods(observed.embedder.as_ref(), cluster.spec.embedder_replicas()),
+        gpu_pool: before.gpu_pool.clone(),
         restored_from: restored_from(cluster, observed),
         volumes_left: seen.left.iter().map(|claim| LeftVolume { claim: claim.clone() }).collect(),
         conditions: [ready, progressing].into_iter().map(|condition| condition.after(&before.conditions, now)).collect(),

@@ -9,6 +9,7 @@
 
 mod common;
 mod cost_report;
+mod gpu_pool;
 mod log_namespace;
 mod search_backup;
 mod search_cluster;
@@ -20,6 +21,7 @@ mod crd_test;
 
 pub use common::{Amount, Amounts, Condition, DeletionPolicy, Resources};
 pub use cost_report::{CostLine, CostReport, CostReportSpec, CostReportStatus, Costs, Price, PriceList};
+pub use gpu_pool::GpuPool;
 pub use log_namespace::{LogNamespace, LogNamespaceSpec, LogNamespaceStatus};
 pub use search_backup::{BackupStatus, SearchBackup, SearchBackupSpec, TakenBackup};
 pub(crate) use search_cluster::resources_or;

@@ -1,6 +1,6 @@
 //! `SearchCluster`: a cluster for the logs of a Kubernetes cluster, as somebody wants it.
 
-use super::{Amount, Costs, DeletionPolicy, Resources, SearchClusterStatus};
+use super::{Amount, Costs, DeletionPolicy, GpuPool, Resources, SearchClusterStatus};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -60,6 +60,9 @@ pub struct SearchClusterSpec {
     /// Processes that compute vectors for search by meaning, where the indexers shall not do it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub embedders: Option<Embedders>,
+    /// Workers that take hard vector searches at peak hours, within a budget.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gpu_pool: Option<GpuPool>,
     /// How long entries are kept, such as 36h, 30d, 2w or 1y, or forever (the default). A LogNamespace says otherwise for its own namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 10))]

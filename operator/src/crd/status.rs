@@ -44,6 +44,9 @@ pub struct SearchClusterStatus {
     /// The same of the embedders, where the spec asks for any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub embedders: Option<String>,
+    /// What the GPU pool does, and until when.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gpu_pool: Option<String>,
     /// The backup that the cluster was restored from last. It is not restored again while spec.restoreFrom names the same.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored_from: Option<String>,

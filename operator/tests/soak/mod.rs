@@ -2,6 +2,7 @@
 //! they did when a person who knew the program ran it by hand.
 
 mod embedders;
+mod gpu_pool;
 mod volumes;
 mod web_identity;
 
@@ -31,7 +32,7 @@ const ROLL: (f64, f64) = (1.0, 0.0);
 type Part = for<'s> fn(&'s mut Soak<'_>) -> LocalBoxFuture<'s, Result<()>>;
 
 /// Each begins and ends with three metadata members and one indexer.
-const PARTS: [(&str, Part); 16] = [
+const PARTS: [(&str, Part); 17] = [
     ("sizes", |soak| Box::pin(soak.sizes())),
     ("metadata-pods", |soak| Box::pin(soak.metadata_pods())),
     ("indexer-pod", |soak| Box::pin(soak.indexer_pod())),
@@ -41,6 +42,7 @@ const PARTS: [(&str, Part); 16] = [
     ("growth", |soak| Box::pin(soak.growth())),
     ("deletion", |soak| Box::pin(soak.deletion())),
     ("embedders", |soak| Box::pin(soak.embedders())),
+    ("gpu-pool", |soak| Box::pin(soak.gpu_pool())),
     ("web-identity", |soak| Box::pin(soak.web_identity())),
     ("operators", |soak| Box::pin(soak.operators())),
     ("api-server", |soak| Box::pin(soak.api_server())),

@@ -19,12 +19,14 @@ const CLIENTS: [&str; 5] =
     ["siltstone-access", "siltstone-client", "siltstone-metadata-admin", "siltstone-metadata-client", "siltstone-metadata-publish"];
 
 /// Crates that are pure or block: what calls them chooses the threads.
-const SYNC_CRATES: [&str; 12] = [
+const SYNC_CRATES: [&str; 14] = [
+    "siltstone-budget",
     "siltstone-core",
     "siltstone-cost",
     "siltstone-disk",
     "siltstone-embedder",
     "siltstone-format",
+    "siltstone-gpu",
     "siltstone-import",
     "siltstone-loggen",
     "siltstone-logql",

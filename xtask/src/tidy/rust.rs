@@ -12,9 +12,10 @@ const COLUMNS_MAX: usize = 150;
 const ASYNC_FOLDERS: [&str; 6] = ["indexer/src/", "indexer/client/src/", "metadata/raft/src/", "metadata/client/src/", "node/src/", "cli/src/"];
 
 /// Where `unsafe` may stand, and why.
-const UNSAFE_FOLDERS: [(&str, &str); 3] = [
+const UNSAFE_FOLDERS: [(&str, &str); 4] = [
     ("crates/core/src/bitmap/kernels/", "SIMD, with a scalar twin and a property test against it"),
     ("indexer/vector/src/kernels/", "SIMD, with a scalar twin and a property test against it"),
+    ("indexer/gpu/src/cuda/", "calls of the CUDA driver, tested against the CPU backend"),
     ("cli/import/tests/memory.rs", "an allocator that counts"),
 ];
 

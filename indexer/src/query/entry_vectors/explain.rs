@@ -1,7 +1,8 @@
 //! How vectors of entries would be searched, namespace by namespace.
 
 use super::indexed::{explain_index, filtered, indexes_of};
-use super::{EntryVectorAsk, Resolved};
+use super::{EntryVectorAsk, Resolved, Routing};
+use crate::gpu::GpuPool;
 use crate::query::{QueryError, RowFilter};
 use crate::view::NamespaceView;
 use rustc_hash::FxHashSet;
@@ -14,7 +15,13 @@ use std::fmt::Write;
 ///
 /// # Errors
 /// [`QueryError`]
-pub fn explain_entry_vectors(views: &[NamespaceView], filter: &RowFilter, ask: &EntryVectorAsk, limit: usize) -> Result<String, QueryError> {
+pub fn explain_entry_vectors(
+    views: &[NamespaceView],
+    filter: &RowFilter,
+    ask: &EntryVectorAsk,
+    limit: usize,
+    pool: &GpuPool,
+) -> Result<String, QueryError> {
     let asked = ask.resolve(views)?;
     let (metric, numbers) = (asked.target.metric().as_str(), asked.target.values().len());
     let mut text = format!("nearest vectors of the field {:?} ({numbers} numbers, {metric})", asked.field);
@@ -28,16 +35,19 @@ pub fn explain_entry_vectors(views: &[NamespaceView], filter: &RowFilter, ask: &
             writeln!(text, "  namespace {}: no such field, or ruled out by the query: no work", view.name()).expect("a String takes everything");
             continue;
         }
-        explain_in(view, &asked, &expr, limit, &mut text)?;
+        explain_in(view, &asked, &expr, limit, pool, &mut text)?;
     }
     Ok(text)
 }
 
-fn explain_in(view: &NamespaceView, asked: &Resolved, expr: &Expr, limit: usize, text: &mut String) -> Result<(), QueryError> {
+fn explain_in(view: &NamespaceView, asked: &Resolved, expr: &Expr, limit: usize, pool: &GpuPool, text: &mut String) -> Result<(), QueryError> {
     let mut line = |line: String| writeln!(text, "{line}").expect("a String takes everything");
     let rows = filtered(view, expr)?;
     let left = rows.as_ref().map_or("all rows".to_owned(), |rows| format!("{} rows", rows.len()));
     line(format!("  namespace {}: the filter leaves {left}", view.name()));
+    if let Some(verdict) = (Routing { pool, view, asked, rows: rows.as_deref(), limit }).explain()? {
+        line(format!("    {verdict}"));
+    }
     let (indexes, damaged) = indexes_of(view, asked)?;
     for index in &indexes {
         let plan = explain_index(index, asked, rows.as_deref(), limit);

@@ -24,7 +24,7 @@ const fn candidates(limit: usize) -> usize {
 }
 
 /// A distance as an index computes it lies within this of the exact one.
-const ROUNDING: f32 = 1e-4;
+pub(super) const ROUNDING: f32 = 1e-4;
 
 /// The nearest rows of an index, of those that the filter leaves. Nothing of an index that turns out to be damaged.
 pub(super) fn search_index(
@@ -50,12 +50,24 @@ pub(super) fn search_index(
         StepError::Vector(source) => view_error(opened, source),
         StepError::View(error) => error,
     })?;
-    let mut found = Vec::with_capacity(answer.hits.len());
-    for hit in &answer.hits {
-        let fetched = opened.index.vector_range(hit.row).map(|range| view.fetch_of_index(opened, &range)).transpose()?;
-        let distance = asked.target.distance(&opened.index.vector(hit.row, fetched.as_ref()).map_err(damaged)?);
+    score_rows(view, opened, asked, answer.hits.iter().map(|hit| hit.row).collect())
+}
+
+/// The distances of some rows of an index, by their stored vectors.
+pub(super) fn score_rows(view: &NamespaceView, opened: &OpenedIndex, asked: &Resolved, mut rows: Vec<u32>) -> Result<Vec<Neighbour>, ViewError> {
+    // So that each block is fetched once.
+    rows.sort_unstable();
+    let (mut found, mut block, mut fetched) = (Vec::with_capacity(rows.len()), None, None);
+    for row in rows {
+        let range = opened.index.vector_range(row);
+        if range != block {
+            crate::usage::check()?;
+            fetched = range.as_ref().map(|range| view.fetch_of_index(opened, range)).transpose()?;
+            block = range;
+        }
+        let distance = asked.target.distance(&opened.index.vector(row, fetched.as_ref()).map_err(|source| view_error(opened, source))?);
         if asked.within.is_none_or(|within| distance < within) {
-            let address = *opened.addresses.get(hit.row as usize).ok_or_else(|| other_index(opened))?;
+            let address = *opened.addresses.get(row as usize).ok_or_else(|| other_index(opened))?;
             found.push(Neighbour { distance, address });
         }
     }
@@ -88,7 +100,7 @@ fn forced(opened: &OpenedIndex, way: Way, local: Option<&[u32]>) -> Option<Strat
 }
 
 /// The rows of an index that have one of these addresses. Both rise.
-fn local_rows(addresses: &[RowAddress], rows: &[RowAddress]) -> Vec<u32> {
+pub(super) fn local_rows(addresses: &[RowAddress], rows: &[RowAddress]) -> Vec<u32> {
     let mut local = Vec::new();
     let mut from = 0;
     for row in rows {

@@ -5,18 +5,22 @@
 //! A count compares every vector that the filter leaves. What is deliberately not here: vectors of patterns (`near`).
 
 mod ask;
+mod cost_model;
 mod explain;
 mod indexed;
+mod routing;
 mod target;
 
 use ask::Resolved;
 pub use ask::{EntryVectorAsk, Like, Way};
 pub use explain::explain_entry_vectors;
+use routing::Routing;
 use target::Target;
 
 use super::search::Hit;
 use super::{Counts, QueryError, RowFilter, in_namespace};
 use crate::usage;
+use crate::gpu::GpuPool;
 use crate::view::{NamespaceView, OpenedIndex};
 use rustc_hash::FxHashSet;
 use siltstone_core::{ChunkId, RowAddress};
@@ -82,22 +86,30 @@ impl Nearest {
 pub struct EntryVectorRows {
     /// The nearest first, each with its distance.
     pub rows: Vec<Hit>,
-    /// Why it took longer than it should, in words: indexes that are damaged. The rows are right all the same.
+    /// Why it took longer than it should, in words: damaged indexes, or a GPU pool that did not help. The rows are right all the same.
     pub degraded: Vec<String>,
+    /// Whether the GPU pool took part.
+    pub used_gpu: bool,
 }
 
 /// The `limit` nearest matching rows.
 ///
 /// # Errors
 /// [`QueryError`]
-pub fn search_entry_vectors(views: &[NamespaceView], filter: &RowFilter, ask: &EntryVectorAsk, limit: usize) -> Result<EntryVectorRows, QueryError> {
+pub fn search_entry_vectors(
+    views: &[NamespaceView],
+    filter: &RowFilter,
+    ask: &EntryVectorAsk,
+    limit: usize,
+    pool: &GpuPool,
+) -> Result<EntryVectorRows, QueryError> {
     let asked = ask.resolve(views)?;
     let mut found: Vec<(usize, Neighbour)> = Vec::new();
-    let mut degraded = Vec::new();
+    let mut answer = EntryVectorRows::default();
     for (at, view) in views.iter().enumerate() {
         let mut nearest = Nearest::new(limit);
         if let Some(rows) = rows_of(view, filter, &asked)? {
-            let used = search_indexes(view, &asked, rows.as_deref(), limit, &mut nearest, &mut degraded)?;
+            let used = search_indexes(&Routing { pool, view, asked: &asked, rows: rows.as_deref(), limit }, &mut nearest, &mut answer)?;
             scan_rows(view, &asked, rows.as_deref(), &used, |neighbour| nearest.offer(neighbour))?;
         }
         found.extend(nearest.finish().into_iter().map(|neighbour| (at, neighbour)));
@@ -105,7 +117,9 @@ pub fn search_entry_vectors(views: &[NamespaceView], filter: &RowFilter, ask: &E
     found.sort_unstable_by(|(_, left), (_, right)| left.nearest_first(right));
     found.truncate(limit);
     let rows = found.into_iter().map(|(at, neighbour)| Hit { distance: Some(neighbour.distance), ..Hit::new(at, neighbour.address, 0.0) }).collect();
-    Ok(EntryVectorRows { rows, degraded })
+    answer.degraded.sort_unstable();
+    answer.degraded.dedup();
+    Ok(EntryVectorRows { rows, ..answer })
 }
 
 /// Counts the matching rows whose vector is nearer than asked, or that have one: as many as [`search_entry_vectors`] without a limit gives (CT-1).
@@ -132,25 +146,20 @@ fn rows_of(view: &NamespaceView, filter: &RowFilter, asked: &Resolved) -> Result
     indexed::filtered(view, &expr).map(Some)
 }
 
-/// Asks the indexes; those that answered. What they have need not be scanned.
-fn search_indexes(
-    view: &NamespaceView,
-    asked: &Resolved,
-    rows: Option<&[RowAddress]>,
-    limit: usize,
-    nearest: &mut Nearest,
-    degraded: &mut Vec<String>,
-) -> Result<Vec<Arc<OpenedIndex>>, QueryError> {
-    let (indexes, damaged) = indexed::indexes_of(view, asked)?;
-    degraded.extend(damaged);
-    let mut used = Vec::with_capacity(indexes.len());
+/// Asks the indexes, on the GPU pool or here; those that answered. What they have need not be scanned.
+fn search_indexes(routing: &Routing<'_>, nearest: &mut Nearest, answer: &mut EntryVectorRows) -> Result<Vec<Arc<OpenedIndex>>, QueryError> {
+    let Routing { view, asked, rows, limit, .. } = *routing;
+    let mut used = routing.search(nearest, answer)?;
+    let (mut indexes, damaged) = indexed::indexes_of(view, asked)?;
+    answer.degraded.extend(damaged);
+    indexes.retain(|index| used.iter().all(|done| done.record.id != index.record.id));
     for index in indexes {
         match indexed::search_index(view, &index, asked, rows, limit) {
             Ok(found) => {
                 found.into_iter().for_each(|neighbour| nearest.offer(neighbour));
                 used.push(index);
             }
-            Err(error) => degraded.push(view.give_up_index(&index.record, error)?),
+            Err(error) => answer.degraded.push(view.give_up_index(&index.record, error)?),
         }
     }
     Ok(used)

@@ -6,7 +6,7 @@ use crate::error::VectorError;
 use crate::format::{ByteRange, IndexKind};
 use crate::full::Precision;
 use crate::request::Request;
-use crate::search::{self, Search};
+use crate::search::{self, CodeTable, Search};
 use crate::space::VectorSpace;
 use bytes::Bytes;
 
@@ -35,6 +35,10 @@ impl VectorIndex for ExactIndex {
 
     fn memory_bytes(&self) -> usize {
         self.parts.memory_bytes()
+    }
+
+    fn code_table(&self) -> Option<CodeTable<'_>> {
+        self.parts.codes.as_ref().map(CodeTable)
     }
 
     fn search<'a>(&'a self, request: &Request<'_>) -> Result<Box<dyn Search + 'a>, VectorError> {

@@ -7,7 +7,7 @@ use crate::format::{ByteRange, IndexKind};
 use crate::full::Precision;
 use crate::graph::Graph;
 use crate::request::Request;
-use crate::search::{self, GraphView, Scratches, Search};
+use crate::search::{self, CodeTable, GraphView, Scratches, Search};
 use crate::space::VectorSpace;
 use bytes::Bytes;
 
@@ -38,6 +38,10 @@ impl VectorIndex for HnswIndex {
 
     fn memory_bytes(&self) -> usize {
         self.parts.memory_bytes() + self.graph.memory_bytes()
+    }
+
+    fn code_table(&self) -> Option<CodeTable<'_>> {
+        self.parts.codes.as_ref().map(CodeTable)
     }
 
     fn search<'a>(&'a self, request: &Request<'_>) -> Result<Box<dyn Search + 'a>, VectorError> {

@@ -16,7 +16,7 @@ use crate::format::{self, ByteRange, IndexKind};
 use crate::full::Precision;
 use crate::graph::{self, BuildOptions};
 use crate::request::{Answer, Request};
-use crate::search::{self, Search};
+use crate::search::{self, CodeTable, Search};
 use crate::space::VectorSpace;
 use crate::vectors::Vectors;
 use crate::view::View;
@@ -47,6 +47,9 @@ pub trait VectorIndex: Send + Sync {
 
     /// Bytes in memory.
     fn memory_bytes(&self) -> usize;
+
+    /// The codes of all rows, if they are in memory.
+    fn code_table(&self) -> Option<CodeTable<'_>>;
 
     /// Plans a request and begins.
     ///
@@ -89,6 +92,12 @@ pub fn write(set: &Vectors, options: &BuildOptions) -> Vec<u8> {
 }
 
 impl Vectors {
+    /// The codes of all rows.
+    #[must_use]
+    pub const fn code_table(&self) -> CodeTable<'_> {
+        CodeTable(self.codes())
+    }
+
     /// Searches vectors that no index has yet: exactly, in one go.
     ///
     /// # Errors

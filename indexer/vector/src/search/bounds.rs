@@ -87,6 +87,11 @@ impl Bounds {
         }
     }
 
+    /// Where nothing is counted, no row with a higher lower bound is taken any more.
+    pub(super) fn low_max(&self) -> f32 {
+        self.highs.bound().min(self.within.map_or(f32::INFINITY, |within| within.never))
+    }
+
     fn thin(&mut self) {
         let bound = if self.limit == 0 { f32::NEG_INFINITY } else { self.highs.bound() };
         self.candidates.retain(|candidate| candidate.is_open || candidate.low <= bound);

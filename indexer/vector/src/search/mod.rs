@@ -4,10 +4,12 @@ mod bounds;
 mod exact;
 mod hnsw;
 mod rescore;
+mod shortlist;
 
 use exact::ExactSearch;
 pub(crate) use exact::append_codes;
 pub(crate) use hnsw::{GraphView, Scratches, begin};
+pub use shortlist::{CodeTable, Cutoff, Shortlist};
 
 use crate::error::VectorError;
 use crate::format::ByteRange;

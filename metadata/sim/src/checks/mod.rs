@@ -8,12 +8,15 @@
 //! | EP-1 | a fenced epoch changes nothing: judged by the history of the jobs |
 //! | RA-1 | an id is given once |
 //! | LN-1 | what clients are told is linearizable |
+//! | BG-1 | no change of the GPU budget takes settled + reserved past a cap, and all that was used is in it |
 //! | LV-1 | when faults end, the group elects and commits within a bound; a member starts again from what a crash left, and ends only by a fault |
 
 mod acknowledged;
+mod budget;
 mod log;
 
 pub use acknowledged::Acknowledged;
+pub use budget::BudgetCheck;
 pub use log::{LogCheck, LogId, SeenEntry};
 
 /// The first thing that went wrong.

@@ -1,5 +1,6 @@
 //! Clients: each asks one thing at a time, of the member that it takes for the leader, and notes what it asked and was told.
 
+mod budget;
 mod burst;
 mod holder;
 mod settings;
@@ -31,6 +32,7 @@ const IMPATIENT_MS: std::ops::RangeInclusive<u64> = 0..=60;
 /// Ids that a client asks for at once.
 const IDS: u32 = 3;
 
+pub use budget::spend_budget;
 pub use burst::burst;
 pub use holder::Holder;
 

@@ -3,6 +3,7 @@
 //!
 //! What is deliberately not here: whether an object is written ([`super::apply`]).
 
+mod gpu;
 mod metadata;
 mod parts;
 mod pods;
@@ -12,6 +13,7 @@ mod stateless;
 #[cfg(test)]
 mod build_test;
 
+pub(crate) use gpu::{gpu_worker, gpu_worker_name};
 pub(crate) use metadata::{KnownVolume, member, start};
 pub(crate) use parts::parts;
 pub(crate) use restore::{restore, restore_volume};

@@ -93,12 +93,12 @@ fn deployment(cluster: &SearchCluster, component: Component, replicas: i32, aske
 }
 
 /// A pod that outgrows its volume is evicted, so there is room beyond the cache: for files that are being written, and for partly filled blocks.
-fn data_volume(cache_bytes: u64) -> (Value, &'static str) {
+pub(super) fn data_volume(cache_bytes: u64) -> (Value, &'static str) {
     let limit_mib = (cache_bytes >> 20) * 5 / 4 + 512;
     (json!({ "name": "data", "emptyDir": { "sizeLimit": format!("{limit_mib}Mi") } }), "/data")
 }
 
-fn common_env(cluster: &SearchCluster, pool: Component, members: &[u64], roles: &str, cache_bytes: u64) -> Vec<Value> {
+pub(super) fn common_env(cluster: &SearchCluster, pool: Component, members: &[u64], roles: &str, cache_bytes: u64) -> Vec<Value> {
     let names = Names::of(cluster);
     // The members of today, so that one that hangs is passed over, and the name of all, which holds when they have been replaced.
     let all = [format!("{}:{MEMBER_PORT}", names.group_host())];
@@ -121,7 +121,7 @@ fn common_env(cluster: &SearchCluster, pool: Component, members: &[u64], roles: 
 }
 
 /// Over plain HTTP, on the port of the metrics: a kubelet has no certificate.
-fn probes() -> Value {
+pub(super) fn probes() -> Value {
     let get = |path: &str| json!({ "path": path, "port": "metrics" });
     json!({
         "startupProbe": { "httpGet": get("/healthz"), "periodSeconds": 1, "failureThreshold": 120 },
@@ -130,7 +130,7 @@ fn probes() -> Value {
     })
 }
 
-fn merged(mut one: Value, other: Value) -> Value {
+pub(super) fn merged(mut one: Value, other: Value) -> Value {
     super::merge(&mut one, other);
     one
 }

@@ -1,0 +1,55 @@
+//! A worker of the GPU pool: a pod of its own for each block of uptime. Its kubelet ends it with the block, also while no operator runs.
+
+use super::pods::{Process, env, template};
+use super::stateless::{common_env, data_volume, merged, probes};
+use super::{Kind, METRICS_PORT, Object, PEER_PORT};
+use crate::cluster::names::{Component, Names, PEER_PORT_NAME};
+use crate::crd::{GpuPool, SearchCluster, Toleration};
+use serde_json::json;
+use siltstone_budget::{Block, DRAIN_MS};
+
+/// The resource, and the taint that nodes with it usually have.
+const GPU: &str = "nvidia.com/gpu";
+/// Less than `DRAIN_MS`: the rest is for noticing that the time has come.
+const GRACE_SECONDS: i64 = 5;
+
+/// The name of the pod that a block pays for.
+#[must_use]
+pub(crate) fn gpu_worker_name(names: &Names, block: &Block) -> String {
+    format!("{}-{}", names.of_component(Component::Gpu), block.id)
+}
+
+/// That pod. `members` are the numbers of the metadata group's members.
+#[must_use]
+pub(crate) fn gpu_worker(cluster: &SearchCluster, pool: &GpuPool, block: &Block, members: &[u64], image: &str, asked: &str) -> Object {
+    let names = Names::of(cluster);
+    let mut placed = cluster.clone();
+    let pods = placed.spec.pods.insert(pool.pods.as_ref().or(cluster.spec.pods.as_ref()).cloned().unwrap_or_default());
+    pods.tolerations.get_or_insert_default().push(Toleration { key: Some(GPU.into()), operator: Some("Exists".into()), ..Toleration::default() });
+    // An index is read once, so there is no disk cache.
+    let mut variables = common_env(cluster, Component::Gpu, members, "gpu", 0);
+    variables.extend([
+        env("SILTSTONE_GPU_BACKEND", pool.backend.as_deref().unwrap_or("cuda")),
+        // The node brings the driver: NVIDIA's container runtime when it is asked, other device plugins in this directory.
+        env("NVIDIA_DRIVER_CAPABILITIES", "compute"),
+        env("LD_LIBRARY_PATH", "/usr/local/nvidia/lib64"),
+    ]);
+    let ports = json!([{ "name": "metrics", "containerPort": METRICS_PORT }, { "name": PEER_PORT_NAME, "containerPort": PEER_PORT }]);
+    let process = Process {
+        component: Component::Gpu,
+        image,
+        args: vec!["indexer".to_owned()],
+        env: variables,
+        resources: pool.resources.as_ref(),
+        defaults: ["1", "4Gi", "14Gi"],
+        container: merged(json!({ "ports": ports, "resources": { "limits": { GPU: 1 } } }), probes()),
+        pod: json!({
+            "serviceAccountName": names.of_component(Component::Metadata),
+            "automountServiceAccountToken": false,
+            "activeDeadlineSeconds": (block.expires_at_ms - block.granted_at_ms - DRAIN_MS) / 1_000,
+            "terminationGracePeriodSeconds": GRACE_SECONDS,
+        }),
+        volumes: vec![data_volume(0)],
+    };
+    Object::new(cluster, Component::Gpu, Kind::Pod, gpu_worker_name(&names, block), asked.to_owned(), template(&placed, process))
+}

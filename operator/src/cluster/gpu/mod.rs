@@ -1,0 +1,92 @@
+//! The GPU pool of a cluster: tells the metadata group its policy, and runs the workers that the budget pays for.
+//!
+//! The pool never holds up another step, and has no part in whether a cluster is ready: the CPU answers without it.
+
+mod plan;
+
+use super::act::{Act, StepError};
+use super::asked::digest;
+use super::build::{Kind, gpu_worker, gpu_worker_name};
+use super::dereference::is_of;
+use super::names::{ASKED, Component, RESTART};
+use super::pod::{is_ready, trouble};
+use crate::watched::{Watched, of_cluster};
+use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt;
+use plan::{Worker, plan};
+use siltstone_budget::{Account, Budget, DRAIN_MS};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How often a cluster is looked at while workers are paid for.
+const WHILE_RUNNING: Duration = Duration::from_secs(5);
+/// A pod that should have gone so long ago is on a node that is lost.
+const LOST_MS: i64 = 60_000;
+
+/// What a look at the pool came to.
+pub(super) struct PoolState {
+    /// For the status. While there is one, the operator looks after the budget.
+    pub(super) summary: Option<String>,
+    /// When it is to be looked at again at the latest.
+    pub(super) next_look: Option<Duration>,
+}
+
+impl Act<'_> {
+    /// Starts and stops what is due.
+    pub(super) async fn gpu_pool(&self, watched: &Watched, failures: &mut Vec<String>) -> PoolState {
+        let before = PoolState { summary: self.cluster.status.as_ref().and_then(|status| status.gpu_pool.clone()), next_look: None };
+        let mut pods = of_cluster(&watched.pods, self.names);
+        let is_lost =
+            |pod: &Pod| pod.metadata.deletion_timestamp.as_ref().is_some_and(|at| at.0.as_millisecond() + LOST_MS < self.now.as_millisecond());
+        pods.retain(|pod| is_of(pod, Component::Gpu) && !is_lost(pod));
+        let pool = self.cluster.spec.gpu_pool.as_ref();
+        failures.extend(pool.and_then(|pool| pool.policy().err()).map(|error| format!("spec.gpuPool: {error}")));
+        // Without the group nothing can be paid for, and what runs ends by its deadline.
+        let is_live = self.seen.observed.group.as_ref().is_some_and(|group| group.is_live);
+        if !is_live || (pool.is_none() && before.summary.is_none() && pods.is_empty()) {
+            return before;
+        }
+        self.run_workers(&pods).await.map_err(|error| failures.push(error.to_string())).unwrap_or(before)
+    }
+
+    async fn run_workers(&self, pods: &[Arc<Pod>]) -> Result<PoolState, StepError> {
+        let Self { cluster, names, image, writer, .. } = *self;
+        let (pool, now_ms) = (cluster.spec.gpu_pool.as_ref(), self.now.as_millisecond());
+        // Schedule, price and caps are part of it: a pod's deadline was computed from them.
+        let asked = digest(&(pool, image, &cluster.spec.store, &cluster.spec.pods, cluster.annotations().get(RESTART)));
+        let workers: Vec<Worker> = pods.iter().map(|pod| worker(pod, &asked)).collect();
+        let planned = self.seen.members.update_budget(|budget| plan(budget, pool, &workers, |block| gpu_worker_name(names, block), now_ms)).await;
+        let (budget, plan) = planned.map_err(|source| StepError::Group { verb: "keep the budget of the GPU pool".to_owned(), source })?;
+        for pod in pods {
+            if pod.metadata.deletion_timestamp.is_none() && plan.stop.contains(&pod.name_any()) {
+                writer.delete(names, Kind::Pod, &pod.name_any()).await?;
+            }
+        }
+        if let Some(pool) = pool {
+            for block in &plan.start {
+                writer.apply(names, &gpu_worker(cluster, pool, block, &self.voters(), image, &asked)).await?;
+            }
+        }
+        Ok(PoolState { summary: summary(&budget, pods, now_ms), next_look: budget.ledger.blocks(Account::Uptime).next().map(|_| WHILE_RUNNING) })
+    }
+}
+
+fn worker(pod: &Pod, asked: &str) -> Worker {
+    let has_ended = matches!(pod.status.as_ref().and_then(|status| status.phase.as_deref()), Some("Failed" | "Succeeded"));
+    let is_asked = pod.annotations().get(ASKED).is_some_and(|known| known == asked);
+    Worker { name: pod.name_any(), is_current: is_asked && !has_ended && pod.metadata.deletion_timestamp.is_none() }
+}
+
+/// Without amounts, which would change at every look.
+fn summary(budget: &Budget, pods: &[Arc<Pod>], now_ms: i64) -> Option<String> {
+    let paid_until_ms = budget.ledger.blocks(Account::Uptime).map(|block| block.expires_at_ms.saturating_sub(DRAIN_MS)).max();
+    let Some(schedule) = budget.policy.as_ref().map(|policy| &policy.schedule) else { return paid_until_ms.map(|_| "its workers stop".to_owned()) };
+    if let Some(until_ms) = paid_until_ms {
+        let (ready, paid) = (pods.iter().filter(|pod| is_ready(pod)).count(), budget.ledger.blocks(Account::Uptime).count());
+        let trouble = pods.iter().filter_map(|pod| trouble(pod)).min().map_or_else(String::new, |trouble| format!("; {trouble}"));
+        return Some(format!("{ready}/{paid} workers ready, paid until {}{trouble}", schedule.format(until_ms)));
+    }
+    let start_ms = schedule.peak_ms(now_ms).start;
+    let off = || if now_ms < start_ms { format!("off until {}", schedule.format(start_ms)) } else { "no worker runs".to_owned() };
+    Some(budget.uptime_shortage(now_ms).unwrap_or_else(off))
+}
