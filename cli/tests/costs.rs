@@ -44,7 +44,7 @@ fn every_format_adds_up_and_a_team_sees_only_its_own() {
     ]);
     let server = Server::start(&folder.path().join("data"), &["--tokens", &written(folder.path(), "tokens", &tokens)]);
     ["shop", "bank"].into_iter().for_each(|namespace| import(&server, namespace, &ADMIN));
-    wait_until("both have cost something", || ["shop", "bank"].iter().all(|name| sum(&report(&server, &ADMIN), &[("namespace", name)]) > 0));
+    wait_until("both have cost something", || ["shop", "bank"].into_iter().all(|name| sum(&report(&server, &ADMIN), &[("namespace", name)]) > 0));
 
     // From here on all is free, so that the total stands still.
     let configure =

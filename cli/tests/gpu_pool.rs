@@ -4,7 +4,6 @@
 use crate::support::indexers::Indexers;
 use crate::support::vectors::{distance, import, nearest, number_of, numbers, spec};
 use crate::support::{PATIENCE, cli_with, settle, text, wait_until};
-use futures::future::join_all;
 use siltstone_core::{Clock, SystemClock};
 use siltstone_proto::v1::{AnswerInfo, ExplainRequest, QuerySpec, SearchWay};
 use std::ops::Range;
@@ -117,9 +116,7 @@ impl Bed {
 async fn hard_searches_go_to_the_pool_at_a_peak_and_come_back_at_the_cap() {
     let mut bed = Bed::start().await;
     let (hard, easy) = (bed.question(0, SearchWay::Exact).await, bed.question(6_990, SearchWay::Exact).await);
-    let others =
-        join_all([(0, SearchWay::default()), (3_333, SearchWay::default()), (4_001, SearchWay::Exact)].map(|(row, way)| bed.question(row, way)))
-            .await;
+    let (planned, filtered) = (bed.question(0, SearchWay::default()).await, bed.question(3_333, SearchWay::default()).await);
 
     bed.set("18:00-20:00", CAP, 1);
     let first = bed.indexers.add(&WORKER);
@@ -132,7 +129,7 @@ async fn hard_searches_go_to_the_pool_at_a_peak_and_come_back_at_the_cap() {
     let explained = bed.indexers[0].search().await.explain(ExplainRequest { spec: Some(hard.spec.clone()) }).await.unwrap().into_inner().plan;
     assert!(explained.contains("hard: at peak hours the GPU pool does them, for 1.3584 at most"), "{explained}");
     bed.set(ALL_DAY, CAP, 0);
-    join_all(others.iter().chain([&hard, &easy]).map(|question| bed.until(question, "gpu."))).await;
+    tokio::join!(bed.until(&hard, "gpu."), bed.until(&easy, "gpu."), bed.until(&planned, "gpu."), bed.until(&filtered, "gpu."));
 
     bed.indexers.kill(first);
     bed.until(&hard, "cpu no worker of the GPU pool is up.").await;
@@ -144,7 +141,7 @@ async fn hard_searches_go_to_the_pool_at_a_peak_and_come_back_at_the_cap() {
     bed.set(ALL_DAY, cap, 0);
     let second = bed.indexers.add(&WORKER);
     bed.until(&hard, "gpu.").await;
-    bed.until(&others[0], "cpu budget spent until 00:00").await;
+    bed.until(&planned, "cpu budget spent until 00:00").await;
 
     bed.indexers.signal(second, "TERM");
     bed.until(&hard, "cpu").await;

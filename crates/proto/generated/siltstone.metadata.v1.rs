@@ -1164,6 +1164,9 @@ pub struct Setting {
     pub key: ::prost::alloc::string::String,
     #[prost(bytes = "vec", tag = "2")]
     pub value: ::prost::alloc::vec::Vec<u8>,
+    /// The log position of its last change, for compare-and-swap.
+    #[prost(uint64, tag = "3")]
+    pub changed_at: u64,
 }
 /// Generated client implementations.
 pub mod group_client {

@@ -63,6 +63,9 @@ pub struct QuerySpec {
     /// Entries by the vectors that came with them, for search, count and explain: ordered by distance, or counted.
     #[prost(message, optional, tag = "10")]
     pub vector: ::core::option::Option<VectorQuery>,
+    /// The query is refused before it reads anything if its estimate, which Explain tells, is above so many millionths of a US dollar.
+    #[prost(uint64, optional, tag = "11")]
+    pub max_cost_micros: ::core::option::Option<u64>,
 }
 /// What vectors are to be near.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -113,6 +116,9 @@ pub struct AnswerInfo {
     pub view_age_ms: u64,
     #[prost(message, optional, tag = "9")]
     pub searched: ::core::option::Option<Searched>,
+    /// Where vectors of entries were searched: "gpu" if the GPU pool took part, else "cpu". Empty for other queries.
+    #[prost(string, tag = "10")]
+    pub ran_on: ::prost::alloc::string::String,
 }
 /// What an answer covers: always all that its view has of the namespaces.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1098,6 +1104,23 @@ pub struct ExplainResponse {
     pub plan: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "3")]
     pub info: ::core::option::Option<AnswerInfo>,
+    #[prost(message, optional, tag = "4")]
+    pub cost: ::core::option::Option<CostEstimate>,
+}
+/// What a query is expected to take when nothing is cached.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CostEstimate {
+    /// Millionths of a US dollar, rounded up.
+    #[prost(uint64, tag = "1")]
+    pub cost_micros: u64,
+    #[prost(uint64, tag = "2")]
+    pub cpu_ns: u64,
+    /// Requests to the object store.
+    #[prost(uint64, tag = "3")]
+    pub get_requests: u64,
+    /// Entries that may lie in its time range.
+    #[prost(uint64, tag = "4")]
+    pub entries: u64,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -2921,6 +2944,457 @@ pub mod admin_server {
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "siltstone.v1.Admin";
     impl<T> tonic::server::NamedService for AdminServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetCostsRequest {
+    /// Milliseconds since the Unix epoch, included and excluded. The period is widened to whole hours.
+    #[prost(int64, tag = "1")]
+    pub start_ms: i64,
+    #[prost(int64, tag = "2")]
+    pub end_ms: i64,
+    /// Only these. Empty: all that the caller may see.
+    #[prost(string, repeated, tag = "3")]
+    pub namespaces: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Rows for each hour, of 24 hours at most. Else they are summed over the period.
+    #[prost(bool, tag = "4")]
+    pub hourly: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CostRow {
+    /// Where rows are hourly: the start of the hour.
+    #[prost(int64, tag = "1")]
+    pub hour_ms: i64,
+    #[prost(string, tag = "2")]
+    pub pool: ::prost::alloc::string::String,
+    /// Empty for what belongs to none.
+    #[prost(string, tag = "3")]
+    pub namespace: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub team: ::prost::alloc::string::String,
+    /// ingest, storage, queries, embedding, gpu, overhead or idle.
+    #[prost(string, tag = "5")]
+    pub kind: ::prost::alloc::string::String,
+    /// What is paid for: pods, stored_bytes, get_requests or put_requests.
+    #[prost(string, tag = "6")]
+    pub resource: ::prost::alloc::string::String,
+    /// Of the resource: pod-hours, GiB-hours or requests.
+    #[prost(double, tag = "7")]
+    pub quantity: f64,
+    #[prost(uint64, tag = "8")]
+    pub cost_micros: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetCostsResponse {
+    /// The period in whole hours.
+    #[prost(int64, tag = "1")]
+    pub start_ms: i64,
+    #[prost(int64, tag = "2")]
+    pub end_ms: i64,
+    #[prost(message, repeated, tag = "3")]
+    pub rows: ::prost::alloc::vec::Vec<CostRow>,
+    /// Exactly the sum of the rows.
+    #[prost(uint64, tag = "4")]
+    pub total_micros: u64,
+    /// The price lists that held in the period, each as JSON with its source and time.
+    #[prost(string, repeated, tag = "5")]
+    pub prices_json: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Why the report may be too low.
+    #[prost(string, repeated, tag = "6")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The starts of the days, in UTC, of which anything is recorded.
+    #[prost(int64, repeated, tag = "7")]
+    pub days_ms: ::prost::alloc::vec::Vec<i64>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConfigureCostsRequest {
+    /// An object with any of `prices`, `pods` and `teams`, as docs/costs.md describes it. What it leaves out stays.
+    #[prost(string, tag = "1")]
+    pub settings_json: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConfigureCostsResponse {
+    /// All that holds now, in the same form.
+    #[prost(string, tag = "1")]
+    pub settings_json: ::prost::alloc::string::String,
+}
+/// Generated client implementations.
+pub mod costs_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// What the cluster costs. Money is in whole millionths of a US dollar.
+    #[derive(Debug, Clone)]
+    pub struct CostsClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl CostsClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> CostsClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> CostsClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            CostsClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// What a period has cost. Only whoever administers all namespaces sees what belongs to none; others see those that they may read.
+        pub async fn get_costs(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetCostsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetCostsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Costs/GetCosts",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Costs", "GetCosts"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Changes prices, pods and teams, and tells them. Takes somebody who administers all namespaces.
+        pub async fn configure_costs(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ConfigureCostsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ConfigureCostsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Costs/ConfigureCosts",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Costs", "ConfigureCosts"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod costs_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with CostsServer.
+    #[async_trait]
+    pub trait Costs: std::marker::Send + std::marker::Sync + 'static {
+        /// What a period has cost. Only whoever administers all namespaces sees what belongs to none; others see those that they may read.
+        async fn get_costs(
+            &self,
+            request: tonic::Request<super::GetCostsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetCostsResponse>,
+            tonic::Status,
+        >;
+        /// Changes prices, pods and teams, and tells them. Takes somebody who administers all namespaces.
+        async fn configure_costs(
+            &self,
+            request: tonic::Request<super::ConfigureCostsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ConfigureCostsResponse>,
+            tonic::Status,
+        >;
+    }
+    /// What the cluster costs. Money is in whole millionths of a US dollar.
+    #[derive(Debug)]
+    pub struct CostsServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> CostsServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for CostsServer<T>
+    where
+        T: Costs,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/siltstone.v1.Costs/GetCosts" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetCostsSvc<T: Costs>(pub Arc<T>);
+                    impl<T: Costs> tonic::server::UnaryService<super::GetCostsRequest>
+                    for GetCostsSvc<T> {
+                        type Response = super::GetCostsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetCostsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Costs>::get_costs(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetCostsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Costs/ConfigureCosts" => {
+                    #[allow(non_camel_case_types)]
+                    struct ConfigureCostsSvc<T: Costs>(pub Arc<T>);
+                    impl<
+                        T: Costs,
+                    > tonic::server::UnaryService<super::ConfigureCostsRequest>
+                    for ConfigureCostsSvc<T> {
+                        type Response = super::ConfigureCostsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ConfigureCostsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Costs>::configure_costs(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ConfigureCostsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for CostsServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "siltstone.v1.Costs";
+    impl<T> tonic::server::NamedService for CostsServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }

@@ -4,6 +4,7 @@
 
 use super::LogQlError;
 use super::asked::Asked;
+use crate::gpu::GpuPool;
 use crate::query::{self, EntryVectorAsk, Like, Metric, Order, RowFilter, Way};
 use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
 
@@ -24,7 +25,7 @@ impl Asked {
         };
         let ask = EntryVectorAsk { like: Like::Row(example.address), field: None, metric: Metric::Cosine, within: None, way: Way::Planned };
         let mut nearest = Vec::new();
-        for hit in query::search_entry_vectors(self.view.namespaces(), &shards, &ask, LIKE_SHARDS)?.rows {
+        for hit in query::search_entry_vectors(self.view.namespaces(), &shards, &ask, LIKE_SHARDS, &GpuPool::default())?.rows {
             let uri = self.view.read(&hit)?.entry.attributes.into_iter().find(|(name, _)| name == URI);
             nearest.extend(uri.map(|(_, uri)| with_uri(Predicate::Equals(Literal::bare(uri.to_string())))));
         }

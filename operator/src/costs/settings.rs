@@ -83,20 +83,22 @@ fn pod_groups(cluster: &SearchCluster, pods: &[Arc<Pod>]) -> Vec<PodGroup> {
     // Named even without pods, so that a new process never counts itself.
     let pools = [Component::Indexer.as_str(), Component::Embedder.as_str(), GPU_POOL];
     let mut counts: BTreeMap<PodGroup, u32> = pools.map(|pool| (PodGroup { pool: pool.to_owned(), ..PodGroup::default() }, 0)).into();
+    let worker_hour = cluster.spec.gpu_pool.as_ref().and_then(|pool| pool.policy().ok()).map(|policy| Micros(policy.price_per_hour.0));
     let mut paid_nodes = BTreeSet::new();
     for pod in pods {
         let has_ended = matches!(pod.status.as_ref().and_then(|status| status.phase.as_deref()), Some("Succeeded" | "Failed"));
         let Some(spec) = pod.spec.as_ref().filter(|spec| spec.node_name.is_some() && !has_ended) else { continue };
         let pool = if component_of(pod) == Component::Restore.as_str() { METADATA_POOL } else { component_of(pod) };
         let node_hour = cluster.spec.costs.as_ref().and_then(|costs| costs.node_hour.as_ref()?.get(pool)?.0.parse::<Micros>().ok());
+        // A node is paid once, however many pods of the pool it has.
+        let node_hour = node_hour.map(|price| if paid_nodes.insert((pool, &spec.node_name)) { price } else { Micros(0) });
         let group = PodGroup {
             pool: pool.to_owned(),
             count: 0,
             cpu_millis: (requested(spec, "cpu") * 1e3).round() as u64,
             memory_bytes: requested(spec, "memory") as u64,
             volume_bytes: bytes_of(cluster.spec.storage()).filter(|_| pool == METADATA_POOL).unwrap_or_default() as u64,
-            // A node is paid once, however many pods of the pool it has.
-            node_hour: node_hour.map(|price| if paid_nodes.insert((pool, &spec.node_name)) { price } else { Micros(0) }),
+            node_hour: if pool == GPU_POOL { worker_hour } else { node_hour },
         };
         *counts.entry(group).or_default() += 1;
     }

@@ -1,5 +1,7 @@
 //! `CostReport`: what a cluster has cost in a period. And the prices in a `SearchCluster`.
 
+#![allow(clippy::duplicated_attributes, reason = "columns of one type")]
+
 use super::Condition;
 use kube::{CustomResource, KubeSchema};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -49,7 +51,7 @@ pub struct CostReportSpec {
 
 /// The costs, in US dollars. Each list adds up to the total.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, KubeSchema)]
-#[serde(rename_all = "camelCase", default)]
+#[serde(rename_all = "camelCase")]
 pub struct CostReportStatus {
     /// Waiting, Open (the period goes on), Final or Failed.
     pub phase: String,
@@ -58,7 +60,7 @@ pub struct CostReportStatus {
     /// Its end, likewise.
     pub until: String,
     /// When the report was computed.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub computed_at: Option<String>,
     /// Everything.
     pub total: String,

@@ -19,8 +19,8 @@ use target::Target;
 
 use super::search::Hit;
 use super::{Counts, QueryError, RowFilter, in_namespace};
-use crate::usage;
 use crate::gpu::GpuPool;
+use crate::usage;
 use crate::view::{NamespaceView, OpenedIndex};
 use rustc_hash::FxHashSet;
 use siltstone_core::{ChunkId, RowAddress};
