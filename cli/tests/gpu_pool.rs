@@ -45,7 +45,7 @@ impl Bed {
         settle(&bed.indexers[0]).await;
         bed.import(INDEXED..INDEXED + LIVE);
         let all = (INDEXED + LIVE).to_string();
-        wait_until("the other indexer has all rows", || bed.indexers[1].ok(&["count", "-n", "shop", "*"]).trim() == all);
+        wait_until("the other indexer has all rows", || bed.indexers[1].ok(&["count", "-n", "shop", "*", "--output", "raw"]).trim() == all);
         bed
     }
 
