@@ -53,6 +53,72 @@ spec:
           spec:
             description: What the cluster shall be.
             properties:
+              costs:
+                description: "Prices and teams, for cost reports."
+                nullable: true
+                properties:
+                  nodeHour:
+                    additionalProperties:
+                      pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
+                      type: string
+                    description: "By pool (indexer, embedder, metadata), where it has nodes to itself: an hour of such a node, charged in place of what its pods request."
+                    maxProperties: 10
+                    nullable: true
+                    type: object
+                  prices:
+                    description: "US dollars, from now on. Left out: the prices that the cluster has, at first the built-in ones."
+                    nullable: true
+                    properties:
+                      asOf:
+                        description: "When they were read there, such as \"2026-01-31\"."
+                        format: date
+                        type: string
+                      cpuCoreHour:
+                        description: A requested core.
+                        pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
+                        type: string
+                      memoryGibHour:
+                        description: Requested memory.
+                        pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
+                        type: string
+                      source:
+                        description: Where the prices come from.
+                        maxLength: 300
+                        minLength: 1
+                        type: string
+                      storageGibMonth:
+                        description: The object store.
+                        pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
+                        type: string
+                      thousandGets:
+                        description: GET and HEAD requests.
+                        pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
+                        type: string
+                      thousandPuts:
+                        description: PUT and LIST requests.
+                        pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
+                        type: string
+                      volumeGibMonth:
+                        description: Persistent volumes.
+                        pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
+                        type: string
+                    required:
+                    - asOf
+                    - cpuCoreHour
+                    - memoryGibHour
+                    - source
+                    - storageGibMonth
+                    - thousandGets
+                    - thousandPuts
+                    - volumeGibMonth
+                    type: object
+                  teamLabel:
+                    description: "The label of a LogNamespace that names its team: team, if left out."
+                    maxLength: 317
+                    minLength: 1
+                    nullable: true
+                    type: string
+                type: object
               deletionPolicy:
                 description: "Retain (the default): volumes stay when members are removed or the cluster is deleted. Delete: they go too. The object store is never emptied."
                 enum:
@@ -112,6 +178,181 @@ spec:
                             x-kubernetes-int-or-string: true
                         type: object
                     type: object
+                type: object
+              gpuPool:
+                description: "Workers that take hard vector searches at peak hours, within a budget."
+                nullable: true
+                properties:
+                  backend:
+                    description: "cuda (the default), or cpu to try the pool on nodes that only pretend to have a GPU."
+                    maxLength: 4
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write cuda or cpu
+                      rule: "self in ['cuda', 'cpu']"
+                  dailyCap:
+                    description: The most that a day may cost.
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: "write an amount above zero in quotes, such as '4.10'"
+                      rule: "self.matches('^[0-9]{1,9}([.][0-9]{1,6})?$') && self.matches('[1-9]')"
+                  hardQueryMillis:
+                    description: "A search is hard when the CPU is expected to take so long for it: 50, if left out."
+                    format: int32
+                    maximum: 3600000.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                  maxReplicas:
+                    description: "So many workers run at a peak, if the caps pay for them: 1, if left out. Each asks for one nvidia.com/gpu."
+                    format: int32
+                    maximum: 16.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  monthlyCap:
+                    description: The most that a month may cost.
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: "write an amount above zero in quotes, such as '4.10'"
+                      rule: "self.matches('^[0-9]{1,9}([.][0-9]{1,6})?$') && self.matches('[1-9]')"
+                  pods:
+                    description: "Where workers run, in place of spec.pods."
+                    nullable: true
+                    properties:
+                      affinity:
+                        description: "As in a pod. Left out: pods of one kind are spread over nodes where that is possible."
+                        nullable: true
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      imagePullSecrets:
+                        description: Names of Secrets with which the image is pulled.
+                        items:
+                          type: string
+                        maxItems: 10
+                        nullable: true
+                        type: array
+                      nodeSelector:
+                        additionalProperties:
+                          type: string
+                        description: Labels that a node must have.
+                        maxProperties: 20
+                        nullable: true
+                        type: object
+                      priorityClassName:
+                        description: As in a pod.
+                        maxLength: 253
+                        nullable: true
+                        type: string
+                      tolerations:
+                        description: "Taints that don't keep pods away."
+                        items:
+                          description: As in a pod.
+                          properties:
+                            effect:
+                              description: "`NoSchedule`, `PreferNoSchedule` or `NoExecute`."
+                              nullable: true
+                              type: string
+                            key:
+                              description: "The taint's key."
+                              nullable: true
+                              type: string
+                            operator:
+                              description: Exists or Equal.
+                              nullable: true
+                              type: string
+                            tolerationSeconds:
+                              description: How long pods stay on a node that got the taint.
+                              format: int64
+                              nullable: true
+                              type: integer
+                            value:
+                              description: "The taint's value."
+                              nullable: true
+                              type: string
+                          type: object
+                        maxItems: 20
+                        nullable: true
+                        type: array
+                    type: object
+                  pricePerHour:
+                    description: "What one worker costs an hour, all included."
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: "write an amount above zero in quotes, such as '4.10'"
+                      rule: "self.matches('^[0-9]{1,9}([.][0-9]{1,6})?$') && self.matches('[1-9]')"
+                  resources:
+                    description: CPU and memory of each worker.
+                    nullable: true
+                    properties:
+                      limits:
+                        description: What it may use at most. Caches follow the limit of memory.
+                        nullable: true
+                        properties:
+                          cpu:
+                            description: Such as 500m or 2.
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
+                          memory:
+                            description: Such as 512Mi.
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
+                        type: object
+                      requests:
+                        description: What a node must have free.
+                        nullable: true
+                        properties:
+                          cpu:
+                            description: Such as 500m or 2.
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
+                          memory:
+                            description: Such as 512Mi.
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
+                        type: object
+                    type: object
+                  schedule:
+                    description: "The peak hours, such as Mon-Fri 09:00-18:00."
+                    items:
+                      maxLength: 40
+                      type: string
+                    maxItems: 14
+                    minItems: 1
+                    type: array
+                    x-kubernetes-validations:
+                    - message: "write days and hours, such as Mon-Fri 09:00-18:00"
+                      rule: "self.all(peak, peak.matches('^((Mon|Tue|Wed|Thu|Fri|Sat|Sun)[-, ])*[0-2]?[0-9]:[0-5][0-9]-[0-2]?[0-9]:[0-5][0-9]$'))"
+                  timeZone:
+                    description: "The time zone of peaks, days and months, such as Europe/Berlin."
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                  warmupMinutes:
+                    description: "Workers start so long before a peak: 10, if left out. That time is paid for, too."
+                    format: int32
+                    maximum: 120.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                required:
+                - dailyCap
+                - monthlyCap
+                - pricePerHour
+                - schedule
+                - timeZone
                 type: object
               image:
                 description: "The image in full, such as registry.example/siltstone:0.2.0."
@@ -463,6 +704,10 @@ spec:
                 type: string
               entries:
                 description: "Entries that can be found, rounded, as of some minutes ago."
+                nullable: true
+                type: string
+              gpuPool:
+                description: "What the GPU pool does, and until when."
                 nullable: true
                 type: string
               image:
@@ -842,6 +1087,224 @@ spec:
         x-kubernetes-validations:
         - message: "choose a shorter name: 100 characters at most"
           rule: "size(self.metadata.name) <= 100"
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: costreports.siltstone.dev
+spec:
+  group: siltstone.dev
+  names:
+    kind: CostReport
+    plural: costreports
+    shortNames:
+    - siltcost
+    singular: costreport
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: ".spec.cluster"
+      name: Cluster
+      type: string
+    - jsonPath: ".status.phase"
+      name: Phase
+      type: string
+    - jsonPath: ".status.since"
+      name: Since
+      type: string
+    - jsonPath: ".status.until"
+      name: Until
+      type: string
+    - jsonPath: ".status.total"
+      name: USD
+      type: string
+    - jsonPath: ".status.computedAt"
+      name: Computed
+      type: date
+    - jsonPath: ".status.conditions[0].message"
+      name: Message
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: "What a SearchCluster in the same namespace has cost in a period, by pool, kind of work, team and namespace."
+        properties:
+          spec:
+            description: A period of a cluster.
+            properties:
+              cluster:
+                description: "The SearchCluster, in the same namespace."
+                maxLength: 40
+                minLength: 1
+                type: string
+              refreshHours:
+                description: "Until the period is over, the report is computed again after so many hours. Left out: only now, and when it is over."
+                format: int32
+                maximum: 744.0
+                minimum: 1.0
+                nullable: true
+                type: integer
+              since:
+                description: "The start, such as 2026-01-01T00:00:00Z. Left out: that of the month which until ends, or in which this object was made."
+                format: date-time
+                nullable: true
+                type: string
+              until:
+                description: "The end, excluded. Left out: that of the month in which the period starts."
+                format: date-time
+                nullable: true
+                type: string
+            required:
+            - cluster
+            type: object
+          status:
+            description: "The costs, in US dollars. Each list adds up to the total."
+            nullable: true
+            properties:
+              computedAt:
+                description: When the report was computed.
+                nullable: true
+                type: string
+              conditions:
+                description: "Ready: whether the report was computed. Its message says why it may be too low."
+                items:
+                  description: "One statement about an object, for people and for kubectl wait."
+                  properties:
+                    lastTransitionTime:
+                      description: When the status changed last.
+                      type: string
+                    message:
+                      description: "Why, and what to do."
+                      type: string
+                    observedGeneration:
+                      description: The generation of the object that this was said of.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    reason:
+                      description: "Why, in one word."
+                      type: string
+                    status:
+                      description: "True, False or Unknown."
+                      type: string
+                    type:
+                      description: What it is about.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 4
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              kinds:
+                description: By kind of work.
+                items:
+                  description: A part of the total.
+                  properties:
+                    cost:
+                      description: "US dollars, with six decimals."
+                      type: string
+                    name:
+                      description: Whose.
+                      type: string
+                  required:
+                  - cost
+                  - name
+                  type: object
+                type: array
+              namespaces:
+                description: "By namespace, likewise."
+                items:
+                  description: A part of the total.
+                  properties:
+                    cost:
+                      description: "US dollars, with six decimals."
+                      type: string
+                    name:
+                      description: Whose.
+                      type: string
+                  required:
+                  - cost
+                  - name
+                  type: object
+                type: array
+              phase:
+                description: "Waiting, Open (the period goes on), Final or Failed."
+                type: string
+              pools:
+                description: By pool.
+                items:
+                  description: A part of the total.
+                  properties:
+                    cost:
+                      description: "US dollars, with six decimals."
+                      type: string
+                    name:
+                      description: Whose.
+                      type: string
+                  required:
+                  - cost
+                  - name
+                  type: object
+                type: array
+              prices:
+                description: The source and date of each price list that held.
+                items:
+                  type: string
+                type: array
+              since:
+                description: "The start of the period, widened to the whole hour."
+                type: string
+              teams:
+                description: "By team: the largest 99, and the others."
+                items:
+                  description: A part of the total.
+                  properties:
+                    cost:
+                      description: "US dollars, with six decimals."
+                      type: string
+                    name:
+                      description: Whose.
+                      type: string
+                  required:
+                  - cost
+                  - name
+                  type: object
+                type: array
+              total:
+                description: Everything.
+                type: string
+              until:
+                description: "Its end, likewise."
+                type: string
+            required:
+            - conditions
+            - kinds
+            - namespaces
+            - phase
+            - pools
+            - prices
+            - since
+            - teams
+            - total
+            - until
+            type: object
+        required:
+        - spec
+        title: CostReport
+        type: object
     served: true
     storage: true
     subresources:

@@ -35,8 +35,9 @@ for format in csv parquet; do
         --validate-version 1.2 --block-download --focus-dataset CostAndUsage) >"$folder/said" 2>&1 || true
     printf '%s: ' $format
     grep '^Total: ' "$folder/said" || { cat "$folder/said"; exit 1; }
+    grep ': FAIL' "$folder/said" || true
     # One rule about InvoiceId fails whether the column is empty or not.
-    if grep ': FAIL' "$folder/said" | tee /dev/stderr | grep -qv InvoiceId; then
+    if grep ': FAIL' "$folder/said" | grep -qv InvoiceId; then
         exit 1
     fi
 done
