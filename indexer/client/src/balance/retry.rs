@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::body::Body;
 use tonic::codegen::StdError;
 use tonic::codegen::http::{Request, Response};
+use tonic::transport::Channel;
 use tonic::{Code, ConnectError, Status};
 
 /// For so long after its first failure a call is repeated: servers take over each other's work within that time.
@@ -85,6 +86,23 @@ pub(super) async fn call(servers: Arc<Servers>, request: Request<Body>) -> Resul
         }
         sleep(ROUND_PAUSE).await;
     }
+}
+
+/// A call to one address. A server that shuts down closes its connection under calls that wait to be sent; behind a load balancer, the next
+/// connection leads to another server.
+pub(super) async fn call_single(channel: Channel, request: Request<Body>) -> Result<Response<Body>, StdError> {
+    let (head, body) = request.into_parts();
+    let body = body.collect().await?.to_bytes();
+    let may_repeat = Repeat::of(head.uri.path(), &body) != Repeat::IfNotSent;
+    let first = Request::from_parts(head.clone(), Body::new(Full::new(body.clone())));
+    match send(channel.clone(), first).await {
+        Err(error) if may_repeat && was_cancelled(error.as_ref()) => send(channel, Request::from_parts(head, Body::new(Full::new(body)))).await,
+        outcome => outcome,
+    }
+}
+
+fn was_cancelled(error: &(dyn Error + 'static)) -> bool {
+    std::iter::successors(Some(error), |&error| error.source()).any(|error| error.downcast_ref().is_some_and(hyper::Error::is_canceled))
 }
 
 /// Notes a failure, and says whether the time for repeats is over.
