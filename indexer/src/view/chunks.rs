@@ -134,7 +134,8 @@ impl ChunkFetcher for Chunks {
     }
 
     fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, FetchError> {
-        let at = self.place_to_scan(chunk).map_err(fetch_error)?;
+        crate::usage::check().map_err(|error| fetch_error(error.into()))?;
+        let at = self.place_of(chunk).map_err(fetch_error)?;
         self.runtime.block_on(self.packs.chunk_field(&self.manifest, at, field)).map_err(fetch_error)
     }
 }
