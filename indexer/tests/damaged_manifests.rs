@@ -2,7 +2,7 @@
 //! the process goes on.
 
 use siltstone_core::{CallerScope, Entry, ErrorKind, Incarnation, ManualClock, NamespaceSet, Principal};
-use siltstone_format::manifest::{Manifest, Map, NamespaceManifest};
+use siltstone_format::manifest::{Manifest, NamespaceManifest, SmallMap};
 use siltstone_indexer::ingest::Arrival;
 use siltstone_indexer::view::{LiveRows, ViewConfig, Views};
 use siltstone_indexer::{Indexer, IndexerConfig, Roles};
@@ -73,7 +73,7 @@ async fn rows_of_another_namespace_are_damage_wherever_they_lie() {
     }
     let only_packs = |shop: &mut NamespaceManifest, bank: &NamespaceManifest| {
         shop.packs = bank.packs.clone();
-        shop.segments = Map::new_sync();
+        shop.segments = SmallMap::default();
     };
     for text in bed.told(only_packs).await {
         assert!(text.starts_with("NS-1: read pack "), "{text}");

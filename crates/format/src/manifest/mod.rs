@@ -18,6 +18,7 @@ mod retention;
 mod retired;
 mod segment;
 mod setting;
+mod small_map;
 mod vectors;
 
 pub use backup::{BACKUP_KEY_PREFIX, BACKUP_NAME_LEN_MAX, BackupRecord, BackupRoot, Pins, backup_key, is_backup_name};
@@ -34,6 +35,7 @@ pub use retention::{RETENTION_HOURS_MAX, RETENTION_KEY_PREFIX, Retention, Retent
 pub use retired::{RetiredBatch, RetiredBatches};
 pub use segment::{ChunkList, ChunkListError, SegmentRecord};
 pub use setting::{SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SETTINGS_MAX, SettingRecord};
+pub use small_map::SmallMap;
 pub use vectors::{ModelRecord, ModelState, VectorSetRecord};
 
 use siltstone_core::{BatchId, ChunkId, CommitIndex, CommitToken, Epoch, Incarnation, ModelId, NamespaceId, ObjectId, WriterId};

@@ -1,7 +1,7 @@
 //! One namespace: its chunks, packs, segments, producers and sums.
 
 use super::{
-    ChunkRecord, ChunkState, Map, PackChunk, PackRecord, ProducerKey, ProducerState, SegmentRecord, VectorFieldRecord, VectorIndexRecord,
+    ChunkRecord, ChunkState, Map, PackChunk, PackRecord, ProducerKey, ProducerState, SegmentRecord, SmallMap, VectorFieldRecord, VectorIndexRecord,
     VectorSetRecord,
 };
 use serde::{Deserialize, Serialize};
@@ -23,11 +23,11 @@ pub struct NamespaceManifest {
     /// Chunks that are open, or closed and not yet sealed.
     pub chunks: Map<ChunkId, Arc<ChunkRecord>>,
     /// Packs, with the sealed chunks.
-    pub packs: Map<PackId, Arc<PackRecord>>,
+    pub packs: SmallMap<PackId, Arc<PackRecord>>,
     /// Segments.
-    pub segments: Map<SegmentId, Arc<SegmentRecord>>,
+    pub segments: SmallMap<SegmentId, Arc<SegmentRecord>>,
     /// Sets of pattern vectors.
-    pub vectors: Map<VectorSetId, Arc<VectorSetRecord>>,
+    pub vectors: SmallMap<VectorSetId, Arc<VectorSetRecord>>,
     /// Fields of vectors that came with entries, by name.
     pub vector_fields: Map<Arc<str>, Arc<VectorFieldRecord>>,
     /// Indexes over those vectors.
@@ -47,9 +47,9 @@ impl NamespaceManifest {
             name,
             created_at_ms,
             chunks: Map::new_sync(),
-            packs: Map::new_sync(),
-            segments: Map::new_sync(),
-            vectors: Map::new_sync(),
+            packs: SmallMap::default(),
+            segments: SmallMap::default(),
+            vectors: SmallMap::default(),
             vector_fields: Map::new_sync(),
             vector_indexes: Map::new_sync(),
             producers: Map::new_sync(),

@@ -22,28 +22,35 @@ use std::sync::Arc;
 pub fn assemble<'a>(root: &SnapshotRoot, shards: impl IntoIterator<Item = &'a [u8]>) -> Result<Manifest, SnapshotError> {
     let mut builder = Builder::new(&root.stored)?;
     let mut shards = shards.into_iter();
-    let (mut namespaces, mut vectors, mut entry_vectors) = (Vec::new(), Vec::new(), Vec::new());
-    let mut before: Option<(ShardContent, u64)> = None;
-    let mut described = BTreeMap::new();
+    let mut checked: Vec<(&ShardRef, &[u8])> = Vec::new();
     for reference in root.shards() {
-        let place = (reference.content, reference.number);
-        ensure(before.is_none_or(|before| before < place), || format!("shard {reference} is out of order"))?;
-        before = Some(place);
+        let is_in_order = checked.last().is_none_or(|(before, _)| (before.content, before.number) < (reference.content, reference.number));
+        ensure(is_in_order, || format!("shard {reference} is out of order"))?;
         let bytes = shards.next().ok_or(SnapshotError::WrongShard { shard: *reference })?;
         reference.check(bytes)?;
+        checked.push((reference, bytes));
+    }
+    // What namespaces name comes first. Shards are decoded one at a time: the holes that all of them leave would double the manifest's memory.
+    checked.sort_by_key(|(reference, _)| !matches!(reference.content, ShardContent::Batches | ShardContent::Objects | ShardContent::Models));
+    let mut described = BTreeMap::new();
+    for (reference, bytes) in checked {
         match (reference.content, SHARD.decode(bytes)?) {
             (ShardContent::Namespaces, StoredShard::Namespaces(list)) => {
                 described.insert(reference.number, bytes);
-                namespaces.push((reference, list));
+                list.into_iter().try_for_each(|namespace| builder.namespace(reference, namespace))?;
             }
             (ShardContent::Batches, StoredShard::Batches(live, retired)) => {
                 live.into_iter().try_for_each(|batch| builder.batch(reference, batch))?;
                 builder.retired(reference, &retired)?;
             }
             (ShardContent::Objects, StoredShard::Objects(list)) => list.into_iter().try_for_each(|object| builder.object(reference, &object))?,
-            (ShardContent::Vectors, StoredShard::Vectors(list)) => vectors.push((reference, list)),
+            (ShardContent::Vectors, StoredShard::Vectors(list)) => {
+                list.into_iter().try_for_each(|(id, sets)| builder.vectors(reference, id, sets))?
+            }
             (ShardContent::Models, StoredShard::Models(list)) => list.into_iter().try_for_each(|model| builder.model(reference, model))?,
-            (ShardContent::EntryVectors, StoredShard::EntryVectors(list)) => entry_vectors.push((reference, list)),
+            (ShardContent::EntryVectors, StoredShard::EntryVectors(list)) => {
+                list.into_iter().try_for_each(|stored| builder.entry_vectors(reference, stored))?;
+            }
             (ShardContent::Settings, StoredShard::Settings(list)) => list.into_iter().try_for_each(|setting| builder.setting(reference, setting))?,
             (ShardContent::Directories, StoredShard::Directory(directory)) => {
                 let described = described.get(&reference.number).map(|bytes| skim::namespaces(bytes)).transpose()?.unwrap_or_default();
@@ -51,16 +58,6 @@ pub fn assemble<'a>(root: &SnapshotRoot, shards: impl IntoIterator<Item = &'a [u
             }
             _ => return Err(SnapshotError::WrongShard { shard: *reference }),
         }
-    }
-    // Namespaces name batches and objects, so these come last.
-    for (reference, list) in namespaces {
-        list.into_iter().try_for_each(|namespace| builder.namespace(reference, namespace))?;
-    }
-    for (reference, list) in vectors {
-        list.into_iter().try_for_each(|(namespace, sets)| builder.vectors(reference, namespace, sets))?;
-    }
-    for (reference, list) in entry_vectors {
-        list.into_iter().try_for_each(|stored| builder.entry_vectors(reference, stored))?;
     }
     builder.finish()
 }

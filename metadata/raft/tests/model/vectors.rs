@@ -72,7 +72,7 @@ impl Vectors {
 
         let mut found = BTreeMap::new();
         for namespace in manifest.namespaces.values() {
-            for (id, set) in &namespace.vectors {
+            for (id, set) in namespace.vectors.iter() {
                 assert_eq!(*id, set.id);
                 assert_eq!(manifest.models.get(&set.model).map(|model| model.dimension), Some(set.dimension), "VE-1");
                 assert!(found.insert(*id, (namespace.id, set.as_ref().clone())).is_none(), "NS-1: set {id} is there twice");
