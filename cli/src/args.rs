@@ -46,9 +46,9 @@ pub(crate) enum Command {
     Shard(crate::commands::shard::ShardCommand),
     /// Finds entries: the newest, or those most like what is asked (near:"…", or a question).
     Search(SearchArgs),
-    /// Counts the entries that match: exact.
-    Count(CountArgs),
-    /// Shows the patterns that matching entries fall into, with counts, first and last seen.
+    /// Counts the entries that match, also by the values of a field: exact.
+    Count(CountByArgs),
+    /// Shows the patterns that matching entries fall into; with --new-since, what changed.
     Patterns(PatternsArgs),
     /// Counts matches by time.
     Histogram(HistogramArgs),
@@ -56,6 +56,8 @@ pub(crate) enum Command {
     Tail(TailArgs),
     /// Shows how a query is understood and would be answered.
     Explain(CountArgs),
+    /// Offers search, counts, patterns and changes to an assistant: the Model Context Protocol on standard input and output.
+    Mcp(ServerArgs),
     /// Shows what a server holds, namespace by namespace.
     Status(StatusArgs),
     /// Shows what the cluster has cost, by pool, kind of work, team and namespace.
@@ -110,8 +112,8 @@ pub(crate) struct QueryArgs {
     /// The query, for example: deployment:checkout severity>=warn "connection refused" -retry
     #[arg(value_name = "QUERY", default_value = "*")]
     pub query: String,
-    /// A namespace to look in. May be repeated. There is no default.
-    #[arg(long, short, value_name = "NS", required = true)]
+    /// Namespaces to look in: shop, shop,bank or 'team-*' (those of them that you may read). May be repeated. There is no default.
+    #[arg(long, short, value_name = "NS", required = true, value_delimiter = ',')]
     pub namespace: Vec<String>,
     /// Only entries since then, in UTC: 15m, 2h or 7d ago, 21:10, 2026-01-31, 2026-01-31T08:00:00Z.
     #[arg(long, value_name = "TIME")]
@@ -136,6 +138,13 @@ pub(crate) struct QueryArgs {
     pub output: Output,
     #[command(flatten)]
     pub server: ServerArgs,
+}
+
+impl QueryArgs {
+    /// How many namespaces an answer may have; a glob counts as several.
+    pub(crate) fn namespace_count(&self) -> usize {
+        self.namespace.iter().map(|name| 1 + usize::from(name.contains('*'))).sum()
+    }
 }
 
 /// How entries are shown.
@@ -194,6 +203,18 @@ pub(crate) struct CountArgs {
     pub query: QueryArgs,
     #[command(flatten)]
     pub vectors: VectorArgs,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct CountByArgs {
+    #[command(flatten)]
+    pub count: CountArgs,
+    /// The most frequent values of this: namespace, deployment, pod, container, severity, an attribute, or a field of the line.
+    #[arg(long, value_name = "FIELD", conflicts_with_all = ["vector", "like"])]
+    pub by: Option<String>,
+    /// Values at most.
+    #[arg(long, short, default_value_t = 20, value_name = "K", requires = "by", value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    pub limit: u32,
 }
 
 /// What is asked of the vectors that came with entries.
@@ -262,6 +283,10 @@ pub(crate) struct PatternsArgs {
     /// Those that are most like this come first: a description in plain words. The same as near:"TEXT" in the query.
     #[arg(long, value_name = "TEXT")]
     pub near: Option<String>,
+    /// What changed since then, written like --since: patterns that are new, gone or at another rate, and rollouts. It is compared with the time
+    /// from --since on, or with six times as long before.
+    #[arg(long, value_name = "TIME", conflicts_with = "near")]
+    pub new_since: Option<String>,
     /// Patterns at most.
     #[arg(long, short, default_value_t = 20, value_name = "K", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub limit: u32,

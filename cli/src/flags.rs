@@ -8,6 +8,7 @@ pub(crate) fn flags_of(fields: &str) -> Vec<(&str, &'static str)> {
         "namespaces" => Some("--namespace"),
         "start_ns" => Some("--since"),
         "end_ns" => Some("--until"),
+        "new_since_ns" => Some("--new-since"),
         "min_commit" => Some("--min-commit"),
         "wait_vectors" => Some("--wait-vectors"),
         "model" => Some("--model"),

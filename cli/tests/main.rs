@@ -5,6 +5,7 @@
 #[path = "../../crates/tls/tests/support/authority.rs"]
 #[allow(dead_code, unreachable_pub, reason = "it is for several tests")]
 mod authority;
+mod changes;
 mod costs;
 mod doubts;
 mod entry_vectors;

@@ -242,7 +242,8 @@ async fn pages_and_streams_have_the_rows_of_the_whole_answer_in_its_order() {
 
         let (mut paged, mut after, mut pages) = (Vec::new(), None, 0);
         loop {
-            let page = bed.answers.search_page(&reader(None), search(), PageAsk { after, size: SMALL }).await.unwrap().found;
+            let page =
+                bed.answers.search_page(&reader(None), search(), PageAsk { after, size: SMALL, is_limit_per_page: false }).await.unwrap().found;
             assert!(page.rows.iter().map(SMALL.bytes_of).sum::<usize>() <= SMALL.bytes_max);
             paged.extend(addresses(&page.rows));
             pages += 1;
@@ -274,10 +275,10 @@ async fn by_time_pages_go_on_behind_the_last_row_on_a_server_that_remembers_noth
     let bed = Bed::start().await;
     bed.write((0..200).map(|at| entry(&"order ".repeat(100), at * SECOND_NS, &[])).collect()).await;
     let search = || SearchAsk { order: Order::Newest, limit: 150, ..SearchAsk::from(ask("*")) };
-    let first = bed.answers.search_page(&reader(None), search(), PageAsk { after: None, size: SMALL }).await.unwrap().found;
+    let first = bed.answers.search_page(&reader(None), search(), PageAsk { after: None, size: SMALL, is_limit_per_page: false }).await.unwrap().found;
     bed.write(vec![entry("newer", 1_000 * SECOND_NS, &[])]).await;
     let other = Answers::new(bed.indexer.views().clone(), bed.indexer.models().clone(), bed.clock.clone());
-    let rest = PageAsk { after: first.next, size: PartSize::ALL };
+    let rest = PageAsk { after: first.next, size: PartSize::ALL, is_limit_per_page: false };
     let second = other.search_page(&reader(None), search(), rest).await.unwrap().found;
     let times: Vec<i64> = first.rows.iter().chain(&second.rows).map(|row| (row.entry.timestamp_ns.unwrap() - MONDAY_NS) / SECOND_NS).collect();
     assert_eq!(times, (50..200).rev().collect::<Vec<_>>());
@@ -290,7 +291,7 @@ async fn served(bed: &Bed) -> (SearchClient<Channel>, watch::Sender<bool>, JoinH
     let (grpc, http) = (serve::bind(any()).await.unwrap(), serve::bind(any()).await.unwrap());
     let address = grpc.local_addr().unwrap();
     let authenticator = Arc::new(AllowAllOnLoopback::for_binds(&[address]).unwrap());
-    let config = ServeConfig { grpc, http, tls: None, authenticator, mapping: OtlpMapping::default(), connections_max: 8 };
+    let config = ServeConfig { grpc, http, tls: None, authenticator, mapping: OtlpMapping::default(), gateway: None, connections_max: 8 };
     let (stop, stopped) = watch::channel(false);
     let startup = Startup::default();
     let clock: Arc<dyn Clock> = bed.clock.clone();

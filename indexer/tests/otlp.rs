@@ -82,7 +82,15 @@ impl Bed {
         let any = "127.0.0.1:0".parse().unwrap();
         let (grpc, http) = (bind(any).await.unwrap(), bind(any).await.unwrap());
         let (grpc_addr, http_addr) = (grpc.local_addr().unwrap(), http.local_addr().unwrap());
-        let config = ServeConfig { grpc, http, tls: None, authenticator: Arc::new(Names), mapping: OtlpMapping::default(), connections_max: 100 };
+        let config = ServeConfig {
+            grpc,
+            http,
+            tls: None,
+            authenticator: Arc::new(Names),
+            mapping: OtlpMapping::default(),
+            gateway: None,
+            connections_max: 100,
+        };
         let (startup, (stop, stopped)) = (Startup::default(), watch::channel(false));
         tokio::spawn(serve(config, startup.clone(), clock, stopped));
         startup.open(indexer).await;

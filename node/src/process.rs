@@ -6,7 +6,7 @@ use crate::{Node, NodeConfig, NodeEnd, NodeError, NodeParts, PeerConfig};
 use siltstone_core::{Clock, ErrorKind, SystemClock};
 use siltstone_disk::{DirLock, LockError, RealDisk, lock_dir};
 use siltstone_indexer::serve::{
-    self, AllowAllOnLoopback, AuthError, Authenticator, Either, OtlpMapping, ServeConfig, ServeError, Startup, StaticTokens,
+    self, AllowAllOnLoopback, AuthError, Authenticator, Either, Gateway, OtlpMapping, ServeConfig, ServeError, Startup, StaticTokens,
 };
 use siltstone_tls::{ServerFiles, ServerTls, TlsError};
 use std::hash::{BuildHasher, Hasher, RandomState};
@@ -39,6 +39,8 @@ pub struct ProcessConfig {
     pub access: Option<Arc<dyn Authenticator>>,
     /// How OTLP resources become tags.
     pub mapping: OtlpMapping,
+    /// What else is served over HTTP, such as the web page.
+    pub gateway: Option<Gateway>,
 }
 
 impl ProcessConfig {
@@ -55,6 +57,7 @@ impl ProcessConfig {
             tokens: None,
             access: None,
             mapping: OtlpMapping::default(),
+            gateway: None,
         }
     }
 }
@@ -195,7 +198,7 @@ impl Process {
     /// [`ProcessError`]; nothing is left running then.
     pub async fn start(config: ProcessConfig) -> Result<Self, ProcessError> {
         let mut signals = Signals::hear()?;
-        let ProcessConfig { mut node, listen, listen_http, peers, listen_metrics, tls, tokens, access, mapping } = config;
+        let ProcessConfig { mut node, listen, listen_http, peers, listen_metrics, tls, tokens, access, mapping, gateway } = config;
         let listen_http = match listen_http {
             Some(addr) => addr,
             None => SocketAddr::new(listen.ip(), port_after(listen)?),
@@ -232,7 +235,7 @@ impl Process {
             }),
         };
         let (stop, stopped) = watch::channel(false);
-        let config = ServeConfig { grpc, http, tls, authenticator, mapping, connections_max: descriptors::connections_max(descriptors) };
+        let config = ServeConfig { grpc, http, tls, authenticator, mapping, gateway, connections_max: descriptors::connections_max(descriptors) };
         let served = tokio::spawn(serve::serve(config, startup.clone(), clock, stopped));
         let node = tokio::select! {
             node = Node::start(node, parts) => node.map_err(|error| ProcessError::from(Box::new(error))),

@@ -21,7 +21,7 @@ fn image_in_sample(repository: &str) -> Result<String> {
 }
 
 /// The program `siltstone`, the one that `SILTSTONE_PROGRAM` names, or as `cargo build` left it beside this one.
-fn program() -> Result<PathBuf> {
+pub(crate) fn program() -> Result<PathBuf> {
     if let Some(path) = std::env::var_os("SILTSTONE_PROGRAM") {
         return Ok(path.into());
     }

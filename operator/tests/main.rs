@@ -22,6 +22,7 @@ mod rest;
 mod soak;
 mod story;
 mod wait;
+mod web;
 
 use failure::{Context, Result};
 use nodes::Nodes;

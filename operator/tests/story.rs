@@ -142,6 +142,8 @@ pub(crate) async fn begin<'n>(nodes: &'n Nodes, teller: &mut Teller, files: &Pat
         ensure!(is_refused.await?, "somebody without rights has searched {namespace}");
     }
     teller.tell("people without rights are refused");
+    crate::web::check(nodes, &reader).await?;
+    teller.tell("the web page shows what its user may read");
     chart::check_samples(nodes)?;
     Ok((quickstart, server))
 }

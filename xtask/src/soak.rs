@@ -78,6 +78,13 @@ const SOAKS: &[Soak] = &[
         variable: ("SILTSTONE_REAL_LINES", "1000000"),
     },
     Soak {
+        name: "changes",
+        about: "how often \"what changed?\" has an incident among its first three answers, over so many generated days",
+        what: What::Test,
+        arguments: &["--package", "siltstone", "--test", "integration", "changes::each_incident", "--", "--nocapture"],
+        variable: ("SILTSTONE_CHANGES_DAYS", "20"),
+    },
+    Soak {
         name: "power",
         about: "nodes whose disk loses its power, fails or is full",
         what: What::Test,

@@ -32,6 +32,7 @@ fn run_steps(steps: &mut Steps) -> Result<()> {
         Ok(())
     })?;
     steps.step("tests, run", || run_tests(built))?;
+    steps.step("web", || steps::run(command("web/tests/run", &[])))?;
     // Alone: it measures how long things take, and the nodes use both cores.
     steps.step("kubernetes", || on_nodes.as_ref().map_or(Ok(()), programs::run_shown))?;
     steps.step("simulation", || {

@@ -104,7 +104,8 @@ mod tests {
     fn query(line: &[&str]) -> String {
         match parsed(line).unwrap_or_else(|error| panic!("{line:?}: {error}")).command {
             Chosen::Search(args) => args.query.query,
-            Chosen::Count(args) | Chosen::Explain(args) => args.query.query,
+            Chosen::Count(args) => args.count.query.query,
+            Chosen::Explain(args) => args.query.query,
             Chosen::Tail(args) => args.query.query,
             command => panic!("{command:?}"),
         }

@@ -3,11 +3,9 @@
 use crate::client::Client;
 use crate::failure::Failure;
 use crate::output::table::Item;
-use siltstone_proto::v1::{Order, QuerySpec, Row, SearchRequest};
+use siltstone_client::neighbours;
+use siltstone_proto::v1::{Order, Row};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// Rows of one answer at most.
-const LIMIT_MAX: u32 = 10_000;
 
 /// Entries of one container that follow each other, by time and address: the order in which they arrived.
 type Block = BTreeMap<(i64, u64), Row>;
@@ -25,7 +23,7 @@ impl Surrounded {
         for row in matches {
             let mut block = vec![row.clone()];
             for order in [Order::Newest, Order::Oldest] {
-                block.extend(neighbours(client, row, order, count, min_commit).await?);
+                block.extend(neighbours(|request| async { client.search().search(request).await }, row, order, count, min_commit).await?);
             }
             surrounded.add(block);
         }
@@ -61,50 +59,6 @@ impl Surrounded {
     }
 }
 
-/// The entries next to a row in one direction, the nearest first.
-async fn neighbours(client: &Client, row: &Row, order: Order, count: u32, min_commit: &str) -> Result<Vec<Row>, Failure> {
-    let (start_ns, end_ns) = match order {
-        Order::Oldest => (Some(row.timestamp_ns), None),
-        _ => (None, row.timestamp_ns.checked_add(1)),
-    };
-    let spec = QuerySpec {
-        namespaces: vec![row.namespace.clone()],
-        query: same_container(row),
-        start_ns,
-        end_ns,
-        min_commit: min_commit.to_owned(),
-        ..QuerySpec::default()
-    };
-    // The row itself comes first, unless others have its time: then more are asked for until it is there.
-    let mut limit = count + 1;
-    loop {
-        let request = SearchRequest { spec: Some(spec.clone()), limit, order: order.into(), ..SearchRequest::default() };
-        let rows = client.search().search(request).await?.into_inner().rows;
-        let is_all = (rows.len() as u32) < limit || limit == LIMIT_MAX;
-        let Some(at) = rows.iter().position(|other| other.address == row.address) else {
-            if is_all {
-                // It has been removed since, or ten thousand others have its time.
-                return Ok(Vec::new());
-            }
-            limit = limit.saturating_mul(8).min(LIMIT_MAX);
-            continue;
-        };
-        if is_all || rows.len() - at > count as usize {
-            return Ok(rows.into_iter().skip(at + 1).take(count as usize).collect());
-        }
-        limit = (at as u32 + count + 1).min(LIMIT_MAX);
-    }
-}
-
-/// A query for everything that the container of a row wrote.
-fn same_container(row: &Row) -> String {
-    let tag = |name: &str, value: &str| match value {
-        "" => format!("-{name}:*"),
-        value => format!("{name}:\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\"")),
-    };
-    [tag("deployment", &row.deployment), tag("pod", &row.pod), tag("container", &row.container)].join(" ")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -131,13 +85,5 @@ mod tests {
         assert_eq!(shown(&surrounded), "38 40! 42 -- 18 20! 22 24! 26");
         surrounded.add([26, 30, 38].map(row).into());
         assert_eq!(shown(&surrounded), "18 20! 22 24! 26 30 38 40! 42");
-    }
-
-    #[test]
-    fn a_container_is_asked_for_by_all_its_names() {
-        let named = Row { pod: "a\"b".to_owned(), ..Row::default() };
-        let query = same_container(&named);
-        assert_eq!(query, r#"-deployment:* pod:"a\"b" -container:*"#);
-        siltstone_query::parse(&query, &siltstone_query::ParseOptions { now_ns: 0 }).expect("a query");
     }
 }

@@ -9,7 +9,7 @@ use crate::args::{
 };
 use crate::client::Client;
 use crate::failure::Failure;
-use crate::output::{Screen, counted};
+use crate::output::{Screen, counted, time_text};
 use siltstone_core::Clock;
 use siltstone_import::{ImportOptions, ImportSource, Input};
 use siltstone_loggen::{Config, Generator, Incident, LogEntry};
@@ -50,11 +50,14 @@ async fn show(args: &DemoArgs, config: &Config, running: &Process, clock: &dyn C
     let shell = Shell::new(running);
     let client = connect_patiently(&server).await?;
     let incidents = Generator::new(config).incidents();
+    let Some(incident) = incidents.iter().find(|incident| incident.name.contains("postgres")).or(incidents.first()) else {
+        return Err(Failure::failed("show examples: the sample logs have no incident"));
+    };
     screen.line(&format!("data     {}   (delete it to begin anew)", args.data.display()))?;
     screen.line(&format!("server   gRPC {}, OTLP over HTTP {}", running.grpc, running.http))?;
     fill(args, config, &client, screen).await?;
     screen.line("")?;
-    examples(&server, &shell, &incidents, clock, screen).await?;
+    examples(&server, &shell, incident, clock, screen).await?;
     screen.line("")?;
     screen.line(&screen.paint("1", "Go on"))?;
     if args.once {
@@ -72,7 +75,20 @@ async fn show(args: &DemoArgs, config: &Config, running: &Process, clock: &dyn C
     }
     let import = shell.command("import FILE --namespace NAME");
     screen.line(&format!("  The query language: docs/query-language.md.  Your own logs: {import}"))?;
+    let [since, until] = hour_of(incident);
+    screen.line("")?;
+    screen.line(
+        &screen.paint("1", if args.once { "Once it is served again, see the incident in a browser" } else { "See the incident in a browser" }),
+    )?;
+    screen.line(&format!("  http://{}/?view=changes&since={since}&until={until}", running.http))?;
     screen.flush()
+}
+
+/// The start and the end of the hour in which an incident is at its height.
+fn hour_of(incident: &Incident) -> [String; 2] {
+    const HOUR_MS: i64 = 3_600_000;
+    let hour = incident.start_ms.midpoint(incident.end_ms) / HOUR_MS;
+    [hour, hour + 1].map(|hour| time_text(hour * HOUR_MS * 1_000_000, 0))
 }
 
 /// Imports the sample logs, unless they are there: the keys of an import make a repeat harmless, the count makes it quick.
@@ -141,10 +157,7 @@ fn write_sample(config: &Config, path: &Path) -> Result<(), Failure> {
 }
 
 /// A handful of queries of each kind, around an incident that the sample logs have.
-async fn examples(server: &ServerArgs, shell: &Shell, incidents: &[Incident], clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
-    let Some(incident) = incidents.iter().find(|incident| incident.name.contains("postgres")).or(incidents.first()) else {
-        return Err(Failure::failed("show examples: the sample logs have no incident"));
-    };
+async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
     let mut namespaces: Vec<String> = incident.evidence.iter().map(|evidence| evidence.namespace.to_owned()).collect();
     namespaces.push(incident.root_cause.0.to_owned());
     namespaces.sort();
@@ -168,9 +181,13 @@ async fn examples(server: &ServerArgs, shell: &Shell, incidents: &[Incident], cl
     heading(screen, shell, "How many?", "count", "severity>=error", &namespaces)?;
     query::count(&CountArgs { query: ask("severity>=error", &namespaces), vectors: VectorArgs::default() }, clock, screen).await?;
     heading(screen, shell, "What kinds of trouble?", "patterns --limit 8", "severity>=error", &namespaces)?;
-    query::patterns(&PatternsArgs { query: ask("severity>=error", &namespaces), near: None, limit: 8 }, clock, screen).await?;
+    query::patterns(&PatternsArgs { query: ask("severity>=error", &namespaces), near: None, new_since: None, limit: 8 }, clock, screen).await?;
     heading(screen, shell, "When?", "histogram --step 1h", "severity>=error", &namespaces)?;
     query::histogram(&HistogramArgs { query: ask("severity>=error", &namespaces), step: Some("1h".to_owned()) }, clock, screen).await?;
+    let [since, until] = hour_of(incident);
+    heading(screen, shell, "What changed in that hour?", &format!("patterns --new-since {since} --until {until} --limit 8"), "*", &namespaces)?;
+    let hour = QueryArgs { until: Some(until), ..ask("*", &namespaces) };
+    query::patterns(&PatternsArgs { query: hour, near: None, new_since: Some(since), limit: 8 }, clock, screen).await?;
     let quoted = format!("\"{phrase}\"");
     heading(screen, shell, "Where exactly? A phrase, newest first", "search --limit 5", &quoted, &namespaces)?;
     let search = |query: &str, names: &[String], order, limit| SearchArgs {

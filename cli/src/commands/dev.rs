@@ -7,7 +7,7 @@ use crate::metadata::TlsArgs;
 use siltstone_node::{NodeConfig, PeerConfig, PeerTls, Process, ProcessConfig, ProcessError, RemoteConfig, Stop};
 use siltstone_store::ObjectStoreConfig;
 use siltstone_tls::ServerFiles;
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 
 /// Starts all roles and serves.
 pub(crate) async fn start(args: &DevArgs) -> Result<Process, Failure> {
@@ -32,8 +32,17 @@ async fn start_on(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Re
     let tls = ports.serve_cert.clone().zip(ports.serve_key.clone());
     let tls = tls.map(|(certificate, key)| ServerFiles { certificate, key, clients: None });
     let peers = peers(ports, group_tls);
-    let config =
-        ProcessConfig { listen_http, peers, listen_metrics, tls, tokens: ports.tokens.clone(), access, ..ProcessConfig::new(node, ports.listen) };
+    let gateway = Some(if ports.tokens.is_none() && access.is_none() { siltstone_web::local_routes } else { siltstone_web::routes });
+    let config = ProcessConfig {
+        listen_http,
+        peers,
+        listen_metrics,
+        tls,
+        tokens: ports.tokens.clone(),
+        access,
+        gateway,
+        ..ProcessConfig::new(node, ports.listen)
+    };
     Process::start(config).await.map_err(|error| failure_of(&error))
 }
 
@@ -127,5 +136,8 @@ async fn serve(process: Process) -> Result<(), Failure> {
     println!("siltstone ready grpc={} http={}{metrics}", process.grpc, process.http);
     // Whoever reads this line over a pipe waits for it.
     std::io::stdout().flush().map_err(|error| Failure::failed(format!("write the ready line: {error}")))?;
+    if std::io::stderr().is_terminal() {
+        eprintln!("the web page is at {}", process.http);
+    }
     until_stopped(process).await
 }

@@ -2,8 +2,9 @@
 //!
 //! What is deliberately not here: the way to the cluster and its state (`siltstone-kubectl`).
 
-use super::{cost, query, tail};
-use crate::args::{Cli, Command, CountArgs, HistogramArgs, PatternsArgs, QueryArgs, SearchArgs, ServerArgs, TailArgs};
+use super::{cost, mcp, query, tail};
+use crate::args::{Cli, Command, CountArgs, CountByArgs, HistogramArgs, PatternsArgs, QueryArgs, SearchArgs, ServerArgs, TailArgs};
+use crate::client::connect;
 use crate::failure::Failure;
 use crate::output::{Screen, printable};
 use clap::builder::Resettable;
@@ -11,7 +12,9 @@ use clap::{Arg, Args, Parser, Subcommand};
 use siltstone_core::{Clock, ErrorKind};
 use siltstone_kubectl::{Forward, KubectlError, Kubernetes, KubernetesArgs, Opened};
 use siltstone_tls::{Authorities, ClientFiles};
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
+use tokio::net::TcpListener;
 
 /// The name under which `kubectl` finds this program, as `kubectl siltstone`.
 const PLUGIN: &str = "kubectl-siltstone";
@@ -31,10 +34,10 @@ enum KubectlCommand {
     /// Finds entries: the newest, or those most like what is asked (near:"…", or a question).
     #[command(mut_args(as_plugin))]
     Search(SearchArgs),
-    /// Counts the entries that match: exact.
+    /// Counts the entries that match, also by the values of a field: exact.
     #[command(mut_args(as_plugin))]
-    Count(CountArgs),
-    /// Shows the patterns that matching entries fall into, with counts, first and last seen.
+    Count(CountByArgs),
+    /// Shows the patterns that matching entries fall into; with --new-since, what changed.
     #[command(mut_args(as_plugin))]
     Patterns(PatternsArgs),
     /// Counts matches by time.
@@ -49,12 +52,29 @@ enum KubectlCommand {
     /// Shows what the cluster has cost, by pool, kind of work, team and namespace.
     #[command(mut_args(as_plugin))]
     Cost(cost::CostArgs),
+    /// Serves the web page on this machine, with your rights, until Ctrl-C.
+    #[command(mut_args(as_plugin))]
+    Web(WebArgs),
+    /// Offers search, counts, patterns and changes to an assistant: the Model Context Protocol on standard input and output.
+    #[command(mut_args(as_plugin))]
+    Mcp(ServerArgs),
+}
+
+#[derive(Args, Debug)]
+struct WebArgs {
+    /// The port on 127.0.0.1; 0 chooses a free one. As with kubectl proxy, whoever is on this machine can use it.
+    #[arg(long, default_value_t = 7080)]
+    port: u16,
+    #[command(flatten)]
+    server: ServerArgs,
 }
 
 /// The kubeconfig says where the server is and who asks, and which namespace is meant where none is given, as everywhere in `kubectl`.
 fn as_plugin(arg: Arg) -> Arg {
     match arg.get_id().as_str() {
-        "namespace" => arg.required(false).help("A namespace to look in. May be repeated. Left out: that of the kubeconfig's context"),
+        "namespace" => arg
+            .required(false)
+            .help("Namespaces to look in: shop, shop,bank or 'team-*'. May be repeated. Left out: that of the kubeconfig's context"),
         "token" => arg.env(Resettable::Reset).help("Ask with this token. Left out: with that of your kubeconfig"),
         "token_file" => arg.env(Resettable::Reset),
         "server" => arg.env(Resettable::Reset).hide(true).default_value(""),
@@ -88,8 +108,8 @@ pub(crate) async fn kubectl(args: KubectlArgs, clock: &dyn Clock, screen: &mut S
             query::search(&args, clock, screen).await
         }
         KubectlCommand::Count(mut args) => {
-            let _open = lead(&kubernetes, &mut args.query).await?;
-            query::count(&args, clock, screen).await
+            let _open = lead(&kubernetes, &mut args.count.query).await?;
+            query::count_by(&args, clock, screen).await
         }
         KubectlCommand::Patterns(mut args) => {
             let _open = lead(&kubernetes, &mut args.query).await?;
@@ -107,11 +127,28 @@ pub(crate) async fn kubectl(args: KubectlArgs, clock: &dyn Clock, screen: &mut S
             let _open = lead_calls(&kubernetes, &mut args.server).await?;
             cost::cost(&args, clock, screen).await
         }
+        KubectlCommand::Web(mut args) => {
+            let _open = lead_calls(&kubernetes, &mut args.server).await?;
+            web(&args, screen).await
+        }
+        KubectlCommand::Mcp(mut server) => {
+            let _open = lead_calls(&kubernetes, &mut server).await?;
+            mcp::mcp(&server).await
+        }
         KubectlCommand::Explain(mut args) => {
             let _open = lead(&kubernetes, &mut args.query).await?;
             query::explain(&args, clock, screen).await
         }
     }
+}
+
+async fn web(args: &WebArgs, screen: &mut Screen) -> Result<(), Failure> {
+    let client = connect(&args.server).await?;
+    let failed = |error| Failure::failed(format!("serve the page on port {}: {error}; choose another with --port", args.port));
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port)).await.map_err(failed)?;
+    screen.line(&format!("http://{}/", listener.local_addr().map_err(failed)?))?;
+    screen.flush()?;
+    siltstone_web::serve_locally(listener, &client).await.map_err(failed)
 }
 
 /// Makes a query go to the cluster, for as long as what is returned lives.
@@ -163,6 +200,6 @@ mod tests {
         let KubectlCommand::Count(count) = Plugin::parse_from(["kubectl", "count", "-n", "shop", "-n", "bank"]).args.command else {
             panic!("it is a count")
         };
-        assert_eq!(count.query.namespace, ["shop", "bank"]);
+        assert_eq!(count.count.query.namespace, ["shop", "bank"]);
     }
 }

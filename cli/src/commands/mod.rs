@@ -10,6 +10,7 @@ pub(crate) mod indexer;
 #[cfg(feature = "kubernetes")]
 pub(crate) mod kubectl;
 pub(crate) mod load;
+pub(crate) mod mcp;
 pub(crate) mod model;
 mod place;
 pub(crate) mod query;
@@ -37,7 +38,7 @@ fn time_of(flag: &str, text: Option<&str>, now_ns: i64) -> Result<Option<i64>, F
 pub(crate) fn spec_of(args: &QueryArgs, clock: &dyn Clock) -> Result<QuerySpec, Failure> {
     let now_ns = clock.now_ns();
     Ok(QuerySpec {
-        namespaces: args.namespace.clone(),
+        namespaces: args.namespace.iter().map(|name| name.trim().to_owned()).collect(),
         query: args.query.clone(),
         start_ns: time_of("--since", args.since.as_deref(), now_ns)?,
         end_ns: time_of("--until", args.until.as_deref(), now_ns)?,

@@ -1,8 +1,8 @@
 //! search, count, patterns, histogram, explain.
 
 use super::context::Surrounded;
-use super::{spec_of, spec_with_vectors};
-use crate::args::{CountArgs, HistogramArgs, OrderArg, Output, PatternsArgs, SearchArgs};
+use super::{spec_of, spec_with_vectors, time_of};
+use crate::args::{CountArgs, CountByArgs, HistogramArgs, OrderArg, Output, PatternsArgs, SearchArgs};
 use crate::client::{Client, connect};
 use crate::failure::Failure;
 use crate::output::table::{Item, Table};
@@ -11,7 +11,8 @@ use crate::similar::similar;
 use siltstone_core::Clock;
 use siltstone_cost::Micros;
 use siltstone_proto::v1::{
-    AnswerInfo, CostEstimate, CountRequest, ExplainRequest, HistogramRequest, Order, PatternsRequest, QuerySpec, SearchRequest, StatusRequest,
+    AnswerInfo, ChangesRequest, CostEstimate, CountByRequest, CountRequest, ExplainRequest, HistogramRequest, Order, PatternsRequest, QuerySpec,
+    SearchRequest, StatusRequest,
 };
 use siltstone_query::ParseOptions;
 
@@ -41,7 +42,7 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
         count => Some(Surrounded::ask(&client, &answer.rows, count, &spec.min_commit).await?),
     };
     let items = surrounded.as_ref().map_or_else(|| answer.rows.iter().map(Item::Row).collect(), Surrounded::items);
-    let mut table = Table::new(screen.look, spec.namespaces.len(), args.rows.fields.clone());
+    let mut table = Table::new(screen.look, args.query.namespace_count(), args.rows.fields.clone());
     // The summary and the next prompt stand on the screen as well.
     let height = screen.look.height.saturating_sub(2);
     output::rows::print(screen, output, &mut table, &items, height)?;
@@ -71,7 +72,28 @@ pub(crate) async fn count(args: &CountArgs, clock: &dyn Clock, screen: &mut Scre
     output::count::print(screen, args.query.output, &answer)
 }
 
+pub(crate) async fn count_by(args: &CountByArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
+    let (Some(field), CountArgs { query, vectors }) = (&args.by, &args.count) else { return count(&args.count, clock, screen).await };
+    let request = CountByRequest { spec: Some(spec_with_vectors(query, vectors, clock)?), field: field.clone(), limit: args.limit, step_ns: None };
+    let client = connect(&query.server).await?;
+    let mut answer = client.search().count_by(request).await?.into_inner();
+    name_similar(&client, query.output, answer.info.as_mut()).await;
+    output::count::print_values(screen, query.output, field, &answer)
+}
+
+async fn changes(args: &PatternsArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
+    let new_since_ns = time_of("--new-since", args.new_since.as_deref(), clock.now_ns())?;
+    let request = ChangesRequest { spec: Some(spec_of(&args.query, clock)?), new_since_ns, limit: args.limit, all_patterns: false };
+    let client = connect(&args.query.server).await?;
+    let mut answer = client.search().changes(request).await?.into_inner();
+    name_similar(&client, args.query.output, answer.info.as_mut()).await;
+    output::changes::print(screen, args.query.output, &answer)
+}
+
 pub(crate) async fn patterns(args: &PatternsArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
+    if args.new_since.is_some() {
+        return changes(args, clock, screen).await;
+    }
     let mut spec = spec_of(&args.query, clock)?;
     if let Some(near) = &args.near {
         spec.query = format!("{} {}", super::near_of(near), spec.query);
@@ -109,10 +131,7 @@ pub(crate) async fn explain(args: &CountArgs, clock: &dyn Clock, screen: &mut Sc
     let mut answer = client.search().explain(request).await?.into_inner();
     name_similar(&client, args.query.output, answer.info.as_mut()).await;
     if args.query.output == Output::Json {
-        let estimate = answer.cost.map(|CostEstimate { cost_micros, cpu_ns, get_requests, entries }| {
-            serde_json::json!({"cost_micros": cost_micros, "cpu_ns": cpu_ns, "get_requests": get_requests, "entries": entries})
-        });
-        return screen.json(&serde_json::json!({"canonical": answer.canonical, "plan": answer.plan, "estimate": estimate}));
+        return screen.json(&siltstone_render::explain_json(&answer));
     }
     screen.line(&format!("understood as  {}", output::printable(answer.canonical.as_bytes())))?;
     screen.line("")?;

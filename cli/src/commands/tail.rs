@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
     let output = args.rows.output(args.query.output)?;
-    let table = Table::new(screen.look, args.query.namespace.len(), args.rows.fields.clone());
+    let table = Table::new(screen.look, args.query.namespace_count(), args.rows.fields.clone());
     let spec = spec_of(&args.query, clock)?;
     let client = connect(&args.query.server).await?;
     let request = TailRequest { spec: Some(spec.clone()), backlog: args.backlog };

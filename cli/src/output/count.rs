@@ -1,23 +1,14 @@
 //! Counts.
 
-use super::{Screen, grouped, remarks};
+use super::{Screen, counted, grouped, printable, remarks, summary};
 use crate::args::Output;
 use crate::failure::Failure;
-use serde_json::json;
-use siltstone_proto::v1::CountResponse;
+use siltstone_proto::v1::{CountByResponse, CountResponse};
+use siltstone_render::{count_json, values_json};
 
 pub(crate) fn print(screen: &mut Screen, output: Output, answer: &CountResponse) -> Result<(), Failure> {
     if output == Output::Json {
-        let by_namespace: serde_json::Map<_, _> = answer.by_namespace.iter().map(|part| (part.namespace.clone(), json!(part.count))).collect();
-        let (view, elapsed_ms, unknown) = answer
-            .info
-            .as_ref()
-            .map_or((String::new(), 0.0, Vec::new()), |info| (info.view.clone(), info.elapsed_ms, info.unknown_namespaces.clone()));
-        let mut object = json!({"count": answer.count, "by_namespace": by_namespace, "view": view, "elapsed_ms": elapsed_ms});
-        if !unknown.is_empty() {
-            object["unknown_namespaces"] = json!(unknown);
-        }
-        return screen.json(&object);
+        return screen.json(&count_json(answer));
     }
     if output == Output::Raw || answer.by_namespace.len() < 2 {
         let text = if output == Output::Raw { answer.count.to_string() } else { grouped(answer.count) };
@@ -34,4 +25,22 @@ pub(crate) fn print(screen: &mut Screen, output: Output, answer: &CountResponse)
         remarks(screen, info);
     }
     Ok(())
+}
+
+/// The most frequent values of a field. A table adds up: it has a line for all other values, and one for entries without any.
+pub(crate) fn print_values(screen: &mut Screen, output: Output, field: &str, answer: &CountByResponse) -> Result<(), Failure> {
+    let mut values = answer.values.iter().map(|value| (value.count, printable(value.value.as_bytes())));
+    match output {
+        Output::Json => return screen.json(&values_json(answer)),
+        Output::Raw => return values.try_for_each(|(count, value)| screen.line(&format!("{count}\t{value}"))),
+        Output::Table => screen.line(&format!("{:>12} {:>7}  {}", "COUNT", "SHARE", field.to_uppercase()))?,
+    }
+    let others = counted(answer.values_total.saturating_sub(answer.values.len() as u64), "other value", "other values");
+    let rest = answer.values.iter().fold(answer.count.saturating_sub(answer.missing), |rest, value| rest.saturating_sub(value.count));
+    let sums = [(rest, screen.paint("2", &format!("({others})"))), (answer.missing, screen.paint("2", "(none)"))];
+    for (count, value) in values.chain(sums).filter(|(count, _)| *count > 0) {
+        screen.line(&format!("{:>12} {:>6.1}%  {value}", grouped(count), 100.0 * count as f64 / answer.count as f64))?;
+    }
+    let what = format!("{} with {}", counted(answer.count, "entry", "entries"), counted(answer.values_total, "value", "values"));
+    summary(screen, &what, answer.info.as_ref())
 }

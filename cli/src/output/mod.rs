@@ -1,5 +1,6 @@
 //! How answers look: tables for people, JSON lines for scripts, raw bodies for pipes.
 
+pub(crate) mod changes;
 pub(crate) mod count;
 mod entry;
 pub(crate) mod histogram;
@@ -9,6 +10,7 @@ pub(crate) mod table;
 mod text;
 
 pub(crate) use entry::unknown_fields;
+pub(crate) use siltstone_render::time_text;
 pub(crate) use text::printable;
 
 use crate::failure::Failure;
@@ -175,12 +177,6 @@ pub(crate) fn grouped(number: u64) -> String {
         text.push(digit);
     }
     text
-}
-
-/// A time as RFC 3339 in UTC: with milliseconds for people, with nanoseconds for scripts.
-pub(crate) fn time_text(time_ns: i64, decimals: i32) -> String {
-    // i64 nanoseconds reach from 1677 to 2262: always inside what a timestamp holds.
-    jiff::Timestamp::from_nanosecond(i128::from(time_ns)).map_or_else(|_| time_ns.to_string(), |time| format!("{time:.*}", decimals as usize))
 }
 
 #[cfg(test)]

@@ -3,39 +3,20 @@
 //! A screen shows of a pattern what it shows of an entry, with its variables: without the time and the level that each has, and without colours. What
 //! is no screen gets it whole.
 
-use super::entry::{said_in, without_head};
 use super::table::{INDENT, WIDE, laid_out, short_time};
 use super::text::{harmless, width_of};
-use super::{Screen, counted, grouped, printable, rows, summary, time_text};
+use super::{Screen, counted, grouped, printable, summary, time_text};
 use crate::args::Output;
 use crate::failure::Failure;
-use serde_json::json;
-use siltstone_core::pattern::{Piece, Split, pieces, split};
 use siltstone_proto::v1::{Pattern, PatternsResponse};
-
-/// What stands for a variable in the text of a pattern.
-const VARIABLE: &str = "<*>";
+use siltstone_render::{VARIABLE, pattern_json, pattern_message};
 
 /// Lines that a pattern has on a screen: at least, so that most are read whole, and at most.
 const LINES: (usize, usize) = (2, 6);
 
 pub(crate) fn print(screen: &mut Screen, output: Output, answer: &PatternsResponse) -> Result<(), Failure> {
     match output {
-        Output::Json => {
-            for pattern in &answer.patterns {
-                screen.json(&json!({
-                    "id": pattern.id,
-                    "pattern": pattern.text,
-                    "count": pattern.count,
-                    "share": pattern.share,
-                    "similarity": pattern.similarity,
-                    "first_seen": time_text(pattern.first_seen_ns, 9),
-                    "last_seen": time_text(pattern.last_seen_ns, 9),
-                    "example": pattern.example.as_ref().map(rows::json_of),
-                }))?;
-            }
-            Ok(())
-        }
+        Output::Json => answer.patterns.iter().try_for_each(|pattern| screen.json(&pattern_json(pattern))),
         Output::Raw => answer.patterns.iter().try_for_each(|pattern| screen.line(&printable(pattern.text.as_bytes()))),
         Output::Table => table(screen, answer),
     }
@@ -76,29 +57,8 @@ fn table(screen: &mut Screen, answer: &PatternsResponse) -> Result<(), Failure> 
 
 /// The lines of a pattern as its entries are shown.
 fn paragraphs(pattern: &Pattern) -> Vec<String> {
-    let text = pattern.example.as_ref().map_or_else(|| pattern.text.clone(), |row| with_variables(without_head(&said_in(&row.body), row)));
+    let text = pattern.example.as_ref().map_or_else(|| pattern.text.clone(), pattern_message);
     text.lines().map(|line| harmless(line.replace('\t', "    ").trim_end()).into_owned()).filter(|line| !line.is_empty()).collect()
-}
-
-/// A text with a mark for each variable; for one of several parts, such as an address, a single one.
-fn with_variables(text: &str) -> String {
-    let mut parts = Split::default();
-    split(text.as_bytes(), &mut parts);
-    let mut marked = Vec::new();
-    for piece in pieces(parts.pattern()) {
-        marked.extend_from_slice(match piece {
-            Piece::Slot => VARIABLE.as_bytes(),
-            Piece::Literal(text) => text,
-        });
-    }
-    let mut marked = String::from_utf8_lossy(&marked).into_owned();
-    for sign in ['.', ':', '-', '/'] {
-        let pair = format!("{VARIABLE}{sign}{VARIABLE}");
-        while marked.contains(&pair) {
-            marked = marked.replace(&pair, VARIABLE);
-        }
-    }
-    marked
 }
 
 #[cfg(test)]

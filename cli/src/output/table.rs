@@ -2,12 +2,12 @@
 //!
 //! A screen is filled: the fewer entries there are, the more lines of each are shown. What is no screen gets each entry whole, on one line.
 
-use super::entry::{fields_of, message_of, without_head, workload};
-use super::rows::severity_of;
+use super::entry::{fields_of, workload};
 use super::text::{broken, cut, cut_within, harmless, padded, width_of};
 use super::{Look, grouped, time_text};
 use siltstone_core::Severity;
 use siltstone_proto::v1::Row;
+use siltstone_render::{message_of, severity_of, without_head};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Columns from which on there is room for whole dates.

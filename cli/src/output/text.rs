@@ -28,26 +28,6 @@ fn is_deceptive(letter: char) -> bool {
         || matches!(letter, '\u{ad}' | '\u{61c}' | '\u{180e}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
 }
 
-/// Text without the codes that colour it (`ESC[31m`). Other escapes stay: what they do to a screen is no decoration.
-/// Source: ECMA-48, "Select Graphic Rendition".
-pub(crate) fn without_colours(text: &str) -> Cow<'_, str> {
-    let mut plain = String::new();
-    let mut rest = text;
-    let mut from = 0;
-    while let Some(at) = rest[from..].find("\x1b[").map(|at| from + at) {
-        let parameters = rest[at + 2..].bytes().take_while(|byte| byte.is_ascii_digit() || matches!(byte, b';' | b':')).count();
-        let end = at + 2 + parameters;
-        if rest.as_bytes().get(end) == Some(&b'm') {
-            plain.push_str(&rest[..at]);
-            rest = &rest[end + 1..];
-            from = 0;
-        } else {
-            from = end;
-        }
-    }
-    if rest.len() == text.len() { Cow::Borrowed(text) } else { Cow::Owned(plain + rest) }
-}
-
 /// How many columns a text takes.
 pub(crate) fn width_of(text: &str) -> usize {
     letters(text).map(|(_, width)| width).sum()
@@ -130,6 +110,7 @@ pub(crate) fn broken(text: &str, width: usize) -> (&str, &str) {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use siltstone_render::without_colours;
 
     #[test]
     fn a_log_line_cannot_drive_the_terminal() {

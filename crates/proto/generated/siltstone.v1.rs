@@ -39,7 +39,7 @@ pub struct Vector {
 /// What was asked about, the same for every kind of query.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct QuerySpec {
-    /// At least one. There is no default and no "all".
+    /// At least one. There is no default. A name with * stands for those that match it and that the caller may read.
     #[prost(string, repeated, tag = "1")]
     pub namespaces: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The query string, as docs/query-language.md describes it. Empty is the same as "\*".
@@ -910,6 +910,9 @@ pub struct SearchRequest {
     /// The `next_page` of the answer before, in a request that is else the same: the answer goes on there.
     #[prost(string, tag = "7")]
     pub page: ::prost::alloc::string::String,
+    /// With `paged`: the limit is that of each page. Pages by time go on to the last match, others to the 10,000th.
+    #[prost(bool, tag = "8")]
+    pub limit_per_page: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Row {
@@ -1122,6 +1125,166 @@ pub struct CostEstimate {
     #[prost(uint64, tag = "4")]
     pub entries: u64,
 }
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CountByRequest {
+    #[prost(message, optional, tag = "1")]
+    pub spec: ::core::option::Option<QuerySpec>,
+    /// namespace, deployment, pod, container, severity, pattern, or the name of an attribute or of a field of the line.
+    #[prost(string, tag = "2")]
+    pub field: ::prost::alloc::string::String,
+    /// Values at most; 0 means 20. The largest is 10,000.
+    #[prost(uint32, tag = "3")]
+    pub limit: u32,
+    /// Counts by time too, in buckets of so many nanoseconds, or longer ones where they would be more than 1,000. 0 lets the server choose.
+    #[prost(int64, optional, tag = "4")]
+    pub step_ns: ::core::option::Option<i64>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ValueCount {
+    #[prost(string, tag = "1")]
+    pub value: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub count: u64,
+    /// Bucket by bucket, where a step was asked for.
+    #[prost(uint64, repeated, tag = "3")]
+    pub series: ::prost::alloc::vec::Vec<u64>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CountByResponse {
+    /// The most frequent first.
+    #[prost(message, repeated, tag = "1")]
+    pub values: ::prost::alloc::vec::Vec<ValueCount>,
+    /// Distinct values, those past the limit included.
+    #[prost(uint64, tag = "2")]
+    pub values_total: u64,
+    /// All matches.
+    #[prost(uint64, tag = "3")]
+    pub count: u64,
+    /// Matches without the field.
+    #[prost(uint64, tag = "4")]
+    pub missing: u64,
+    /// Where the first bucket begins.
+    #[prost(int64, tag = "5")]
+    pub start_ns: i64,
+    #[prost(int64, tag = "6")]
+    pub step_ns: i64,
+    #[prost(message, optional, tag = "7")]
+    pub info: ::core::option::Option<AnswerInfo>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FieldsRequest {
+    /// Its namespaces count; its query and time do not.
+    #[prost(message, optional, tag = "1")]
+    pub spec: ::core::option::Option<QuerySpec>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FieldsResponse {
+    /// Sorted. Some are missing where there are thousands.
+    #[prost(string, repeated, tag = "1")]
+    pub names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(message, optional, tag = "2")]
+    pub info: ::core::option::Option<AnswerInfo>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ChangesRequest {
+    /// Its start is that of the baseline (unset: six windows earlier, an hour at least), its end that of the window.
+    #[prost(message, optional, tag = "1")]
+    pub spec: ::core::option::Option<QuerySpec>,
+    /// Where the baseline ends and the window begins. Unset: an hour before the end.
+    #[prost(int64, optional, tag = "2")]
+    pub new_since_ns: ::core::option::Option<i64>,
+    /// Changes at most; 0 means 20. The largest is 10,000.
+    #[prost(uint32, tag = "3")]
+    pub limit: u32,
+    /// All patterns of the window, changed or not, the most frequent first.
+    #[prost(bool, tag = "4")]
+    pub all_patterns: bool,
+}
+/// Patterns of one deployment and level that differ by names only.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Change {
+    #[prost(enumeration = "ChangeKind", tag = "1")]
+    pub kind: i32,
+    /// How surprising and how severe; only its order means something.
+    #[prost(double, tag = "2")]
+    pub score: f64,
+    /// What the patterns share, with \<\*\> for the rest.
+    #[prost(string, tag = "3")]
+    pub text: ::prost::alloc::string::String,
+    /// How many patterns they are.
+    #[prost(uint64, tag = "4")]
+    pub variants: u64,
+    /// Entries in the window.
+    #[prost(uint64, tag = "5")]
+    pub count: u64,
+    /// Entries in the baseline.
+    #[prost(uint64, tag = "6")]
+    pub baseline_count: u64,
+    /// The rate while it was changed, over that of the baseline. Unset where the baseline has none.
+    #[prost(double, optional, tag = "7")]
+    pub factor: ::core::option::Option<f64>,
+    /// When it changed: the first entry of what is new, the last of what is gone, else to a twelfth of the window.
+    #[prost(int64, tag = "8")]
+    pub at_ns: i64,
+    /// Entries in twelve equal parts of the window.
+    #[prost(uint64, repeated, tag = "9")]
+    pub series: ::prost::alloc::vec::Vec<u64>,
+    /// Finds its entries among the matches of the request. Where variants are many it names their words, and may find others too.
+    #[prost(string, tag = "10")]
+    pub query: ::prost::alloc::string::String,
+    /// It names namespace, deployment and level.
+    #[prost(message, optional, tag = "11")]
+    pub example: ::core::option::Option<Row>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Revision {
+    /// The hash of the pod template; empty if unknown.
+    #[prost(string, tag = "1")]
+    pub template: ::prost::alloc::string::String,
+    /// Empty if unknown.
+    #[prost(string, tag = "2")]
+    pub version: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Rollout {
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub deployment: ::prost::alloc::string::String,
+    /// The first entry of the new revision.
+    #[prost(int64, tag = "3")]
+    pub at_ns: i64,
+    #[prost(message, optional, tag = "4")]
+    pub from: ::core::option::Option<Revision>,
+    #[prost(message, optional, tag = "5")]
+    pub to: ::core::option::Option<Revision>,
+    #[prost(uint32, tag = "6")]
+    pub pods: u32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ChangesResponse {
+    /// The most surprising first.
+    #[prost(message, repeated, tag = "1")]
+    pub changes: ::prost::alloc::vec::Vec<Change>,
+    /// Those past the limit included.
+    #[prost(uint64, tag = "2")]
+    pub changes_total: u64,
+    /// Of the namespaces, whatever the query; oldest first, 100 at most.
+    #[prost(message, repeated, tag = "3")]
+    pub rollouts: ::prost::alloc::vec::Vec<Rollout>,
+    /// What was compared: the baseline until new_since_ns, and the window from then on.
+    #[prost(int64, tag = "4")]
+    pub start_ns: i64,
+    #[prost(int64, tag = "5")]
+    pub new_since_ns: i64,
+    #[prost(int64, tag = "6")]
+    pub end_ns: i64,
+    /// Matches in the window.
+    #[prost(uint64, tag = "7")]
+    pub count: u64,
+    #[prost(message, optional, tag = "8")]
+    pub info: ::core::option::Option<AnswerInfo>,
+}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Order {
@@ -1154,6 +1317,43 @@ impl Order {
             "ORDER_BEST" => Some(Self::Best),
             "ORDER_NEWEST" => Some(Self::Newest),
             "ORDER_OLDEST" => Some(Self::Oldest),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum ChangeKind {
+    /// No change.
+    Unspecified = 0,
+    /// The baseline has none of it.
+    New = 1,
+    Gone = 2,
+    More = 3,
+    Fewer = 4,
+}
+impl ChangeKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "CHANGE_KIND_UNSPECIFIED",
+            Self::New => "CHANGE_KIND_NEW",
+            Self::Gone => "CHANGE_KIND_GONE",
+            Self::More => "CHANGE_KIND_MORE",
+            Self::Fewer => "CHANGE_KIND_FEWER",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "CHANGE_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "CHANGE_KIND_NEW" => Some(Self::New),
+            "CHANGE_KIND_GONE" => Some(Self::Gone),
+            "CHANGE_KIND_MORE" => Some(Self::More),
+            "CHANGE_KIND_FEWER" => Some(Self::Fewer),
             _ => None,
         }
     }
@@ -1415,6 +1615,78 @@ pub mod search_client {
                 .insert(GrpcMethod::new("siltstone.v1.Search", "Explain"));
             self.inner.unary(req, path, codec).await
         }
+        /// The most frequent values of a field among the matches: exact.
+        pub async fn count_by(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CountByRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CountByResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Search/CountBy",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Search", "CountBy"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// The names of tags, attributes and fields of lines.
+        pub async fn fields(
+            &mut self,
+            request: impl tonic::IntoRequest<super::FieldsRequest>,
+        ) -> std::result::Result<tonic::Response<super::FieldsResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Search/Fields",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Search", "Fields"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// What changed: patterns that are new, gone or at another rate, and the rollouts of that time.
+        pub async fn changes(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ChangesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ChangesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Search/Changes",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Search", "Changes"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1486,6 +1758,21 @@ pub mod search_server {
             &self,
             request: tonic::Request<super::ExplainRequest>,
         ) -> std::result::Result<tonic::Response<super::ExplainResponse>, tonic::Status>;
+        /// The most frequent values of a field among the matches: exact.
+        async fn count_by(
+            &self,
+            request: tonic::Request<super::CountByRequest>,
+        ) -> std::result::Result<tonic::Response<super::CountByResponse>, tonic::Status>;
+        /// The names of tags, attributes and fields of lines.
+        async fn fields(
+            &self,
+            request: tonic::Request<super::FieldsRequest>,
+        ) -> std::result::Result<tonic::Response<super::FieldsResponse>, tonic::Status>;
+        /// What changed: patterns that are new, gone or at another rate, and the rollouts of that time.
+        async fn changes(
+            &self,
+            request: tonic::Request<super::ChangesRequest>,
+        ) -> std::result::Result<tonic::Response<super::ChangesResponse>, tonic::Status>;
     }
     /// Questions about entries, each within the namespaces that it names.
     #[derive(Debug)]
@@ -1856,6 +2143,135 @@ pub mod search_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ExplainSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Search/CountBy" => {
+                    #[allow(non_camel_case_types)]
+                    struct CountBySvc<T: Search>(pub Arc<T>);
+                    impl<T: Search> tonic::server::UnaryService<super::CountByRequest>
+                    for CountBySvc<T> {
+                        type Response = super::CountByResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CountByRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Search>::count_by(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CountBySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Search/Fields" => {
+                    #[allow(non_camel_case_types)]
+                    struct FieldsSvc<T: Search>(pub Arc<T>);
+                    impl<T: Search> tonic::server::UnaryService<super::FieldsRequest>
+                    for FieldsSvc<T> {
+                        type Response = super::FieldsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FieldsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Search>::fields(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = FieldsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Search/Changes" => {
+                    #[allow(non_camel_case_types)]
+                    struct ChangesSvc<T: Search>(pub Arc<T>);
+                    impl<T: Search> tonic::server::UnaryService<super::ChangesRequest>
+                    for ChangesSvc<T> {
+                        type Response = super::ChangesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ChangesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Search>::changes(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ChangesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -104,6 +104,12 @@ impl Client {
         Ok(Self { channel: BalancedChannel { single, servers, call_timeout: config.call_timeout }, authorization })
     }
 
+    /// For calls that are passed on as they are.
+    #[must_use]
+    pub fn channel(&self) -> AuthorizedChannel {
+        InterceptedService::new(self.channel.clone(), self.authorization.clone())
+    }
+
     /// Queries.
     #[must_use]
     pub fn search(&self) -> SearchClient<AuthorizedChannel> {

@@ -7,6 +7,7 @@
 
 mod balance;
 mod client;
+mod context;
 mod dial;
 mod error;
 mod greeting;
@@ -14,5 +15,6 @@ mod token;
 
 pub use balance::BalancedChannel;
 pub use client::{Authorization, AuthorizedChannel, Client, ClientConfig};
+pub use context::neighbours;
 pub use error::{CODE_TRAILER, CallError, ClientError, FIELD_TRAILER};
 pub use siltstone_tls::{Authorities, Fault};

@@ -20,11 +20,20 @@ pub(crate) const NAMESPACES_MAX: usize = 1_000;
 #[derive(Debug, thiserror::Error)]
 pub enum AnswerError {
     /// A query must say where it looks.
-    #[error("choose namespaces: a query names at least one (`namespaces`); there is no default and no \"all\"")]
+    #[error("choose namespaces: a query names at least one (`namespaces`); there is no default, and * stands for all that you may read")]
     NoNamespace,
     /// More namespaces than a view is opened for.
     #[error("choose namespaces: a query names at most {NAMESPACES_MAX}")]
     TooManyNamespaces,
+    /// A glob stands for nothing.
+    #[error("choose namespaces: none that you may read matches {glob:?}")]
+    NoMatch {
+        /// What was asked for.
+        glob: String,
+    },
+    /// The window does not follow its baseline.
+    #[error("choose a time: `new_since_ns` must lie after `start_ns`, where the baseline begins, and before `end_ns`")]
+    NewSince,
     /// Not this caller's namespace.
     #[error("read namespace {namespace:?}: {principal} is not allowed to; ask an administrator of that namespace")]
     NotAllowed {
@@ -188,6 +197,8 @@ impl AnswerError {
             Self::NoNamespace => ("no_namespace", &["namespaces"]),
             Self::TooManyNamespaces => ("too_many_namespaces", &["namespaces"]),
             Self::NotAllowed { .. } => ("not_allowed", &["namespaces"]),
+            Self::NoMatch { .. } => ("no_match", &["namespaces"]),
+            Self::NewSince => ("time_range", &["new_since_ns", "start_ns", "end_ns"]),
             Self::Query(_) => ("query", &["query"]),
             Self::Time => ("time_range", &["start_ns", "end_ns"]),
             Self::CommitToken(_) => ("commit_token", &["min_commit"]),

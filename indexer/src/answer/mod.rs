@@ -6,8 +6,11 @@
 //! request.
 
 mod asked;
+mod changes;
 mod error;
+mod fields;
 mod found;
+mod globs;
 mod meaning;
 mod opened;
 mod pages;
@@ -18,9 +21,12 @@ mod service;
 mod status;
 mod tail;
 
+pub use changes::{ChangesAsk, Comparison};
 pub use error::AnswerError;
 pub(crate) use error::NAMESPACES_MAX;
+pub use fields::CountByAsk;
 pub use found::{Answer, AnswerInfo, Explanation, TailFrame};
+pub(crate) use globs::expand_globs;
 pub(crate) use opened::OpenedView;
 pub use pages::{Page, PageAsk, PageToken, PartSize};
 pub use request::{Ask, HistogramAsk, PatternsAsk, SearchAsk, TailAsk, commit_token_of, like_of, model_id_of};

@@ -37,6 +37,8 @@ pub struct PageAsk {
     pub after: Option<PageToken>,
     /// How large it may get.
     pub size: PartSize,
+    /// The limit is that of each page, not of all together.
+    pub is_limit_per_page: bool,
 }
 
 /// A page of rows.

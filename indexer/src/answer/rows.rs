@@ -3,7 +3,7 @@
 
 use super::asked::Asked;
 use super::pages::{Page, PageAsk, PageToken, PartSize};
-use super::request::limit_of;
+use super::request::{LIMIT_MAX, limit_of};
 use super::service::on_query_thread;
 use super::{Answer, AnswerError, AnswerInfo, Answers, SearchAsk};
 use crate::query::{self, EntryVectorRows, FoundRow, Given, Hit, NearRows, Order, QueryError};
@@ -51,18 +51,25 @@ impl Answers {
     /// [`AnswerError`]
     pub async fn search_page(&self, scope: &CallerScope, ask: SearchAsk, page: PageAsk) -> Result<Answer<Page>, AnswerError> {
         self.as_query(async {
-            let rows = self.rows_asked(scope, ask, page.after)?;
+            let mut rows = self.rows_asked(scope, ask, page.after)?;
+            let (given, rows_max) = (page.after.map_or(0, |page| page.given.rows), rows.limit);
+            if page.is_limit_per_page {
+                // Orders by time go on behind the last row; others rank all earlier pages again. One row more tells whether a page follows.
+                let depth_max = if matches!(rows.order, Order::Newest | Order::Oldest) { usize::MAX } else { LIMIT_MAX as usize };
+                rows.limit = (given + rows_max + 1).min(depth_max);
+            }
             let (mut reader, info) = self.find(&rows).await?;
             let (mut found, reader) = on_query_thread(move || Ok((reader.read(page.size)?, reader))).await?;
+            let has_more = !reader.is_at_end() || found.len() > rows_max;
+            found.truncate(rows_max);
             rows.asked.let_out(&mut found, rows.with_entry_vectors)?;
             let last = found
                 .last()
-                .filter(|_| !reader.is_at_end())
+                .filter(|_| has_more)
                 .map(|row| Position { timestamp_ns: row.entry.timestamp_ns.unwrap_or_default(), address: row.address });
             let next = last.map(|last| {
                 self.pages.keep(&reader.view.manifest, self.clock.now_ns());
-                let given = rows.page.map_or(0, |page| page.given.rows) + found.len();
-                PageToken { view: reader.view.token, now_ns: rows.asked.now_ns, given: Given { rows: given, last } }
+                PageToken { view: reader.view.token, now_ns: rows.asked.now_ns, given: Given { rows: given + found.len(), last } }
             });
             Ok(Answer { found: Page { rows: found, next }, info })
         })

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tonic::Code;
 
 /// The methods that are told apart, as their paths end, and how they are called here. All others are `other`.
-const KINDS: [(&str, &str); 14] = [
+const KINDS: [(&str, &str); 16] = [
     ("siltstone.v1.Ingest/Write", "write"),
     ("LogsService/Export", "otlp"),
     ("/v1/logs", "otlp"),
@@ -21,6 +21,8 @@ const KINDS: [(&str, &str); 14] = [
     ("siltstone.v1.Search/Count", "count"),
     ("siltstone.v1.Search/Histogram", "histogram"),
     ("siltstone.v1.Search/Patterns", "patterns"),
+    ("siltstone.v1.Search/CountBy", "count"),
+    ("siltstone.v1.Search/Changes", "patterns"),
     ("siltstone.v1.Search/Tail", "tail"),
     ("siltstone.v1.Search/Explain", "explain"),
 ];

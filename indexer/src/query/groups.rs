@@ -4,10 +4,10 @@ use super::{Hit, QueryError, RowFilter, in_namespace};
 use crate::usage;
 use crate::view::NamespaceView;
 use rustc_hash::FxHashMap;
-use siltstone_core::RowAddress;
 use siltstone_core::pattern::PatternHash;
+use siltstone_core::{RowAddress, Severity};
 use siltstone_query::{Expr, TimeRange};
-use siltstone_segment::{GroupCounts, SelectedRows, Selection, SourcePatterns};
+use siltstone_segment::{Column, GroupCounts, GroupValues, SelectedRows, Selection, SourcePatterns};
 use std::collections::BTreeSet;
 use std::collections::hash_map::Entry;
 
@@ -24,6 +24,30 @@ pub fn count_groups(view: &NamespaceView, expr: &Expr, counts: &mut GroupCounts)
         }
     }
     Ok(())
+}
+
+/// What rows have, and how many of them lie in each part of time.
+type Groups = Vec<(GroupValues, Vec<u64>)>;
+
+/// [`count_groups`] from its beginning to its end; `None` where there are more than `groups_max`.
+pub(super) fn counted_by(
+    view: &NamespaceView,
+    expr: &Expr,
+    columns: Vec<Column>,
+    cuts_ns: Vec<i64>,
+    groups_max: usize,
+) -> Result<Option<Groups>, QueryError> {
+    let cells_max = groups_max * cuts_ns.len().saturating_sub(1);
+    let mut counts = GroupCounts::new(columns, cuts_ns, cells_max);
+    if *expr != Expr::Nothing {
+        count_groups(view, expr, &mut counts)?;
+    }
+    Ok(counts.finish())
+}
+
+/// What a value of [`Column::Severity`] stands for.
+pub(super) fn severity_of(value: Option<&str>) -> Severity {
+    value.and_then(|number| number.parse().ok()).map_or(Severity::UNSPECIFIED, Severity::from_number)
 }
 
 /// Columns of the rows of a namespace that match, source by source; `None` where they are too many. The selection is left with the room that they

@@ -37,10 +37,10 @@ pub struct Histogram {
 pub fn histogram(views: &[NamespaceView], filter: &RowFilter, step_ns: u64) -> Result<Histogram, QueryError> {
     let asked: Vec<_> = views.iter().map(|view| (view, filter.for_namespace(view.name()))).filter(|(_, expr)| *expr != Expr::Nothing).collect();
     let (step_ns, buckets_max) = match step_ns {
-        0 => match time_of(&asked)? {
+        0 => match bounds_of(&asked)? {
             None => return Ok(Histogram::default()),
             // Those of unset clocks besides.
-            Some(span_ns) => (choose_step_ns(span_ns, BUCKETS_DEFAULT), 2 * BUCKETS_DEFAULT),
+            Some((first_ns, last_ns)) => (choose_step_ns(last_ns.abs_diff(first_ns).into(), BUCKETS_DEFAULT), 2 * BUCKETS_DEFAULT),
         },
         step_ns => (step_ns, BUCKETS_MAX),
     };
@@ -55,8 +55,8 @@ pub fn histogram(views: &[NamespaceView], filter: &RowFilter, step_ns: u64) -> R
     Ok(filled(step_ns, &counts, buckets_max))
 }
 
-/// How much time lies between the first match and the last; `None` where nothing matches.
-fn time_of(asked: &[(&NamespaceView, Expr)]) -> Result<Option<u128>, QueryError> {
+/// The times of the first match and of the last; `None` where nothing matches.
+pub(super) fn bounds_of(asked: &[(&NamespaceView, Expr)]) -> Result<Option<(i64, i64)>, QueryError> {
     let first = |order: TimeOrder, range: TimeRange| {
         let mut found = None;
         for (view, expr) in asked {
@@ -72,7 +72,7 @@ fn time_of(asked: &[(&NamespaceView, Expr)]) -> Result<Option<u128>, QueryError>
     if (first_ns..=last_ns).contains(&CLOCKS_SET_NS) {
         first_ns = first(TimeOrder::Oldest, TimeRange { start_ns: CLOCKS_SET_NS, ..TimeRange::ALL })?.unwrap_or(last_ns);
     }
-    Ok(Some(u128::from(last_ns.abs_diff(first_ns))))
+    Ok(Some((first_ns, last_ns)))
 }
 
 /// The buckets with those between them that are empty, where all of them are few enough.

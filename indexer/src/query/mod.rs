@@ -2,7 +2,9 @@
 //!
 //! Synchronous: it runs on query threads, where fetchers may block. What is deliberately not here: opening a view, transport, parsing.
 
+mod changes;
 mod count;
+mod count_by;
 mod entry_vectors;
 mod explain;
 mod fields;
@@ -12,10 +14,13 @@ mod near;
 mod nearest;
 mod patterns;
 mod prefetch;
+mod rollouts;
 mod search;
 mod step;
 
+pub use changes::{Changes, FoundChange, changes};
 pub use count::{Counts, count};
+pub use count_by::{ValueCount, ValueCounts, count_by};
 pub use entry_vectors::{EntryVectorAsk, EntryVectorRows, Like, Way, count_entry_vectors, explain_entry_vectors, search_entry_vectors};
 pub use explain::explain;
 pub use fields::{field_names, has_field, meant_instead, missing_part};
@@ -25,6 +30,7 @@ pub use near::{Near, NearRows, Ranks, search_near};
 pub use nearest::nearest_patterns;
 pub use patterns::{FoundPattern, Patterns, patterns};
 pub use prefetch::prefetch;
+pub use rollouts::{FoundRollout, Rollouts, rollouts};
 pub use search::{FoundRow, Given, Hit, Order, find, load_entry_vectors, rows_of, search};
 pub use step::choose_step_ns;
 
@@ -53,6 +59,14 @@ pub enum QueryError {
         /// Why.
         reason: String,
     },
+    /// Exact counts would take too much memory.
+    #[error("count the {what}: there are more than {most}; narrow the query or its time")]
+    TooManyGroups {
+        /// What was counted.
+        what: String,
+        /// The limit.
+        most: usize,
+    },
     /// Rows could not be had.
     #[error(transparent)]
     View(#[from] ViewError),
@@ -71,7 +85,7 @@ impl QueryError {
         match self {
             Self::Source { source, .. } => source.kind(),
             Self::View(error) => error.kind(),
-            Self::EntryVectors { .. } => ErrorKind::InvalidInput,
+            Self::EntryVectors { .. } | Self::TooManyGroups { .. } => ErrorKind::InvalidInput,
         }
     }
 }

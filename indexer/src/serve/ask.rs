@@ -40,9 +40,9 @@ pub(super) const STREAM_PART: PartSize = PartSize { bytes_max: 256 << 10, bytes_
 /// The page that a request wants; `None` where it wants everything at once.
 pub(super) fn page_ask_of(message: &SearchRequest) -> Result<Option<PageAsk>, AnswerError> {
     if message.page.is_empty() {
-        return Ok(message.paged.then_some(PageAsk { after: None, size: PAGE }));
+        return Ok(message.paged.then_some(PageAsk { after: None, size: PAGE, is_limit_per_page: message.limit_per_page }));
     }
-    Ok(Some(PageAsk { after: Some(message.page.parse()?), size: PAGE }))
+    Ok(Some(PageAsk { after: Some(message.page.parse()?), size: PAGE, is_limit_per_page: message.limit_per_page }))
 }
 
 fn entry_vector_ask_of(query: VectorQuery) -> Result<EntryVectorAsk, AnswerError> {

@@ -1,8 +1,9 @@
 //! Between the wire's messages and the domain's types.
 
-use crate::answer::{AnswerInfo, TailFrame};
-use crate::query::{FoundPattern, FoundRow, Ranks};
+use crate::answer::{Answer, AnswerInfo, Comparison, TailFrame};
+use crate::query::{FoundChange, FoundPattern, FoundRollout, FoundRow, Ranks, ValueCount, ValueCounts};
 use crate::view::Searched;
+use siltstone_changes::{BASELINE_PARTS, ChangeKind, Revision};
 use siltstone_core::pattern::{Piece, pieces};
 use siltstone_core::{Entry, EntryVector, Severity, Value};
 use siltstone_proto::v1;
@@ -100,6 +101,57 @@ pub(super) fn wire_pattern(found: FoundPattern, total: u64) -> v1::Pattern {
         example: Some(wire_row(example)),
         similarity: similarity.map(f64::from),
     }
+}
+
+pub(super) fn wire_values(answer: Answer<ValueCounts>) -> v1::CountByResponse {
+    let ValueCounts { values, values_total, rows_total, missing, start_ns, step_ns } = answer.found;
+    let values = values.into_iter().map(|ValueCount { value, count, series }| v1::ValueCount { value: value.to_string(), count, series }).collect();
+    v1::CountByResponse { values, values_total, count: rows_total, missing, start_ns, step_ns, info: Some(wire_info(answer.info)) }
+}
+
+pub(super) fn wire_changes(answer: Answer<Comparison>) -> v1::ChangesResponse {
+    let Comparison { periods, changes, rollouts } = answer.found;
+    v1::ChangesResponse {
+        changes: changes.changes.into_iter().map(wire_change).collect(),
+        changes_total: changes.changes_total,
+        rollouts: rollouts.rollouts.into_iter().map(wire_rollout).collect(),
+        start_ns: periods.baseline_ns,
+        new_since_ns: periods.start_ns,
+        end_ns: periods.end_ns,
+        count: changes.rows_total,
+        info: Some(wire_info(answer.info)),
+    }
+}
+
+fn wire_change(found: FoundChange) -> v1::Change {
+    let FoundChange { verdict, template, variants, series, at_ns, query, example } = found;
+    let kind = match verdict.kind {
+        ChangeKind::Steady => v1::ChangeKind::Unspecified,
+        ChangeKind::New => v1::ChangeKind::New,
+        ChangeKind::Gone => v1::ChangeKind::Gone,
+        ChangeKind::More => v1::ChangeKind::More,
+        ChangeKind::Fewer => v1::ChangeKind::Fewer,
+    };
+    let (baseline, window) = series.split_at(BASELINE_PARTS);
+    v1::Change {
+        kind: kind.into(),
+        score: verdict.score,
+        text: pattern_text(&template.0),
+        variants: variants as u64,
+        count: window.iter().sum(),
+        baseline_count: baseline.iter().sum(),
+        factor: verdict.factor,
+        at_ns,
+        series: window.to_vec(),
+        query,
+        example: Some(wire_row(example)),
+    }
+}
+
+fn wire_rollout(found: FoundRollout) -> v1::Rollout {
+    let FoundRollout { namespace, deployment, at_ns, rollout } = found;
+    let [from, to] = [rollout.from, rollout.to].map(|Revision { template, version }| Some(v1::Revision { template, version }));
+    v1::Rollout { namespace, deployment, at_ns, from, to, pods: rollout.pods.len() as u32 }
 }
 
 pub(super) fn wire_frame(frame: TailFrame) -> v1::TailResponse {

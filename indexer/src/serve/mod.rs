@@ -71,6 +71,9 @@ const HTTP2_PREFACE_BYTES: usize = 24;
 /// A connection that has not said so much by then is closed.
 const HELLO_WAIT: Duration = Duration::from_secs(30);
 
+/// Makes further HTTP routes that call the gRPC services, which it is given. So their callers have the same rights, limits and metrics.
+pub type Gateway = fn(Router) -> Router;
+
 /// What is served, and to whom.
 pub struct ServeConfig {
     /// Where gRPC listens.
@@ -85,6 +88,8 @@ pub struct ServeConfig {
     pub mapping: OtlpMapping,
     /// Connections at once, of both listeners together.
     pub connections_max: usize,
+    /// What else the HTTP listener serves.
+    pub gateway: Option<Gateway>,
 }
 
 /// Why serving ended, or did not begin.
@@ -140,7 +145,7 @@ pub fn serve(
 }
 
 async fn serve_here(config: ServeConfig, startup: Startup, clock: Arc<dyn Clock>, mut stop: watch::Receiver<bool>) -> Result<(), ServeError> {
-    let ServeConfig { grpc, http, tls, authenticator, mapping, connections_max } = config;
+    let ServeConfig { grpc, http, tls, authenticator, mapping, connections_max, gateway } = config;
     let (health, health_service) = tonic_health::server::health_reporter();
     health::begin(&health).await;
     let reflection = || {
@@ -170,8 +175,10 @@ async fn serve_here(config: ServeConfig, startup: Startup, clock: Arc<dyn Clock>
         let indexer = startup.indexer().await;
         let (grpc, http) = services(&indexer, &authenticator, tls, mapping, clock, told);
         let meter = Meter::new(indexer.counters().clone(), indexer.requests().bytes_max);
-        late_grpc.open(grpc.prepare().into_axum_router().layer(from_fn_with_state(meter.clone(), measure)));
-        late_http.open(http.layer(from_fn_with_state(meter, measure)));
+        let grpc = grpc.prepare().into_axum_router().layer(from_fn_with_state(meter.clone(), measure));
+        let gateway = gateway.map(|gateway| gateway(grpc.clone())).unwrap_or_default();
+        late_grpc.open(grpc);
+        late_http.open(http.layer(from_fn_with_state(meter, measure)).merge(gateway));
         let (roles, ingest) = (indexer.roles(), indexer.ingest().ok().cloned());
         drop(indexer);
         health::open(&health, roles).await;

@@ -2,11 +2,11 @@
 
 use super::ask::{STREAM_PART, ask_of, page_ask_of, search_ask_of};
 use super::caller::{identify, status_of_auth};
-use super::convert::{wire_frame, wire_info, wire_pattern, wire_row};
+use super::convert::{wire_changes, wire_frame, wire_info, wire_pattern, wire_row, wire_values};
 use super::revoked::while_allowed;
 use super::status::status_of_answer;
 use super::stopped;
-use crate::answer::{Answer, AnswerError, Answers, Ask, HistogramAsk, NAMESPACES_MAX, Page, PatternsAsk, TailAsk};
+use crate::answer::{Answer, AnswerError, Answers, Ask, ChangesAsk, CountByAsk, HistogramAsk, Page, PatternsAsk, TailAsk, expand_globs};
 use crate::costs::CostEstimate;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -42,10 +42,10 @@ impl SearchService {
     {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let mut message = request.into_inner();
-        let spec = spec_of(&mut message).ok_or_else(|| Status::invalid_argument("ask a query: the request has no spec"))?;
-        // With more of them it is refused anyway.
-        let names = spec.namespaces.iter().take(NAMESPACES_MAX).cloned().collect();
+        let mut spec = spec_of(&mut message).ok_or_else(|| Status::invalid_argument("ask a query: the request has no spec"))?;
+        let names = self.answers.candidates(&spec.namespaces);
         let scope = caller.scope(Right::Read, Asked::Namespaces(&names)).await.map_err(status_of_auth)?;
+        spec.namespaces = expand_globs(spec.namespaces, &names, &scope).map_err(status_of_answer)?;
         // Whoever may not read there is told that, whatever else is wrong.
         let denied = scope.check_read(spec.namespaces.iter().map(String::as_str)).err();
         let ask = ask_of(spec).map_err(|wrong| status_of_answer(denied.map_or(wrong, AnswerError::from)))?;
@@ -131,6 +131,24 @@ impl search_server::Search for SearchService {
             count,
             info: Some(wire_info(info)),
         }))
+    }
+
+    async fn count_by(&self, request: Request<v1::CountByRequest>) -> Result<Response<v1::CountByResponse>, Status> {
+        let (scope, ask, v1::CountByRequest { field, limit, step_ns, .. }) = self.open(request, |message| message.spec.take()).await?;
+        let answer = self.answers.count_by(&scope, CountByAsk { ask, field, limit, step_ns }).await.map_err(status_of_answer)?;
+        Ok(Response::new(wire_values(answer)))
+    }
+
+    async fn fields(&self, request: Request<v1::FieldsRequest>) -> Result<Response<v1::FieldsResponse>, Status> {
+        let (scope, ask, _) = self.open(request, |message| message.spec.take()).await?;
+        let Answer { found, info } = self.answers.fields(&scope, ask).await.map_err(status_of_answer)?;
+        Ok(Response::new(v1::FieldsResponse { names: found.into_iter().collect(), info: Some(wire_info(info)) }))
+    }
+
+    async fn changes(&self, request: Request<v1::ChangesRequest>) -> Result<Response<v1::ChangesResponse>, Status> {
+        let (scope, ask, v1::ChangesRequest { new_since_ns, limit, all_patterns, .. }) = self.open(request, |message| message.spec.take()).await?;
+        let answer = self.answers.changes(&scope, ChangesAsk { ask, new_since_ns, limit, all_patterns }).await.map_err(status_of_answer)?;
+        Ok(Response::new(wire_changes(answer)))
     }
 
     type TailStream = Pin<Box<dyn Stream<Item = Result<TailResponse, Status>> + Send>>;

@@ -19,8 +19,9 @@ const CLIENTS: [&str; 5] =
     ["siltstone-access", "siltstone-client", "siltstone-metadata-admin", "siltstone-metadata-client", "siltstone-metadata-publish"];
 
 /// Crates that are pure or block: what calls them chooses the threads.
-const SYNC_CRATES: [&str; 14] = [
+const SYNC_CRATES: [&str; 15] = [
     "siltstone-budget",
+    "siltstone-changes",
     "siltstone-core",
     "siltstone-cost",
     "siltstone-disk",

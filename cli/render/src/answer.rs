@@ -1,0 +1,114 @@
+//! Counts, patterns and changes as JSON.
+
+use crate::{change_message, row_json, severity_of, time_text};
+use serde_json::{Map, Value, json};
+use siltstone_proto::v1::{
+    Change, ChangeKind, ChangesResponse, CostEstimate, CountByResponse, CountResponse, ExplainResponse, Pattern, Revision, Rollout,
+};
+
+/// A count.
+#[must_use]
+pub fn count_json(answer: &CountResponse) -> Value {
+    let by_namespace: Map<_, _> = answer.by_namespace.iter().map(|part| (part.namespace.clone(), json!(part.count))).collect();
+    let info = answer.info.clone().unwrap_or_default();
+    let mut object = json!({"count": answer.count, "by_namespace": by_namespace, "view": info.view, "elapsed_ms": info.elapsed_ms});
+    if !info.unknown_namespaces.is_empty() {
+        object["unknown_namespaces"] = json!(info.unknown_namespaces);
+    }
+    object
+}
+
+/// Counts by the values of a field.
+#[must_use]
+pub fn values_json(answer: &CountByResponse) -> Value {
+    let values: Value = answer.values.iter().map(|value| json!({"value": value.value, "count": value.count})).collect();
+    json!({"count": answer.count, "missing": answer.missing, "values_total": answer.values_total, "values": values})
+}
+
+/// A pattern.
+#[must_use]
+pub fn pattern_json(pattern: &Pattern) -> Value {
+    json!({
+        "id": pattern.id,
+        "pattern": pattern.text,
+        "count": pattern.count,
+        "share": pattern.share,
+        "similarity": pattern.similarity,
+        "first_seen": time_text(pattern.first_seen_ns, 9),
+        "last_seen": time_text(pattern.last_seen_ns, 9),
+        "example": pattern.example.as_ref().map(row_json),
+    })
+}
+
+/// How a query is understood and would be answered.
+#[must_use]
+pub fn explain_json(answer: &ExplainResponse) -> Value {
+    let estimate = answer.cost.map(|CostEstimate { cost_micros, cpu_ns, get_requests, entries }| {
+        json!({"cost_micros": cost_micros, "cpu_ns": cpu_ns, "get_requests": get_requests, "entries": entries})
+    });
+    json!({"canonical": answer.canonical, "plan": answer.plan, "estimate": estimate})
+}
+
+/// What changed.
+#[must_use]
+pub fn changes_json(answer: &ChangesResponse) -> Value {
+    json!({
+        "since": time_text(answer.start_ns, 9),
+        "new_since": time_text(answer.new_since_ns, 9),
+        "until": time_text(answer.end_ns, 9),
+        "count": answer.count,
+        "changes_total": answer.changes_total,
+        "changes": answer.changes.iter().map(change_json).collect::<Value>(),
+        "rollouts": answer.rollouts.iter().map(rollout_json).collect::<Value>(),
+    })
+}
+
+/// A kind of change as a word.
+#[must_use]
+pub const fn kind_name(kind: ChangeKind) -> &'static str {
+    match kind {
+        ChangeKind::Unspecified => "steady",
+        ChangeKind::New => "new",
+        ChangeKind::Gone => "gone",
+        ChangeKind::More => "more",
+        ChangeKind::Fewer => "fewer",
+    }
+}
+
+fn change_json(change: &Change) -> Value {
+    let (example, rounded) = (change.example.as_ref(), |number: f64| (number * 100.0).round() / 100.0);
+    json!({
+        "change": kind_name(change.kind()),
+        "score": rounded(change.score),
+        "namespace": example.map(|row| &row.namespace),
+        "deployment": example.map(|row| &row.deployment),
+        "severity": example.map(|row| severity_of(row).name()),
+        "pattern": change.text,
+        "message": change_message(change),
+        "variants": change.variants,
+        "count": change.count,
+        "baseline_count": change.baseline_count,
+        "factor": change.factor.map(rounded),
+        "at": time_text(change.at_ns, 9),
+        "series": change.series,
+        "query": change.query,
+        "example": example.map(row_json),
+    })
+}
+
+fn rollout_json(rollout: &Rollout) -> Value {
+    let Rollout { namespace, deployment, at_ns, from, to, pods } = rollout;
+    let [from, to] = [from, to].map(|side| side.as_ref().map(|revision| json!({"template": revision.template, "version": revision.version})));
+    let (at, message) = (time_text(*at_ns, 9), rollout_text(rollout));
+    json!({"namespace": namespace, "deployment": deployment, "at": at, "from": from, "to": to, "pods": pods, "message": message})
+}
+
+/// From what to what: versions where they differ, else pod templates.
+#[must_use]
+pub fn rollout_text(rollout: &Rollout) -> String {
+    let [from, to]: [Revision; 2] = [&rollout.from, &rollout.to].map(|side| side.clone().unwrap_or_default());
+    if from.version == to.version || from.version.is_empty() || to.version.is_empty() {
+        return format!("pod template {} → {}", from.template, to.template);
+    }
+    format!("version {} → {}", from.version, to.version)
+}

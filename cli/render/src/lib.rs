@@ -1,0 +1,13 @@
+//! What people and scripts read of an answer. The command line and the HTTP API share it, so both say the same.
+//!
+//! What is deliberately not here: screens, colours, and calls.
+
+mod answer;
+mod message;
+mod pattern;
+mod row;
+
+pub use answer::{changes_json, count_json, explain_json, kind_name, pattern_json, rollout_text, values_json};
+pub use message::{message_of, quoted, without_colours, without_head};
+pub use pattern::{VARIABLE, change_message, pattern_message};
+pub use row::{row_json, severity_of, time_text};

@@ -1,0 +1,65 @@
+//! A pattern as its entries are shown: the message of an example, with a mark for each variable.
+
+use crate::message::{said_in, without_head};
+use siltstone_core::pattern::{Piece, Split, pieces, split};
+use siltstone_proto::v1::{Change, Row};
+use std::collections::BTreeSet;
+
+/// What stands for a variable in the text of a pattern.
+pub const VARIABLE: &str = "<*>";
+
+/// The pattern of an entry.
+#[must_use]
+pub fn pattern_message(row: &Row) -> String {
+    let mut parts = Split::default();
+    split(without_head(&said_in(&row.body), row).as_bytes(), &mut parts);
+    let mut marked = Vec::new();
+    for piece in pieces(parts.pattern()) {
+        marked.extend_from_slice(match piece {
+            Piece::Slot => VARIABLE.as_bytes(),
+            Piece::Literal(text) => text,
+        });
+    }
+    joined(String::from_utf8_lossy(&marked).into_owned(), ".:-/")
+}
+
+/// The pattern of a change: words of the example that its variants do not share are variables too.
+#[must_use]
+pub fn change_message(change: &Change) -> String {
+    let message = change.example.as_ref().map_or_else(|| change.text.clone(), pattern_message);
+    if change.variants < 2 {
+        return message;
+    }
+    let is_sign = |letter: char| !letter.is_alphabetic();
+    // The message of a JSON line has lost its escapes.
+    let unescaped = change.text.replace("\\n", " ").replace("\\t", " ");
+    let shared: BTreeSet<&str> = change.text.split(is_sign).chain(unescaped.split(is_sign)).chain([""]).collect();
+    let parts = message.split_inclusive(is_sign).flat_map(|part| {
+        let (word, sign) = part.split_at(part.trim_end_matches(is_sign).len());
+        [if shared.contains(word) { word } else { VARIABLE }, sign]
+    });
+    joined(parts.collect(), "_'.@-:/")
+}
+
+/// One mark for a variable of several parts, such as an address.
+fn joined(mut text: String, signs: &str) -> String {
+    for sign in signs.chars() {
+        let pair = format!("{VARIABLE}{sign}{VARIABLE}");
+        while text.contains(&pair) {
+            text = text.replace(&pair, VARIABLE);
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_name_in_an_example_is_not_shown_as_part_of_the_pattern() {
+        let example = Some(Row { body: br#"{"msg":"no mail for ada.king@example.com\nafter 3 tries"}"#.to_vec(), ..Row::default() });
+        let change = Change { text: r#"{"msg":"no mail for <*>\nafter <*> tries"}"#.to_owned(), variants: 2, example, ..Change::default() };
+        assert_eq!(change_message(&change), "no mail for <*>\nafter <*> tries");
+    }
+}

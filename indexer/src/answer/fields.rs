@@ -1,0 +1,67 @@
+//! The fields that entries have, and their most frequent values.
+
+use super::request::limit_of;
+use super::{Answer, AnswerError, Answers, Ask};
+use crate::query::{self, ValueCounts};
+use siltstone_core::CallerScope;
+use siltstone_query::similar_name;
+use std::collections::BTreeSet;
+
+/// What can be counted by in every namespace.
+const TAGS: [&str; 5] = ["container", "deployment", "namespace", "pod", "severity"];
+
+/// Rows by the values of a field.
+#[derive(Clone, PartialEq, Debug)]
+pub struct CountByAsk {
+    /// Which.
+    pub ask: Ask,
+    /// A tag, an attribute or a field of the line.
+    pub field: String,
+    /// Values at most; 0 for 20.
+    pub limit: u32,
+    /// By time too; 0 lets the service choose.
+    pub step_ns: Option<i64>,
+}
+
+impl Answers {
+    /// The most frequent values of a field. With the rows that lack it, all values add up to the count (CT-1).
+    ///
+    /// # Errors
+    /// [`AnswerError`]
+    pub async fn count_by(&self, scope: &CallerScope, ask: CountByAsk) -> Result<Answer<ValueCounts>, AnswerError> {
+        self.as_query(async {
+            let CountByAsk { ask, field, limit, step_ns } = ask;
+            let asked = self.asked(scope, ask, false)?;
+            asked.refuse_near("count by a field")?;
+            asked.refuse_entry_vectors("count by a field")?;
+            let (limit, step_ns) = (limit_of(limit)?, step_ns.map(u64::try_from).transpose().map_err(|_| AnswerError::Step)?);
+            let count = move |views: &[_], filter: &_| {
+                let found = query::count_by(views, filter, &field, step_ns, limit)?;
+                if found.values_total > 0 || found.rows_total == 0 {
+                    return Ok((found, None));
+                }
+                let names = query::field_names(views)?;
+                let meant = similar_name(&field, names.iter().map(String::as_str).chain(TAGS)).filter(|meant| *meant != field);
+                let meant = meant.map(|name| format!(": did you mean {name}?")).unwrap_or_default();
+                Ok((found, Some(format!("no matching entry has the field {field:?}{meant}"))))
+            };
+            let (Answer { found: (found, hint), mut info }, _) = self.ask(&asked, count, |(found, _)| found.rows_total == 0).await?;
+            info.hints.extend(hint);
+            Ok(Answer { found, info })
+        })
+        .await
+    }
+
+    /// The names of tags, attributes and fields of lines.
+    ///
+    /// # Errors
+    /// [`AnswerError`]
+    pub async fn fields(&self, scope: &CallerScope, ask: Ask) -> Result<Answer<BTreeSet<String>>, AnswerError> {
+        self.as_query(async {
+            let (mut answer, _) = self.ask(&self.asked(scope, ask, false)?, |views, _| query::field_names(views), |_| false).await?;
+            answer.found.extend(TAGS.map(str::to_owned));
+            Ok(answer)
+        })
+        .await
+    }
+}

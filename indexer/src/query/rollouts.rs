@@ -1,0 +1,80 @@
+//! Rollouts in a window of time: counts rows by pod and version, and looks up when each new revision wrote first.
+
+use super::QueryError;
+use super::changes::{having, series_by};
+use super::search::first_in;
+use crate::view::NamespaceView;
+use siltstone_changes::{Periods, PodSeries, Rollout, VERSION_ATTRIBUTES};
+use siltstone_query::{Expr, Field, TimeRange};
+use siltstone_segment::{Column, TimeOrder};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Each takes a search of its own.
+const ROLLOUTS_MAX: usize = 100;
+
+/// A rollout with its place and time.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FoundRollout {
+    /// Where.
+    pub namespace: String,
+    /// Of what.
+    pub deployment: String,
+    /// The first entry of the new revision.
+    pub at_ns: i64,
+    /// From what to what.
+    pub rollout: Rollout,
+}
+
+/// The rollouts of a window.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Rollouts {
+    /// Oldest first.
+    pub rollouts: Vec<FoundRollout>,
+    /// There were too many rollouts or pods to look at all.
+    pub is_partial: bool,
+}
+
+/// Finds the rollouts of all deployments: the one that causes trouble may log none.
+///
+/// # Errors
+/// [`QueryError`]
+pub fn rollouts(views: &[NamespaceView], periods: &Periods) -> Result<Rollouts, QueryError> {
+    let mut found = Rollouts::default();
+    for view in views.iter().filter(|_| periods.has_baseline()) {
+        let columns = [Column::Deployment, Column::Pod].into_iter().chain(VERSION_ATTRIBUTES.map(|name| Column::Attribute(name.to_owned())));
+        let counted = series_by(view, &Expr::All, columns.collect(), periods)?;
+        found.is_partial |= counted.is_none();
+        let mut workloads: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (values, series) in counted.into_iter().flatten() {
+            // Without a deployment, pods of different workloads would pass for revisions of one.
+            let [Some(deployment), pod, versions @ ..] = values.as_slice() else { continue };
+            let text = |value: Option<&Arc<str>>| value.map(ToString::to_string).unwrap_or_default();
+            let pod = PodSeries { pod: text(pod.as_ref()), version: text(versions.iter().flatten().next()), series };
+            workloads.entry(deployment.to_string()).or_default().push(pod);
+        }
+        for (deployment, pods) in workloads {
+            for rollout in siltstone_changes::rollouts(&pods) {
+                if found.rollouts.len() == ROLLOUTS_MAX {
+                    found.is_partial = true;
+                    break;
+                }
+                let at_ns = first_ns(view, &deployment, &rollout, periods)?;
+                found.rollouts.push(FoundRollout { namespace: view.name().to_owned(), deployment: deployment.clone(), at_ns, rollout });
+            }
+        }
+    }
+    found.rollouts.sort_by_key(|rollout| rollout.at_ns);
+    Ok(found)
+}
+
+fn first_ns(view: &NamespaceView, deployment: &str, rollout: &Rollout, periods: &Periods) -> Result<i64, QueryError> {
+    let revision = if rollout.to.template.is_empty() {
+        VERSION_ATTRIBUTES.map(|name| having(Field::Attribute(name.to_owned()), Some(&rollout.to.version))).into()
+    } else {
+        rollout.pods.iter().map(|pod| having(Field::Pod, Some(pod))).collect()
+    };
+    let window = Expr::Time(TimeRange { start_ns: periods.start_ns, end_ns: periods.end_ns });
+    let expr = Expr::And(vec![window, having(Field::Deployment, Some(deployment)), Expr::Or(revision)]).simplify();
+    Ok(first_in(view, &expr, TimeOrder::Oldest, 1, None)?.first().map_or(periods.start_ns, |row| row.position.timestamp_ns))
+}

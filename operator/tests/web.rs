@@ -1,0 +1,44 @@
+//! `kubectl siltstone web`: the page and its API on this machine, with the rights that Kubernetes gives.
+
+use crate::failure::{Context, Result, ensure};
+use crate::images::program;
+use crate::nodes::Nodes;
+use crate::wait::{LONG, until};
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::process::{Child, Stdio};
+
+/// `reader` is the token of somebody who may read `shop` alone.
+///
+/// # Errors
+/// When the page is not served, or shows more or less than that.
+pub(crate) async fn check(nodes: &Nodes, reader: &str) -> Result<()> {
+    until("the web page is served", LONG, async || {
+        let mut command = nodes.command(&program()?.to_string_lossy(), &["kubectl", "web", "--port", "0", "--token", reader]);
+        let mut child = command.stdout(Stdio::piped()).spawn()?;
+        let outcome = visit(&mut child);
+        child.kill()?;
+        child.wait()?;
+        outcome.map(Some)
+    })
+    .await
+}
+
+fn visit(child: &mut Child) -> Result<()> {
+    let mut url = String::new();
+    BufReader::new(child.stdout.as_mut().context("it has no output")?).read_line(&mut url)?;
+    let address = url.trim().trim_start_matches("http://").trim_end_matches('/');
+    for (path, expected) in [
+        ("/", "<title>Siltstone"),
+        ("/api/v1/changes?namespace=*&all=true", "order <*> was paid"),
+        ("/api/v1/count?namespace=*&by=namespace", "\"values_total\":1"),
+        ("/api/v1/search?namespace=elsewhere", "403 Forbidden"),
+    ] {
+        let (mut stream, mut answer) = (TcpStream::connect(address)?, String::new());
+        stream.set_read_timeout(Some(LONG))?;
+        write!(stream, "GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n")?;
+        stream.read_to_string(&mut answer)?;
+        ensure!(answer.contains(expected), "{path} answers {answer}");
+    }
+    Ok(())
+}

@@ -1,0 +1,70 @@
+// Calls to api/v1, with the token of this tab. Addresses are relative, so a proxy may put the page under any path.
+
+/**
+ * @typedef {{elapsed_ms: number, view_age_ms: number, hints: string[], degraded: string[]}} Info
+ * @typedef {{address: string, namespace: string, deployment?: string, pod?: string, container?: string, timestamp: string, severity: string,
+ *   body: string, message: string, pattern_count?: number, attributes?: Record<string, unknown>, fields: Record<string, string>}} Row
+ * @typedef {{change: string, namespace: string, deployment: string, severity: string, message: string, variants: number, count: number,
+ *   factor: number | null, at: string, series: number[], query: string}} Change
+ * @typedef {{namespace: string, deployment: string, at: string, message: string}} Rollout
+ * @typedef {{count: number, start: string | null, step_s: number, series: Record<string, number[]>}} Histogram
+ * @typedef {{
+ *   search: {rows: Row[], next_page: string | null, info: Info},
+ *   changes: {changes: Change[], changes_total: number, rollouts: Rollout[], since: string, new_since: string, until: string, info: Info},
+ *   histogram: Histogram,
+ *   count: {values: {value: string, count: number}[]},
+ *   context: {before: Row[], after: Row[]},
+ *   fields: {fields: string[]},
+ *   namespaces: {namespaces: {name: string, entries: number}[]},
+ * }} Answers
+ * @typedef {Record<string, string | number | boolean | undefined>} Params
+ */
+
+export const TOKEN_KEY = "siltstone-token";
+
+export class ApiError extends Error {
+  /** @param {string} message @param {number} status 0 where no answer came */
+  constructor(message, status) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** @type {(endpoint: string, params: Params, signal?: AbortSignal) => Promise<Response>} */
+async function send(endpoint, params, signal) {
+  const token = sessionStorage.getItem(TOKEN_KEY);
+  const headers = { "content-type": "application/json", ...(token && { authorization: `Bearer ${token}` }) };
+  const response = await fetch(`api/v1/${endpoint}`, { method: "POST", body: JSON.stringify(params), headers, signal }).catch(() => {
+    signal?.throwIfAborted();
+    throw new ApiError("The server can't be reached.", 0);
+  });
+  if (response.ok) return response;
+  const body = await response.json().catch(() => ({}));
+  throw new ApiError(body.error ?? body.message ?? `The server answered ${response.status} ${response.statusText}.`, response.status);
+}
+
+/** @type {<E extends keyof Answers>(endpoint: E, params: Params, signal?: AbortSignal) => Promise<Answers[E]>} */
+export async function ask(endpoint, params, signal) {
+  const answer = await (await send(endpoint, params, signal)).json();
+  signal?.throwIfAborted();
+  return answer;
+}
+
+/**
+ * Frames of a live tail, until the server ends it.
+ * @param {Params} params
+ * @param {AbortSignal} signal
+ * @returns {AsyncGenerator<{rows: Row[], dropped: number}>}
+ */
+export async function* tail(params, signal) {
+  const reader = (await send("tail", params, signal)).body?.pipeThrough(new TextDecoderStream()).getReader();
+  for (let rest = "", read; (read = await reader?.read()) && !read.done; ) {
+    const lines = (rest + read.value).split("\n");
+    rest = lines.pop() ?? "";
+    for (const frame of lines.filter(Boolean).map((line) => JSON.parse(line))) {
+      signal.throwIfAborted();
+      if (frame.error) throw new ApiError(frame.error, 0);
+      yield frame;
+    }
+  }
+}

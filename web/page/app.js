@@ -1,0 +1,159 @@
+// From the address to the screen, and from controls and keys to the address.
+
+import { ApiError, TOKEN_KEY, ask } from "./api.js";
+import { attachCompletion } from "./complete.js";
+import { byId, dialog, input, isoTime, visible } from "./dom.js";
+import { drawHistogram, markRollouts, shownRange, zoomOut } from "./histogram.js";
+import { current, filterOf, go, isNear, isQuestion, linkTo, terms, toggledMeaning } from "./state.js";
+import { tell, viewOf } from "./views.js";
+
+// With more namespaces a first visit shows the largest alone: it must not read a whole cluster.
+const FIRST_NAMESPACES_MAX = 20;
+
+const HOUR_MS = 3_600_000;
+const THEME_KEY = "siltstone-theme";
+const SHORTCUTS_KEY = "siltstone-shortcuts";
+const FIELDS = /** @type {const} */ (["namespace", "query", "since", "until"]);
+
+const tabs = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("nav button"))];
+let loading = new AbortController();
+
+/** Fills in what the address leaves open. Without a time: the last hour, or the last day of logs that ended earlier. @param {AbortSignal} signal */
+async function completeAddress(signal) {
+  const state = current();
+  if (!state.namespace) {
+    const { namespaces } = await ask("namespaces", {}, signal);
+    if (!namespaces.length) throw new Error("There are no logs that you may read yet. To add some: siltstone import FILE --namespace NAME");
+    state.namespace = namespaces.length > FIRST_NAMESPACES_MAX ? namespaces[0].name : "*";
+  }
+  if (!new URLSearchParams(location.search).has("since")) {
+    const { rows } = await ask("search", { namespace: state.namespace, until: state.until, limit: 1 }, signal);
+    const endMs = (Math.floor(Date.parse(rows[0]?.timestamp) / 60_000) + 1) * 60_000;
+    if (endMs < Date.now() - HOUR_MS + 60_000) Object.assign(state, { since: isoTime(endMs - 24 * HOUR_MS), until: isoTime(endMs) });
+  }
+  // Search alone reads a question as one. Spelled out, it means the same in all views.
+  if (isQuestion(state.query)) state.query = toggledMeaning(state.query);
+  history.replaceState(null, "", linkTo(state));
+}
+
+function showControls() {
+  const state = current();
+  for (const name of FIELDS) input(name).value = state[name].replace(/^([\d-]+T[\d:]+)Z$/, "$1");
+  for (const tab of tabs) tab.ariaCurrent = String(tab.dataset.view === state.view);
+  byId("meaning").ariaPressed = String(terms(state.query).some(isNear));
+  byId("overview").hidden = input("since").disabled = input("until").disabled = state.view === "tail";
+  byId("sign-out").hidden = !sessionStorage.getItem(TOKEN_KEY);
+  document.title = [state.query, state.namespace, "Siltstone"].filter(Boolean).join(" · ");
+}
+
+async function render() {
+  loading.abort();
+  const { signal } = (loading = new AbortController());
+  [byId("error").textContent, byId("results").ariaBusy] = ["", "true"];
+  try {
+    await completeAddress(signal).finally(showControls);
+    const { view, namespace, query, since, until } = current();
+    const over = { namespace, query: filterOf(query), since, until: until || (/^\d+[a-z]$/.test(since) ? "0s" : ""), by: "severity" };
+    const [rollouts] = await Promise.all([viewOf(view)(current(), signal), view !== "tail" && ask("histogram", over, signal).then(drawHistogram)]);
+    markRollouts(rollouts ?? []);
+  } catch (error) {
+    if (signal.aborted) return;
+    loading.abort();
+    showError(/** @type {Error} */ (error));
+  }
+  byId("results").ariaBusy = "false";
+}
+
+/** What was shown before goes: it is not the answer to this question. @param {Error} error */
+function showError(error) {
+  byId("results").replaceChildren();
+  byId("overview").hidden = true;
+  byId("error").textContent = visible(error.message);
+  tell("");
+  if (error instanceof ApiError && error.status === 401) {
+    byId("refusal").textContent = sessionStorage.getItem(TOKEN_KEY) ? "This token is not accepted. It is wrong, or has expired." : "";
+    sessionStorage.removeItem(TOKEN_KEY);
+    dialog("sign-in").showModal();
+  }
+}
+
+const typed = () => Object.fromEntries(FIELDS.map((name) => [name, input(name).value.trim()]));
+
+function toggleMeaning() {
+  const query = toggledMeaning(input("query").value);
+  if (query !== input("query").value) return go({ ...typed(), query, view: "lines" });
+  tell("Describe in plain words what you look for, then press Shift+Enter.");
+  input("query").focus();
+}
+
+/** With absolute times, so that it shows the same tomorrow. */
+async function copyLink() {
+  const { view, since, until } = current();
+  const isAbsolute = (/** @type {string} */ time) => /^\d{4}-/.test(time);
+  const pinned = view === "tail" ? {} : { ...shownRange(), ...(isAbsolute(since) && { since }), ...(isAbsolute(until) && { until }) };
+  const { href } = new URL(linkTo(pinned), location.href);
+  // Browsers have no clipboard for pages without TLS.
+  const isCopied = await navigator.clipboard?.writeText(href).then(() => true, () => false);
+  tell(isCopied ? "The link is copied." : `Copy this link: ${href}`);
+}
+
+/** @param {number} step */
+function moveFocus(step) {
+  const rows = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("summary, a.row, #results > button"))];
+  rows[Math.max(0, rows.findIndex((row) => (row.closest("li") ?? row).contains(document.activeElement)) + step)]?.focus();
+}
+
+/** @type {Record<string, () => void>} */
+const KEYS = {
+  "/": () => input("query").select(),
+  "?": () => dialog("help").showModal(),
+  "-": zoomOut,
+  h: () => byId("chart").focus(),
+  j: () => moveFocus(1),
+  k: () => moveFocus(-1),
+  m: toggleMeaning,
+  ...Object.fromEntries(tabs.map((tab, at) => [at + 1, () => tab.click()])),
+};
+
+document.onkeydown = (event) => {
+  const { key, target } = event;
+  if (event.defaultPrevented || event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog[open]")) return;
+  if (!(target instanceof HTMLInputElement) && input("shortcuts").checked && key in KEYS) KEYS[key]();
+  else if (target === input("query") && key === "Enter" && event.shiftKey) toggleMeaning();
+  else if (target instanceof HTMLInputElement && key === "Escape") target.blur();
+  else return;
+  event.preventDefault();
+};
+
+byId("search").onsubmit = (event) => {
+  event.preventDefault();
+  // "15m ago" means until now, whatever range was dragged before.
+  const { since, until } = typed();
+  go({ ...typed(), ...(since !== current().since && /^\d+[a-z]$/.test(since) && current().until.startsWith(until) && { until: "" }) });
+};
+dialog("sign-in").onsubmit = () => {
+  sessionStorage.setItem(TOKEN_KEY, input("token").value.trim());
+  input("token").value = "";
+  render();
+};
+byId("sign-out").onclick = () => {
+  sessionStorage.removeItem(TOKEN_KEY);
+  location.reload();
+};
+const { style } = document.documentElement;
+byId("theme").onclick = () => {
+  const isDark = style.colorScheme ? style.colorScheme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+  localStorage.setItem(THEME_KEY, (style.colorScheme = isDark ? "light" : "dark"));
+};
+input("shortcuts").onchange = () => localStorage.setItem(SHORTCUTS_KEY, String(input("shortcuts").checked));
+for (const tab of tabs) tab.onclick = () => go({ ...typed(), view: tab.dataset.view });
+byId("meaning").onclick = toggleMeaning;
+byId("copy").onclick = copyLink;
+byId("zoom-out").onclick = zoomOut;
+byId("show-help").onclick = KEYS["?"];
+addEventListener("popstate", render);
+
+style.colorScheme = localStorage.getItem(THEME_KEY) ?? "";
+input("shortcuts").checked = localStorage.getItem(SHORTCUTS_KEY) !== "false";
+attachCompletion();
+render();

@@ -1,0 +1,110 @@
+// Completes what is being typed: namespaces, names of fields, their most frequent values, and times.
+
+import { ask } from "./api.js";
+import { grouped, html, input } from "./dom.js";
+import { condition, fieldName } from "./state.js";
+
+const OPTIONS_MAX = 10;
+const KEPT_MS = 30_000;
+
+/** @typedef {{text: string, note?: string}} Option */
+
+/** @type {Map<string, Promise<any>>} */
+const kept = new Map();
+
+/** Asks once for all keystrokes of a word. @type {typeof ask} */
+function askOnce(endpoint, params) {
+  const key = JSON.stringify([endpoint, params]);
+  const answer = kept.get(key) ?? ask(endpoint, params);
+  if (!kept.has(key)) answer.then(() => setTimeout(() => kept.delete(key), KEPT_MS), () => kept.delete(key));
+  kept.set(key, answer);
+  return answer;
+}
+
+/** @type {(typed: string) => Promise<Option[]>} */
+async function queryOptions(typed) {
+  const [namespace, since, until] = ["namespace", "since", "until"].map((id) => input(id).value);
+  const [{ fields }, [name, value]] = [await askOnce("fields", { namespace }), typed.split(":")];
+  if (value === undefined) return fields.filter((field) => field.startsWith(name)).map((field) => ({ text: `${fieldName(field)}:` }));
+  if (!fields.includes(name)) return [];
+  const { values } = await askOnce("count", { namespace, since, until, by: name, limit: 1000 });
+  const matching = values.filter((known) => known.value.includes(value));
+  return matching.map((known) => ({ text: `${condition(name, known.value)} `, note: grouped(known.count) }));
+}
+
+/** @type {(typed: string) => Promise<Option[]>} */
+async function namespaceOptions(typed) {
+  const { namespaces } = await askOnce("namespaces", {});
+  return namespaces.filter(({ name }) => name.includes(typed.replaceAll("*", ""))).map(({ name }) => ({ text: name }));
+}
+
+/**
+ * Makes a combobox of a field.
+ * @param {HTMLInputElement} field
+ * @param {RegExp} word what is completed of the text before the cursor
+ * @param {(typed: string) => Promise<Option[]>} optionsOf
+ */
+function attach(field, word, optionsOf) {
+  const list = html("ul", { id: `${field.id}-options`, role: "listbox", class: "card", "aria-label": "Suggestions" });
+  let [active, round] = [-1, 0];
+  field.after(list);
+  Object.assign(field, { role: "combobox", ariaAutoComplete: "list" }).setAttribute("aria-controls", list.id);
+
+  /** @param {number} at */
+  function activate(at) {
+    active = at;
+    [...list.children].forEach((option, other) => (option.ariaSelected = String(other === at)));
+    field.setAttribute("aria-activedescendant", list.children[at]?.id ?? "");
+  }
+
+  /** @param {HTMLElement[]} options */
+  function show(options) {
+    round += 1;
+    list.replaceChildren(...options);
+    field.ariaExpanded = String(options.length > 0);
+    activate(-1);
+  }
+
+  async function suggest(needsWord = false) {
+    show([]);
+    const [end, asked] = [field.selectionStart ?? 0, round];
+    const typed = field.value.slice(0, end).match(word)?.[0] ?? "";
+    // Whatever is wrong is told by the search itself.
+    const options = needsWord && !typed ? [] : await optionsOf(typed).catch(() => []);
+    if (asked !== round) return;
+    show(options.slice(0, OPTIONS_MAX).map(({ text, note = "" }, at) => {
+      const option = html("li", { id: `${list.id}-${at}`, role: "option" }, html("code", {}, text.slice(0, 100)), html("small", {}, note));
+      option.onclick = () => {
+        const rest = field.value.slice(end).search(/[\s,)]|$/);
+        field.setRangeText(text, end - typed.length, end + rest, "end");
+        if (field.id === "query") return suggest(true);
+        show([]);
+        return field.form?.requestSubmit();
+      };
+      return option;
+    }));
+  }
+
+  show([]);
+  list.onmousedown = (event) => event.preventDefault();
+  field.oninput = () => suggest(true);
+  field.onclick = () => (field.id === "query" && field.value ? show([]) : suggest());
+  field.onblur = () => show([]);
+  field.onkeydown = (event) => {
+    const [count, chosen] = [list.children.length, list.children[active]];
+    if (event.key === "ArrowDown" && !count) suggest();
+    else if (event.key === "ArrowDown") activate((active + 1) % count);
+    else if (event.key === "ArrowUp" && count) activate((Math.max(active, 0) + count - 1) % count);
+    else if (["Enter", "Tab"].includes(event.key) && chosen instanceof HTMLElement) chosen.click();
+    else if (event.key === "Escape" && count) show([]);
+    else return ["Enter", "ArrowLeft", "ArrowRight"].includes(event.key) ? show([]) : undefined;
+    event.preventDefault();
+  };
+}
+
+export function attachCompletion() {
+  attach(input("query"), /[^\s(-][^\s(]*$/, queryOptions);
+  attach(input("namespace"), /[^\s,]*$/, namespaceOptions);
+  const times = [...["5m", "15m", "1h", "6h", "24h", "7d"].map((text) => ({ text, note: "ago" })), { text: "", note: "the beginning" }];
+  attach(input("since"), /.*/, async () => times);
+}

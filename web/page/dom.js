@@ -1,0 +1,58 @@
+// Makes elements and texts. Strings only ever become text nodes.
+
+// Control characters, and those that are invisible or turn the direction of what follows.
+const DECEPTIVE = /[\0-\x08\x0b-\x1f\x7f-\x9f\xad\u061c\u180e\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff]/g;
+
+/** @param {string} text */
+export const visible = (text) => text.replace(DECEPTIVE, (letter) => `\\u{${letter.charCodeAt(0).toString(16)}}`);
+
+/**
+ * @template {Element} E
+ * @param {E} element
+ * @param {Record<string, string>} attributes
+ * @param {(Node | string)[]} children
+ */
+function filled(element, attributes, children) {
+  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+  element.append(...children.map((child) => (typeof child === "string" ? visible(child) : child)));
+  return element;
+}
+
+/** @type {(tag: string, attributes?: Record<string, string>, ...children: (Node | string)[]) => HTMLElement} */
+export const html = (tag, attributes = {}, ...children) => filled(document.createElement(tag), attributes, children);
+
+/** @type {(tag: string, attributes: Record<string, string>, ...children: Node[]) => SVGElement} */
+export const svg = (tag, attributes, ...children) => filled(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
+
+/** @type {(label: string, onclick: () => void, attributes?: Record<string, string>) => HTMLElement} */
+export const button = (label, onclick, attributes = {}) => Object.assign(html("button", { type: "button", ...attributes }, label), { onclick });
+
+/** @param {string} id */
+export const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
+
+/** @param {string} id */
+export const input = (id) => /** @type {HTMLInputElement} */ (byId(id));
+
+/** @param {string} id */
+export const dialog = (id) => /** @type {HTMLDialogElement} */ (byId(id));
+
+/** @param {number} count */
+export const grouped = (count) => String(count).replace(/\B(?=(\d{3})+$)/g, ",");
+
+/** @type {(count: number, one: string, many?: string) => string} */
+export const counted = (count, one, many = `${one}s`) => `${grouped(count)} ${count === 1 ? one : many}`;
+
+/** A time to the second, as the server reads it. @param {number} timeMs */
+export const isoTime = (timeMs) => new Date(timeMs).toISOString().slice(0, 19);
+
+/** Month, day and time of an ISO time. @param {string} time */
+export const shortTime = (time, end = 19) => time.slice(5, end).replace("T", " ");
+
+/**
+ * Bars of width 1 that stand on those `below`, as one path. Up is negative.
+ * @param {number[]} heights
+ * @param {number[]} below
+ */
+export function barsPath(heights, below = []) {
+  return heights.map((height, at) => (height ? `M${at + 0.07} ${-(below[at] ?? 0)}v${-height}h.86v${height}z` : "")).join("");
+}

@@ -1,0 +1,118 @@
+// Entries over time by level, and the choice of a time range by pointer or keys.
+
+import { barsPath, button, byId, counted, grouped, html, isoTime, shortTime, svg } from "./dom.js";
+import { go, narrowed } from "./state.js";
+
+// From the bottom up: errors stand on the axis, where their heights can be compared.
+const LEVELS = ["fatal", "error", "warn", "info", "debug", "trace", "unspecified"];
+
+// Of 100. A single error among a million lines is still seen.
+const BAR_HEIGHT_MIN = 1;
+
+const HINT = "Drag across the bars to choose a time.";
+
+const chart = byId("chart");
+const selection = svg("rect", { class: "selection", y: "-106", height: "106" });
+
+/** @type {[string, number[]][]} */
+let series = [];
+let [startMs, stepMs, buckets] = [0, 0, 0];
+let [anchor, cursor] = [0, 0];
+
+/** @param {number[]} counts */
+const sum = (counts) => counts.reduce((all, count) => all + count, 0);
+
+/** @param {number} bucket */
+const timeOf = (bucket) => isoTime(Math.max(0, startMs + bucket * stepMs));
+
+const selected = () => [Math.min(anchor, cursor), Math.max(anchor, cursor) + 1];
+
+/** The time that is drawn, if any. */
+export const shownRange = () => (buckets ? { since: timeOf(0), until: timeOf(buckets) } : undefined);
+
+export function zoomOut() {
+  const isPast = startMs + 2 * buckets * stepMs < Date.now();
+  go(buckets ? { since: timeOf(-buckets), until: isPast ? timeOf(2 * buckets) : "" } : { since: "", until: "" });
+}
+
+/** @param {import("./api.js").Histogram} answer */
+export function drawHistogram(answer) {
+  series = LEVELS.filter((level) => level in answer.series).map((level) => [level, answer.series[level]]);
+  [startMs, stepMs, buckets] = [Date.parse(answer.start ?? ""), answer.step_s * 1000, series[0]?.[1].length ?? 0];
+  const highest = Math.max(1, ...Array.from({ length: buckets }, (_, at) => sum(series.map(([, counts]) => counts[at]))));
+  const below = Array(buckets).fill(0);
+  const paths = series.map(([level, counts]) => {
+    const heights = counts.map((count) => count && Math.max(BAR_HEIGHT_MIN, (100 * count) / highest));
+    const path = svg("path", { "data-level": level, d: barsPath(heights, below) });
+    heights.forEach((height, at) => (below[at] += height));
+    return path;
+  });
+  const box = { viewBox: `0 -106 ${buckets || 1} 106`, preserveAspectRatio: "none", "aria-hidden": "true" };
+  chart.replaceChildren(svg("svg", box, ...paths, selection));
+  chart.ariaValueMax = String(Math.max(0, buckets - 1));
+  byId("total").textContent = counted(answer.count, "entry", "entries");
+  byId("legend").replaceChildren(...series.map(([level, counts]) => {
+    return button(`${level} ${grouped(sum(counts))}`, () => go({ query: narrowed(`severity:${level}`) }), { "data-level": level });
+  }));
+  const ticks = buckets ? [0, 1, 2, 3, 4].map((quarter) => timeOf((buckets * quarter) / 4)) : [];
+  const labels = ticks.map((time) => (stepMs >= 86_400_000 ? time.slice(0, 10) : shortTime(time, stepMs < 60_000 ? 19 : 16)));
+  byId("axis").replaceChildren(...labels.map((label) => html("span", {}, label)));
+  [anchor, cursor] = [0, 0];
+  deselect();
+}
+
+/** @param {import("./api.js").Rollout[]} rollouts */
+export function markRollouts(rollouts) {
+  for (const { at, deployment, message } of rollouts) {
+    const share = (Date.parse(at) - startMs) / (buckets * stepMs);
+    const marker = html("div", { class: "marker", title: `${deployment}: ${message}` });
+    if (share >= 0 && share < 1) chart.appendChild(marker).style.left = `${100 * share}%`;
+  }
+}
+
+function deselect() {
+  selection.setAttribute("width", "0");
+  byId("readout").textContent = buckets ? HINT : "";
+}
+
+/** @param {number} bucket @param {boolean} isExtending */
+function select(bucket, isExtending) {
+  if (!buckets) return;
+  cursor = Math.max(0, Math.min(buckets - 1, bucket));
+  if (!isExtending) anchor = cursor;
+  const [from, to] = selected();
+  selection.setAttribute("x", String(from));
+  selection.setAttribute("width", String(to - from));
+  const counts = series.map(([level, counts]) => `${grouped(sum(counts.slice(from, to)))} ${level}`).filter((text) => !text.startsWith("0"));
+  chart.ariaValueNow = String(cursor);
+  byId("readout").textContent = chart.ariaValueText = `${shortTime(timeOf(from))} to ${shortTime(timeOf(to))}: ${counts.join(", ") || "nothing"}`;
+}
+
+function zoomIn() {
+  const [from, to] = selected();
+  if (buckets) go({ since: timeOf(from), until: timeOf(to) });
+}
+
+/** @param {PointerEvent} event */
+function bucketAt(event) {
+  const { left, width } = chart.getBoundingClientRect();
+  return Math.floor(((event.clientX - left) / width) * buckets);
+}
+
+chart.onpointerdown = (event) => {
+  if (event.button === 0) chart.setPointerCapture(event.pointerId);
+  select(bucketAt(event), false);
+};
+chart.onpointermove = (event) => select(bucketAt(event), chart.hasPointerCapture(event.pointerId));
+chart.onpointerup = (event) => {
+  if (chart.hasPointerCapture(event.pointerId)) zoomIn();
+};
+chart.onpointerleave = chart.onblur = deselect;
+chart.onfocus = () => select(cursor, false);
+chart.onkeydown = (event) => {
+  const step = { ArrowLeft: -1, ArrowRight: 1, PageDown: -10, PageUp: 10, Home: -buckets, End: buckets }[event.key];
+  if (event.key === "Enter") zoomIn();
+  if (!step || event.altKey || event.metaKey) return;
+  event.preventDefault();
+  select(cursor + step, event.shiftKey);
+};

@@ -1,0 +1,63 @@
+// What the page shows is all in its address, so a link reproduces it and Back undoes a step.
+
+const DEFAULTS = { view: "lines", namespace: "", query: "", since: "1h", until: "" };
+
+/** @typedef {typeof DEFAULTS} State */
+
+/** @returns {State} */
+export function current() {
+  const known = [...new URLSearchParams(location.search)].filter(([name]) => Object.hasOwn(DEFAULTS, name));
+  return { ...DEFAULTS, ...Object.fromEntries(known) };
+}
+
+/** @param {Partial<State>} change */
+export function linkTo(change) {
+  const pairs = Object.entries({ ...current(), ...change }).filter(([name, value]) => value || name === "since");
+  return `?${new URLSearchParams(pairs)}`.replaceAll("%3A", ":");
+}
+
+/** @param {Partial<State>} change */
+export function go(change) {
+  if (linkTo(change) !== location.search) history.pushState(null, "", linkTo(change));
+  dispatchEvent(new PopStateEvent("popstate"));
+}
+
+/** @param {string} text */
+const quoted = (text) => `"${text.replace(/["\\]/g, "\\$&")}"`;
+
+/** @param {string} name */
+export const fieldName = (name) => (/^[a-z_@][\w./@-]*$/i.test(name) ? name : quoted(name));
+
+/** A value without quotes also finds the number. @type {(name: string, value: string) => string} */
+export const condition = (name, value) => `${fieldName(name)}:${/^[\w.@+-]+$/.test(value) ? value : quoted(value)}`;
+
+/** The parts of a query between its spaces; quotes and brackets hold together. @param {string} query */
+export const terms = (query) => [...(query.match(/(?:"(?:\\.|[^"\\])*"?|:\([^)]*\)|:[[{][^\]}]*[\]}]|[^\s"])+/g) ?? [])];
+
+/** @param {string} term */
+export const isNear = (term) => term.startsWith("near:");
+
+/** As `question_words` of the query language decides it. @param {string} query */
+export function isQuestion(query) {
+  const isPlain = /^[\p{L}\p{N}',./_\s-]+\??$/u.test(query) && !/(^|\s)(-|(AND|OR|NOT)\b)/.test(query);
+  return isPlain && /^(how|what|who|why)\b\S*\s+\S+\s+\S|\S\s+[^\s?]+\s*\?$/i.test(query);
+}
+
+/** What a query lets through. What ranks by meaning lets everything through. @param {string} query */
+export const filterOf = (query) => terms(query).filter((term) => !isNear(term)).join(" ");
+
+/** The query with one more condition. @param {string} more */
+export function narrowed(more, query = current().query) {
+  const [parts, filter] = [terms(query), filterOf(query)];
+  if (parts.includes("OR")) return [...parts.filter(isNear), `(${filter})`, more].join(" ");
+  return [...parts, ...terms(more).filter((term) => !parts.includes(term))].join(" ");
+}
+
+/** Words become a description, and back. Conditions on fields stay. @param {string} query */
+export function toggledMeaning(query) {
+  const parts = terms(query);
+  if (parts.some(isNear)) return parts.map((term) => (isNear(term) ? term.slice(5).replace(/^"|"$/g, "").replace(/\\(.)/g, "$1") : term)).join(" ");
+  const conditions = parts.filter((term) => !parts.includes("OR") && /^(-\S|[\w.@/-]+[:<>]\S)/.test(term));
+  const words = parts.filter((term) => !conditions.includes(term)).join(" ").replaceAll('"', "");
+  return words ? [`near:${quoted(words)}`, ...conditions].join(" ") : query;
+}

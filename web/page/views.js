@@ -1,0 +1,114 @@
+// What stands below the histogram: lines, patterns, changes, or the live tail.
+
+import { ApiError, ask, tail } from "./api.js";
+import { button, byId, counted, grouped, html, shortTime, visible } from "./dom.js";
+import { patternItem, rolloutItem, rowItem } from "./lists.js";
+import { filterOf, go } from "./state.js";
+
+/** @typedef {(state: import("./state.js").State, signal: AbortSignal) => Promise<import("./api.js").Rollout[] | void>} View */
+
+const PAGE_ROWS = 50;
+const PATTERNS_FIRST = 25;
+const PATTERNS_MAX = 1000;
+const TAIL_ROWS_MAX = 500;
+const RECONNECT_MS = 2000;
+
+// Longer than an election of the metadata group takes.
+const OLD_VIEW_MS = 10_000;
+
+const results = byId("results");
+
+/** @param {string} text @param {import("./api.js").Info} [info] */
+export function tell(text, info) {
+  const stale = info && info.view_age_ms >= OLD_VIEW_MS ? ["The server has lost its metadata group: the newest entries are missing."] : [];
+  const told = visible(info ? [`${text} · ${Math.ceil(info.elapsed_ms)} ms`, ...info.hints, ...info.degraded, ...stale].join("\n") : text);
+  // A screen reader reads it out each time that it is set.
+  if (byId("status").textContent !== told) byId("status").textContent = told;
+}
+
+/** @param {HTMLElement[]} items */
+const list = (items) => html("ul", { class: "card" }, ...items);
+
+/** A button that loads further items, and leaves the focus on the first of them. @param {() => Promise<unknown>} load */
+function moreButton(load) {
+  const rows = () => /** @type {NodeListOf<HTMLElement>} */ (results.querySelectorAll("summary, a.row"));
+  const more = button("Show more", () => {
+    const shown = rows().length;
+    more.remove();
+    load().then(() => rows()[shown]?.focus(), (error) => {
+      if (error.name === "AbortError") return;
+      tell(error.message);
+      results.append(more);
+    });
+  });
+  return more;
+}
+
+/** @type {View} */
+async function lines({ namespace, query, since, until }, signal) {
+  const shown = list([]);
+  /** @param {string} [page] */
+  async function load(page) {
+    const { rows, next_page, info } = await ask("search", { namespace, query, since, until, page, limit: PAGE_ROWS }, signal);
+    shown.append(...rows.map(rowItem));
+    if (!page) results.replaceChildren(shown);
+    if (next_page) results.append(moreButton(() => load(next_page)));
+    const count = shown.children.length;
+    if (!count && (since || until)) results.append(button("Search all time", () => go({ since: "", until: "" })));
+    const order = rows[0]?.pattern_count ? "one a pattern, the most alike first" : "the newest first";
+    tell(count ? `${counted(count, "line")}, ${order}` : "No line matches", info);
+  }
+  await load();
+}
+
+/** @type {(all: boolean, limit?: number) => View} */
+const patterns = (all, limit = PATTERNS_FIRST) => async (state, signal) => {
+  const { namespace, query, since, until } = state;
+  const answer = await ask("changes", { namespace, query: filterOf(query), new_since: since || "1970-01-01", until, all, limit }, signal);
+  const { changes, changes_total: total, rollouts } = answer;
+  results.replaceChildren(list(all ? [] : rollouts.map(rolloutItem)), list(changes.map((change) => patternItem(change, answer.since, !all))));
+  if (limit < Math.min(total, PATTERNS_MAX)) results.append(moreButton(() => patterns(all, Math.min(4 * limit, PATTERNS_MAX))(state, signal)));
+  const [from, to] = [shortTime(answer.since), shortTime(answer.new_since)];
+  const found = all ? `${counted(total, "pattern")}, the most frequent first` : `${counted(total, "change")}, the most surprising first`;
+  const hasBaseline = Date.parse(answer.new_since) - Date.parse(answer.since) > 1;
+  tell(hasBaseline ? `${found} · compared with ${from} to ${to}` : found, answer.info);
+  return rollouts;
+};
+
+/** @type {View} */
+async function liveTail({ namespace, query }, signal) {
+  const shown = list([]);
+  /** @type {import("./api.js").Row[]} */
+  let waiting = [];
+  let skipped = 0;
+  function show() {
+    if (signal.aborted) return;
+    if (shown.querySelector("[open]")) return tell("Paused while a line is open");
+    shown.prepend(...waiting.splice(0).reverse().map(rowItem));
+    while (shown.children.length > TAIL_ROWS_MAX) shown.lastChild?.remove();
+    tell(`Live, the newest first · open a line to pause${skipped ? ` · ${grouped(skipped)} skipped` : ""}`);
+  }
+  shown.addEventListener("toggle", show, true);
+  results.replaceChildren(shown);
+  for (;;) {
+    let [reason, isBacklog] = ["The server has ended the tail.", true];
+    try {
+      for await (const { rows, dropped } of tail({ namespace, query: filterOf(query), backlog: PAGE_ROWS }, signal)) {
+        // After a break the list begins anew, so it has no gap that nobody sees.
+        if (isBacklog) shown.replaceChildren();
+        waiting = isBacklog ? rows : waiting.concat(rows);
+        skipped += dropped + waiting.splice(0, waiting.length - TAIL_ROWS_MAX).length;
+        [isBacklog, results.ariaBusy] = [false, "false"];
+        show();
+      }
+    } catch (error) {
+      if (signal.aborted || (error instanceof ApiError && [400, 401, 403].includes(error.status))) throw error;
+      reason = error instanceof ApiError ? error.message : "The connection was lost.";
+    }
+    tell(`${reason} Connecting again…`);
+    await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
+  }
+}
+
+/** @param {string} name */
+export const viewOf = (name) => new Map([["patterns", patterns(true)], ["changes", patterns(false)], ["tail", liveTail]]).get(name) ?? lines;

@@ -1,0 +1,193 @@
+//! The endpoints of `/api/v1`: parameters in, JSON out. `docs/http-api.md` has an example of each.
+
+use crate::WebError;
+use crate::backend::Backend;
+use crate::params::Params;
+use futures::{Stream, StreamExt};
+use serde_json::{Map, Value, json};
+use siltstone_client::neighbours;
+use siltstone_proto::v1::{self, AnswerInfo, Order, QuerySpec, Row};
+use siltstone_query::ParseOptions;
+use siltstone_render::{changes_json, count_json, message_of, pattern_json, pattern_message, row_json, time_text, values_json, without_head};
+
+const LIMIT_DEFAULT: u32 = 20;
+
+/// Rows, patterns or values of one answer.
+const LIMIT_MAX: u32 = 1_000;
+
+type Answered = Result<Value, WebError>;
+
+/// Answers at any endpoint but `tail`.
+pub(crate) async fn answer(endpoint: &str, backend: &Backend, params: &Params) -> Answered {
+    match endpoint {
+        "search" => search(backend, params).await,
+        "count" => count(backend, params).await,
+        "histogram" => histogram(backend, params).await,
+        "patterns" => patterns(backend, params).await,
+        "changes" => changes(backend, params).await,
+        "context" => context(backend, params).await,
+        "fields" => fields(backend, params).await,
+        "explain" => explain(backend, params).await,
+        "namespaces" => namespaces(backend, params).await,
+        _ => {
+            let known = "search, count, histogram, patterns, changes, context, tail, fields, explain and namespaces".to_owned();
+            Err(WebError::NotFound { name: endpoint.to_owned(), known })
+        }
+    }
+}
+
+/// What is asked, at an endpoint that takes some more parameters.
+fn spec_of(params: &Params, more: &[&str]) -> Result<Option<QuerySpec>, WebError> {
+    params.refuse_others(&[Params::OF_SPEC, more].concat())?;
+    params.spec()
+}
+
+fn with_info(mut answer: Value, info: Option<AnswerInfo>) -> Value {
+    let AnswerInfo { view, view_age_ms, elapsed_ms, mut hints, unknown_namespaces, degraded, patterns_waiting, .. } = info.unwrap_or_default();
+    for unknown in unknown_namespaces.iter().map(|name| format!("there is no namespace {name:?}")) {
+        if !hints.iter().any(|hint| hint.starts_with(&unknown)) {
+            hints.push(unknown);
+        }
+    }
+    hints.extend((patterns_waiting > 0).then(|| format!("{patterns_waiting} patterns have no vector yet and rank by words alone")));
+    answer["info"] = json!({"view": view, "view_age_ms": view_age_ms, "elapsed_ms": elapsed_ms, "hints": hints, "degraded": degraded});
+    answer
+}
+
+/// As the command line prints them, with the message and the fields of the line beside the body.
+fn rows_json(rows: &[Row]) -> Value {
+    let rows = rows.iter().map(|row| {
+        let mut object = row_json(row);
+        object["message"] = without_head(&message_of(row), row).into();
+        object["fields"] = siltstone_line::fields(&row.body).into_iter().map(|(name, value)| (name, value.to_string())).collect();
+        object
+    });
+    rows.collect()
+}
+
+async fn search(backend: &Backend, params: &Params) -> Answered {
+    // The token holds the time of the first page, so that `since=15m` means the same on all.
+    let (now_ns, page) = match params.text("page") {
+        None => (params.now_ns, ""),
+        Some(token) => {
+            let parts = token.split_once('_').and_then(|(now_ns, page)| Some((now_ns.parse().ok()?, page)));
+            parts.ok_or_else(|| WebError::parameter("page", "it is the next_page of the answer before"))?
+        }
+    };
+    let mut params = params.clone();
+    params.now_ns = now_ns;
+    let spec = spec_of(&params, &["near", "order", "collapse", "limit", "page"])?;
+    let order = match params.text("order") {
+        None if spec.as_ref().is_some_and(|spec| is_by_meaning(&spec.query, now_ns)) => Order::Unspecified,
+        None | Some("newest") => Order::Newest,
+        Some("oldest") => Order::Oldest,
+        Some("best") => Order::Best,
+        Some(_) => return Err(WebError::parameter("order", "it is newest, oldest or best")),
+    };
+    let request = v1::SearchRequest {
+        spec,
+        limit: params.limit(LIMIT_DEFAULT, LIMIT_MAX)?,
+        order: order.into(),
+        collapse_patterns: params.parsed("collapse")?.unwrap_or(order == Order::Unspecified),
+        with_vectors: false,
+        paged: true,
+        page: page.to_owned(),
+        limit_per_page: true,
+    };
+    let answer = backend.search().search(request).await?.into_inner();
+    let next_page = (!answer.next_page.is_empty()).then(|| format!("{now_ns}_{}", answer.next_page));
+    Ok(with_info(json!({"rows": rows_json(&answer.rows), "next_page": next_page}), answer.info))
+}
+
+fn is_by_meaning(query: &str, now_ns: i64) -> bool {
+    siltstone_query::question_words(query).is_some()
+        || siltstone_query::parse(query, &ParseOptions { now_ns }).is_ok_and(|query| query.near.is_some())
+}
+
+async fn count(backend: &Backend, params: &Params) -> Answered {
+    let (spec, limit) = (spec_of(params, &["by", "limit"])?, params.limit(LIMIT_DEFAULT, LIMIT_MAX)?);
+    let Some(field) = params.parsed("by")? else {
+        let answer = backend.search().count(v1::CountRequest { spec }).await?.into_inner();
+        return Ok(with_info(count_json(&answer), answer.info));
+    };
+    let answer = backend.search().count_by(v1::CountByRequest { spec, field, limit, step_ns: None }).await?.into_inner();
+    Ok(with_info(values_json(&answer), answer.info))
+}
+
+async fn histogram(backend: &Backend, params: &Params) -> Answered {
+    const VALUES_MAX: u32 = 100;
+    let (spec, step_ns, limit) = (spec_of(params, &["step", "by", "limit"])?, params.step_ns()?, params.limit(LIMIT_DEFAULT, VALUES_MAX)?);
+    let Some(field) = params.parsed("by")? else {
+        let answer = backend.search().histogram(v1::HistogramRequest { spec, step_ns }).await?.into_inner();
+        let buckets: Value = answer.buckets.iter().map(|bucket| json!({"start": time_text(bucket.start_ns, 9), "count": bucket.count})).collect();
+        return Ok(with_info(json!({"count": answer.count, "step_s": answer.step_ns as f64 / 1e9, "buckets": buckets}), answer.info));
+    };
+    let answer = backend.search().count_by(v1::CountByRequest { spec, field, limit, step_ns: Some(step_ns) }).await?.into_inner();
+    let series: Map<_, _> = answer.values.into_iter().map(|value| (value.value, value.series.into())).collect();
+    let start = (answer.step_ns > 0).then(|| time_text(answer.start_ns, 9));
+    Ok(with_info(json!({"count": answer.count, "start": start, "step_s": answer.step_ns as f64 / 1e9, "series": series}), answer.info))
+}
+
+async fn patterns(backend: &Backend, params: &Params) -> Answered {
+    let request = v1::PatternsRequest { spec: spec_of(params, &["near", "limit"])?, limit: params.limit(LIMIT_DEFAULT, LIMIT_MAX)? };
+    let answer = backend.search().patterns(request).await?.into_inner();
+    let patterns = answer.patterns.iter().map(|pattern| {
+        let mut object = pattern_json(pattern);
+        object["message"] = pattern.example.as_ref().map(pattern_message).into();
+        object
+    });
+    Ok(with_info(json!({"count": answer.count, "patterns_total": answer.patterns_total, "patterns": patterns.collect::<Value>()}), answer.info))
+}
+
+async fn changes(backend: &Backend, params: &Params) -> Answered {
+    let request = v1::ChangesRequest {
+        spec: spec_of(params, &["new_since", "all", "limit"])?,
+        new_since_ns: params.time_ns("new_since")?,
+        limit: params.limit(LIMIT_DEFAULT, LIMIT_MAX)?,
+        all_patterns: params.parsed("all")?.unwrap_or(false),
+    };
+    let answer = backend.search().changes(request).await?.into_inner();
+    Ok(with_info(changes_json(&answer), answer.info))
+}
+
+async fn context(backend: &Backend, params: &Params) -> Answered {
+    const NAMES: [&str; 7] = ["namespace", "deployment", "pod", "container", "address", "timestamp", "limit"];
+    params.refuse_others(&NAMES)?;
+    let [namespace, deployment, pod, container, address, ..] = NAMES.map(|name| params.text(name).unwrap_or_default().to_owned());
+    let missing = |name| WebError::parameter(name, "give it as the row of a search has it");
+    let address = u64::from_str_radix(&address, 16).map_err(|_| missing("address"))?;
+    let timestamp_ns = params.time_ns("timestamp")?.ok_or_else(|| missing("timestamp"))?;
+    let (row, limit) = (Row { namespace, deployment, pod, container, address, timestamp_ns, ..Row::default() }, params.limit(5, LIMIT_MAX)?);
+    let search = |request| async { backend.search().search(request).await };
+    let mut before = neighbours(search, &row, Order::Newest, limit, "").await?;
+    before.reverse();
+    let after = neighbours(search, &row, Order::Oldest, limit, "").await?;
+    Ok(json!({"before": rows_json(&before), "after": rows_json(&after)}))
+}
+
+async fn fields(backend: &Backend, params: &Params) -> Answered {
+    params.refuse_others(&["namespace"])?;
+    let answer = backend.search().fields(v1::FieldsRequest { spec: params.spec()? }).await?.into_inner();
+    Ok(with_info(json!({"fields": answer.names}), answer.info))
+}
+
+async fn explain(backend: &Backend, params: &Params) -> Answered {
+    let answer = backend.search().explain(v1::ExplainRequest { spec: spec_of(params, &["near"])? }).await?.into_inner();
+    Ok(with_info(siltstone_render::explain_json(&answer), answer.info))
+}
+
+async fn namespaces(backend: &Backend, params: &Params) -> Answered {
+    params.refuse_others(&[])?;
+    let mut namespaces = backend.admin().status(v1::StatusRequest {}).await?.into_inner().namespaces;
+    namespaces.sort_by_key(|namespace| std::cmp::Reverse(namespace.rows));
+    Ok(json!({"namespaces": namespaces.iter().map(|namespace| json!({"name": namespace.name, "entries": namespace.rows})).collect::<Value>()}))
+}
+
+/// Rows as they arrive. What ends them is the last thing told.
+pub(crate) async fn tail(backend: &Backend, params: &Params) -> Result<impl Stream<Item = Value> + use<>, WebError> {
+    let request = v1::TailRequest { spec: spec_of(params, &["backlog"])?, backlog: params.parsed("backlog")?.unwrap_or(0).min(LIMIT_MAX) };
+    Ok(backend.search().tail(request).await?.into_inner().map(|frame| match frame {
+        Ok(frame) => json!({"rows": rows_json(&frame.rows), "dropped": frame.dropped}),
+        Err(status) => WebError::from(status).json(),
+    }))
+}

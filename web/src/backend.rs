@@ -1,0 +1,74 @@
+//! The gRPC services, as one caller meets them.
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::Request;
+use axum::http::{HeaderMap, header};
+use siltstone_access::NARROW_HEADER;
+use siltstone_client::Client;
+use siltstone_proto::v1::admin_client::AdminClient;
+use siltstone_proto::v1::search_client::SearchClient;
+use tonic::Status;
+use tonic::codegen::Service;
+use tonic::metadata::MetadataMap;
+use tonic::service::Interceptor;
+use tonic::service::interceptor::InterceptedService;
+
+/// An answer is in memory several times while it becomes JSON.
+const ANSWER_BYTES_MAX: usize = 16 << 20;
+
+/// Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Backend {
+    grpc: Router,
+    credentials: Credentials,
+}
+
+/// The headers that say who calls.
+#[derive(Clone, Default)]
+pub(crate) struct Credentials(HeaderMap);
+
+impl Interceptor for Credentials {
+    fn call(&mut self, mut request: tonic::Request<()>) -> Result<tonic::Request<()>, Status> {
+        let mut headers = std::mem::take(request.metadata_mut()).into_headers();
+        headers.extend(self.0.clone());
+        *request.metadata_mut() = MetadataMap::from_headers(headers);
+        Ok(request)
+    }
+}
+
+impl Backend {
+    /// For a caller without credentials.
+    pub(crate) fn new(grpc: Router) -> Self {
+        Self { grpc, credentials: Credentials::default() }
+    }
+
+    /// For whoever sent these headers.
+    pub(crate) fn as_caller(&self, headers: &HeaderMap) -> Self {
+        let passed_on = headers.iter().filter(|(name, _)| *name == header::AUTHORIZATION || *name == NARROW_HEADER);
+        Self { grpc: self.grpc.clone(), credentials: Credentials(passed_on.map(|(name, value)| (name.clone(), value.clone())).collect()) }
+    }
+
+    pub(crate) fn search(&self) -> SearchClient<InterceptedService<Router, Credentials>> {
+        SearchClient::new(self.channel()).max_decoding_message_size(ANSWER_BYTES_MAX)
+    }
+
+    pub(crate) fn admin(&self) -> AdminClient<InterceptedService<Router, Credentials>> {
+        AdminClient::new(self.channel()).max_decoding_message_size(ANSWER_BYTES_MAX)
+    }
+
+    fn channel(&self) -> InterceptedService<Router, Credentials> {
+        InterceptedService::new(self.grpc.clone(), self.credentials.clone())
+    }
+}
+
+/// Services that pass each call on to a client's server, with the client's token.
+pub(crate) fn proxy(client: &Client) -> Router {
+    let client = client.clone();
+    Router::new().fallback(move |request: Request| async move {
+        match client.channel().call(request.map(tonic::body::Body::new)).await {
+            Ok(response) => response.map(Body::new),
+            Err(error) => Status::from_error(error).into_http(),
+        }
+    })
+}

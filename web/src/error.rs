@@ -1,0 +1,95 @@
+//! Why there is no answer.
+
+use axum::Json;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use serde_json::{Value, json};
+use siltstone_client::CODE_TRAILER;
+use tonic::{Code, Status};
+
+/// Fields of gRPC messages that parameters have other names for.
+const RENAMED: [(&str, &str); 6] = [
+    ("`namespaces`", "`namespace`"),
+    ("`start_ns`", "`since`"),
+    ("`end_ns`", "`until`"),
+    ("`new_since_ns`", "`new_since`"),
+    ("`collapse_patterns`", "`collapse`"),
+    ("`max_cost_micros`", "`max_cost`"),
+];
+
+/// Why there is no answer.
+#[derive(Debug, thiserror::Error)]
+pub enum WebError {
+    /// A parameter is unknown, missing or not understood.
+    #[error("read `{name}`: {reason}")]
+    Parameter {
+        /// Which.
+        name: String,
+        /// What is wrong.
+        reason: String,
+    },
+    /// Nothing has this name.
+    #[error("find {name:?}: there are {known}")]
+    NotFound {
+        /// What was asked for.
+        name: String,
+        /// What there is.
+        known: String,
+    },
+    /// The request may come from a page of another site.
+    #[error("answer a request for or from {site:?}: without tokens this server answers only as localhost or 127.0.0.1")]
+    OtherSite {
+        /// Its `Host` or `Origin`.
+        site: String,
+    },
+    /// The protocol is not spoken.
+    #[error("serve MCP: {0}")]
+    Mcp(String),
+    /// The gRPC call failed.
+    #[error("{}", RENAMED.iter().fold(.0.message().to_owned(), |message, (field, name)| message.replace(field, name)))]
+    Call(#[from] Status),
+}
+
+impl WebError {
+    pub(crate) fn parameter(name: &str, reason: impl ToString) -> Self {
+        Self::Parameter { name: name.to_owned(), reason: reason.to_string() }
+    }
+
+    /// What the caller should do about it, in HTTP's terms.
+    fn status(&self) -> StatusCode {
+        match self {
+            Self::Parameter { .. } => StatusCode::BAD_REQUEST,
+            Self::NotFound { .. } => StatusCode::NOT_FOUND,
+            Self::OtherSite { .. } => StatusCode::FORBIDDEN,
+            Self::Mcp(_) => StatusCode::NOT_IMPLEMENTED,
+            Self::Call(status) => match status.code() {
+                Code::InvalidArgument | Code::OutOfRange => StatusCode::BAD_REQUEST,
+                Code::Unauthenticated => StatusCode::UNAUTHORIZED,
+                Code::PermissionDenied => StatusCode::FORBIDDEN,
+                Code::NotFound => StatusCode::NOT_FOUND,
+                Code::ResourceExhausted => StatusCode::TOO_MANY_REQUESTS,
+                Code::Unimplemented => StatusCode::NOT_IMPLEMENTED,
+                Code::Internal | Code::DataLoss => StatusCode::INTERNAL_SERVER_ERROR,
+                _ => StatusCode::SERVICE_UNAVAILABLE,
+            },
+        }
+    }
+
+    pub(crate) fn json(&self) -> Value {
+        let told = if let Self::Call(status) = self { status.metadata().get(CODE_TRAILER).and_then(|code| code.to_str().ok()) } else { None };
+        let code = told.or(self.status().canonical_reason()).unwrap_or_default().to_lowercase().replace(' ', "_");
+        json!({"error": self.to_string(), "code": code})
+    }
+}
+
+impl IntoResponse for WebError {
+    fn into_response(self) -> Response {
+        let mut response = (self.status(), Json(self.json())).into_response();
+        response.headers_mut().extend(match self.status() {
+            StatusCode::UNAUTHORIZED => Some((header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"))),
+            StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => Some((header::RETRY_AFTER, HeaderValue::from(1))),
+            _ => None,
+        });
+        response
+    }
+}

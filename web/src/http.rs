@@ -1,0 +1,91 @@
+//! From HTTP requests to the endpoints, and back.
+
+use crate::backend::Backend;
+use crate::params::Params;
+use crate::{WebError, api};
+use axum::body::{Body, to_bytes};
+use axum::extract::{Path, Request, State};
+use axum::http::{Uri, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use axum::{Json, Router};
+use futures::{Stream, StreamExt};
+use serde_json::Value;
+use siltstone_core::{Clock, SystemClock};
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// A query has at most 64 KiB, and its escapes take more.
+const BODY_BYTES_MAX: usize = 128 << 10;
+
+/// A body is read before its sender is known.
+const BODY_WAIT: Duration = Duration::from_secs(10);
+
+/// Proxies end a response that is silent for a minute.
+const HEARTBEAT: Duration = Duration::from_secs(20);
+
+pub(crate) fn routes(backend: Backend) -> Router {
+    Router::new().route("/api/v1/{endpoint}", get(answer).post(answer)).with_state(backend)
+}
+
+pub(crate) async fn read_body(body: Body) -> Result<axum::body::Bytes, WebError> {
+    let read = timeout(BODY_WAIT, to_bytes(body, BODY_BYTES_MAX)).await.ok().and_then(Result::ok);
+    read.ok_or_else(|| WebError::parameter("body", format!("it may have {BODY_BYTES_MAX} bytes, and take {BODY_WAIT:?}")))
+}
+
+async fn answer(State(backend): State<Backend>, Path(endpoint): Path<String>, request: Request) -> Result<impl IntoResponse, WebError> {
+    let (backend, mut params) = (backend.as_caller(request.headers()), Params::new(SystemClock.now_ns()));
+    params.add_form(request.uri().query().unwrap_or_default().as_bytes());
+    // By its first byte: `curl -d` calls everything a form.
+    match read_body(request.into_body()).await?.trim_ascii() {
+        object @ [b'{', ..] => params.add_json(&serde_json::from_slice(object).map_err(|error| WebError::parameter("body", error))?),
+        form => params.add_form(form),
+    }
+    let response = match endpoint.as_str() {
+        "tail" => lines(api::tail(&backend, &params).await?),
+        endpoint => Json(api::answer(endpoint, &backend, &params).await?).into_response(),
+    };
+    Ok(([(header::CACHE_CONTROL, "no-store"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")], response))
+}
+
+/// An object a line, and an empty line while nothing comes.
+fn lines(frames: impl Stream<Item = Value> + Send + 'static) -> Response {
+    let lines = futures::stream::unfold(frames.boxed(), |mut frames| async {
+        let line = match timeout(HEARTBEAT, frames.next()).await {
+            Ok(frame) => format!("{}\n", frame?),
+            Err(_) => "\n".to_owned(),
+        };
+        Some((Ok::<_, Infallible>(line), frames))
+    });
+    ([("content-type", "application/x-ndjson"), ("x-accel-buffering", "no")], Body::from_stream(lines)).into_response()
+}
+
+/// A site that points its name at 127.0.0.1 (DNS rebinding) still has that name in `Host`; one that calls across sites has it in `Origin`.
+pub(crate) async fn refuse_other_sites(request: Request, next: Next) -> Result<Response, WebError> {
+    for name in [header::HOST, header::ORIGIN] {
+        if let Some(site) = request.headers().get(name).filter(|site| !is_local(site.as_bytes())) {
+            return Err(WebError::OtherSite { site: String::from_utf8_lossy(site.as_bytes()).into_owned() });
+        }
+    }
+    Ok(next.run(request).await)
+}
+
+fn is_local(site: &[u8]) -> bool {
+    let uri = Uri::try_from(site).unwrap_or_default();
+    let host = uri.host().unwrap_or_default();
+    host.eq_ignore_ascii_case("localhost") || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_local;
+
+    #[test]
+    fn only_names_of_this_machine_are_local() {
+        assert!(["localhost", "127.0.0.1:7071", "[::1]:80", "http://localhost:6274"].iter().all(|site| is_local(site.as_bytes())));
+        assert!(!["", "null", "localhost.example", "http://127.0.0.1.example", "localhost@example"].iter().any(|site| is_local(site.as_bytes())));
+    }
+}

@@ -1,0 +1,48 @@
+//! The files of the page, as they stand in `web/page`. They hold no data, so they take no token.
+
+use axum::Router;
+use axum::http::header;
+use axum::routing::get;
+
+/// The browser itself refuses other hosts, inline code, and any string that would be parsed as HTML.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; \
+                      form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
+
+const SCRIPT: &str = "text/javascript; charset=utf-8";
+
+/// Path, type and content.
+const FILES: [(&str, &str, &str); 11] = [
+    ("/", "text/html; charset=utf-8", include_str!("../page/index.html")),
+    ("/page/style.css", "text/css; charset=utf-8", include_str!("../page/style.css")),
+    ("/page/icon.svg", "image/svg+xml", include_str!("../page/icon.svg")),
+    ("/page/api.js", SCRIPT, include_str!("../page/api.js")),
+    ("/page/app.js", SCRIPT, include_str!("../page/app.js")),
+    ("/page/complete.js", SCRIPT, include_str!("../page/complete.js")),
+    ("/page/dom.js", SCRIPT, include_str!("../page/dom.js")),
+    ("/page/histogram.js", SCRIPT, include_str!("../page/histogram.js")),
+    ("/page/lists.js", SCRIPT, include_str!("../page/lists.js")),
+    ("/page/state.js", SCRIPT, include_str!("../page/state.js")),
+    ("/page/views.js", SCRIPT, include_str!("../page/views.js")),
+];
+
+pub(crate) fn routes() -> Router {
+    FILES.into_iter().fold(Router::new(), |routes, (path, kind, content)| {
+        let headers = [
+            (header::CONTENT_TYPE, kind),
+            (header::CONTENT_SECURITY_POLICY, POLICY),
+            (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+            (header::CACHE_CONTROL, "no-cache"),
+        ];
+        // Exporters that were given the address without a path post here.
+        let elsewhere = (axum::http::StatusCode::NOT_FOUND, "this is the web page: OpenTelemetry's logs are taken at /v1/logs\n");
+        routes.route(path, get((headers, content)).fallback(elsewhere))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_page_weighs_at_most_200_kb() {
+        assert!(super::FILES.iter().map(|(_, _, content)| content.len()).sum::<usize>() <= 200_000);
+    }
+}

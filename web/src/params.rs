@@ -1,0 +1,90 @@
+//! The parameters of a request, from an address, a form or a JSON object. They are written as the command line's flags are.
+
+use crate::WebError;
+use serde_json::{Map, Value};
+use siltstone_cost::Micros;
+use siltstone_proto::v1::QuerySpec;
+use std::fmt::Display;
+use std::str::FromStr;
+
+/// Values by name. An empty one counts as left out.
+#[derive(Clone, Debug)]
+pub(crate) struct Params {
+    pairs: Vec<(String, String)>,
+    /// What relative times count from.
+    pub(crate) now_ns: i64,
+}
+
+impl Params {
+    /// What [`spec`](Self::spec) reads.
+    pub(crate) const OF_SPEC: &[&str] = &["namespace", "query", "since", "until", "min_commit", "max_cost"];
+
+    pub(crate) const fn new(now_ns: i64) -> Self {
+        Self { pairs: Vec::new(), now_ns }
+    }
+
+    pub(crate) fn add_form(&mut self, form: &[u8]) {
+        self.pairs.extend(form_urlencoded::parse(form).into_owned());
+    }
+
+    /// A list is the same name several times.
+    pub(crate) fn add_json(&mut self, object: &Map<String, Value>) {
+        for (name, value) in object {
+            let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice).iter().filter(|value| !value.is_null());
+            self.pairs.extend(values.map(|value| (name.clone(), value.as_str().map_or_else(|| value.to_string(), str::to_owned))));
+        }
+    }
+
+    /// A misspelled filter that was passed over would give a wrong answer.
+    pub(crate) fn refuse_others(&self, known: &[&str]) -> Result<(), WebError> {
+        match self.pairs.iter().find(|(name, _)| !known.contains(&name.as_str())) {
+            Some((name, _)) => Err(WebError::parameter(name, format!("there is no such parameter here, only [{}]", known.join(", ")))),
+            None => Ok(()),
+        }
+    }
+
+    /// The last value of a name.
+    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+        self.pairs.iter().rfind(|(other, value)| other == name && !value.is_empty()).map(|(_, value)| value.as_str())
+    }
+
+    pub(crate) fn parsed<T: FromStr<Err: Display>>(&self, name: &str) -> Result<Option<T>, WebError> {
+        self.text(name).map(|text| text.parse().map_err(|error| WebError::parameter(name, format!("{text:?}: {error}")))).transpose()
+    }
+
+    /// A number from 1 to `most`.
+    pub(crate) fn limit(&self, default: u32, most: u32) -> Result<u32, WebError> {
+        let limit = self.parsed("limit").ok().map(|limit| limit.unwrap_or(default)).filter(|limit| (1..=most).contains(limit));
+        limit.ok_or_else(|| WebError::parameter("limit", format!("it is a number from 1 to {most}")))
+    }
+
+    pub(crate) fn time_ns(&self, name: &str) -> Result<Option<i64>, WebError> {
+        let told = |error| WebError::parameter(name, format!("{error}; write 15m, 21:10 or 2026-01-31T08:00:00Z"));
+        self.text(name).map(|text| siltstone_query::parse_time(text, self.now_ns).map_err(told)).transpose()
+    }
+
+    /// 0 where the server is to choose.
+    pub(crate) fn step_ns(&self) -> Result<i64, WebError> {
+        let Some(text) = self.text("step") else { return Ok(0) };
+        let step_ns = siltstone_query::parse_time(text, 0).ok().and_then(i64::checked_neg).filter(|step_ns| *step_ns > 0 && !text.contains(':'));
+        step_ns.ok_or_else(|| WebError::parameter("step", "it is a duration such as 30s, 5m or 1h"))
+    }
+
+    pub(crate) fn spec(&self) -> Result<Option<QuerySpec>, WebError> {
+        let lists = self.pairs.iter().filter(|(name, _)| name == "namespace");
+        let mut query = self.text("query").unwrap_or_default().to_owned();
+        if let Some(near) = self.text("near") {
+            let filter = if query.trim().is_empty() { String::new() } else { format!(" ({query})") };
+            query = format!("near:\"{}\"{filter}", near.replace('\\', "\\\\").replace('"', "\\\""));
+        }
+        Ok(Some(QuerySpec {
+            namespaces: lists.flat_map(|(_, list)| list.split(',')).map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect(),
+            query,
+            start_ns: self.time_ns("since")?,
+            end_ns: self.time_ns("until")?,
+            min_commit: self.text("min_commit").unwrap_or_default().to_owned(),
+            max_cost_micros: self.parsed::<Micros>("max_cost")?.map(|cost| cost.0),
+            ..QuerySpec::default()
+        }))
+    }
+}

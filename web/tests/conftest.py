@@ -1,0 +1,34 @@
+"""One server with the demo's logs for all tests. Those that write have namespaces of their own."""
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from harness import ADMIN, TEAM, Server, serving, write_demo
+
+LINES = 60_000
+
+
+@pytest.fixture(scope="session")
+def data(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("data")
+
+
+@pytest.fixture(scope="session")
+def demo_link(data: Path) -> str:
+    return write_demo(data, LINES)
+
+
+@pytest.fixture(scope="session")
+def entries(data: Path, demo_link: str) -> list[Any]:
+    return [json.loads(line) for line in (data / f"sample-{LINES}.ndjson").read_text().splitlines()]
+
+
+@pytest.fixture(scope="session")
+def server(data: Path, demo_link: str) -> Iterator[Server]:
+    admin = {"token": ADMIN, "principal": "admin", "read": ["*"], "write": ["*"]}
+    (data / "tokens.json").write_text(json.dumps([admin, {"token": TEAM, "principal": "team", "read": ["shop", "payments"]}]))
+    with serving(data, "--tokens", str(data / "tokens.json")) as server:
+        yield server

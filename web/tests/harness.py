@@ -1,0 +1,82 @@
+"""A real server and a real browser, both on this machine."""
+
+import json
+import os
+import shutil
+import subprocess
+import urllib.error
+import urllib.parse
+import urllib.request
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from playwright.sync_api import Browser, sync_playwright
+
+PROGRAM = os.path.abspath(os.environ.get("SILTSTONE_PROGRAM", "target/release/siltstone"))
+CHROMIUM = shutil.which(os.environ.get("SILTSTONE_CHROMIUM", "chromium"))
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("SILTSTONE_")} | {"AWS_EC2_METADATA_DISABLED": "true"}
+# A loaded machine may take its time; nothing passes by waiting this long.
+PATIENCE_S = 60
+
+ADMIN = "admin-admin-admin-admin"
+# Reads shop and payments.
+TEAM = "team-team-team-team-team"
+# The demo's last incident lies in it.
+HOUR = {"since": "2026-05-31T21:00:00Z", "until": "2026-05-31T22:00:00Z"}
+
+
+def run(*arguments: object, stdin: str = "") -> str:
+    ended = subprocess.run([PROGRAM, *map(str, arguments)], env=ENVIRONMENT, input=stdin, capture_output=True, text=True, timeout=10 * PATIENCE_S)
+    assert ended.returncode == 0, ended.stderr
+    return ended.stdout
+
+
+def write_demo(data: Path, lines: int) -> str:
+    """Fills a data directory, and gives the query string of the address that the demo ends with."""
+    return urllib.parse.urlsplit(run("demo", "--once", "--lines", lines, "--listen", "127.0.0.1:0", "--data", data).split()[-1]).query
+
+
+@dataclass
+class Server:
+    grpc: str
+    url: str
+
+    def cli(self, *arguments: object, token: str = ADMIN, stdin: str = "") -> str:
+        return run(*arguments, "--server", self.grpc, "--token", token, stdin=stdin)
+
+    def write(self, namespace: str, *entries: dict[str, object]) -> None:
+        self.cli("import", "-", "--namespace", namespace, stdin="".join(json.dumps(entry) + "\n" for entry in entries))
+
+    def send(self, path: str, token: str | None = ADMIN, body: bytes | None = None, headers: dict[str, str] | None = None) -> tuple[int, Any]:
+        headers = (headers or {}) | ({"authorization": f"Bearer {token}"} if token else {})
+        try:
+            with urllib.request.urlopen(urllib.request.Request(self.url + path, body, headers), timeout=PATIENCE_S) as answer:
+                return answer.status, json.loads(answer.readline())
+        except urllib.error.HTTPError as error:
+            return error.code, json.load(error)
+
+    def ask(self, endpoint: str, **params: object) -> Any:
+        status, answer = self.send(f"/api/v1/{endpoint}?{urllib.parse.urlencode(params)}")
+        assert status == 200, (params, answer)
+        return answer
+
+
+@contextmanager
+def serving(data: Path, *flags: str) -> Iterator[Server]:
+    with subprocess.Popen([PROGRAM, "dev", "--listen", "127.0.0.1:0", "--data", data, *flags], env=ENVIRONMENT, stdout=subprocess.PIPE) as process:
+        try:
+            assert process.stdout
+            addresses = dict(word.split("=") for word in process.stdout.readline().decode().split() if "=" in word)
+            yield Server(addresses["grpc"], f"http://{addresses['http']}")
+        finally:
+            process.kill()
+
+
+@contextmanager
+def chromium() -> Iterator[Browser]:
+    with sync_playwright() as playwright:
+        # No name is looked up, so nothing but this machine is reached.
+        yield playwright.chromium.launch(executable_path=CHROMIUM, args=["--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"])

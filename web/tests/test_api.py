@@ -1,0 +1,136 @@
+"""The JSON API and the command line, against counts of the sample file."""
+
+import json
+import re
+import shlex
+from collections import Counter
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+
+import pytest
+from harness import HOUR, TEAM, Server, serving
+
+ENDPOINTS = ["search", "count", "histogram", "patterns", "changes", "fields", "explain", "tail"]
+
+
+def time_ms(text: str) -> int:
+    return round(datetime.fromisoformat(text[:23].rstrip("Z") + "+00:00").timestamp() * 1000)
+
+
+def values(answer: Any) -> dict[str, int]:
+    return {value["value"]: value["count"] for value in answer["values"]}
+
+
+@pytest.mark.parametrize("field", ["namespace", "deployment", "pod", "container", "severity", "latency_ms"])
+def test_counts_by_a_field_are_exact(server: Server, entries: list[Any], field: str) -> None:
+    asked = [entry for entry in entries if entry["namespace"] in ("shop", "payments", "platform")]
+    expected = Counter(str(entry[field]).lower() for entry in asked if field in entry)
+    printed = json.loads(server.cli("count", "-n", "shop,p*", "--by", field, "--limit", 10_000, "-o", "json"))
+    assert (values(printed), printed["count"], printed["missing"]) == (expected, len(asked), len(asked) - expected.total())
+    answer = server.ask("count", namespace="shop,p*", by=field, limit=2)
+    assert (answer["values"], answer["values_total"]) == (printed["values"][:2], len(expected))
+    table = server.cli("count", "-n", "shop,p*", "--by", field, "--limit", 2).splitlines()[1:]
+    assert sum(int(line.split()[0].replace(",", "")) for line in table) == len(asked)
+
+
+def test_fields_of_the_line_are_counted_and_a_misspelled_one_is_told(server: Server, entries: list[Any]) -> None:
+    lines = [json.loads(entry["body"]) for entry in entries if entry["deployment"] == "frontend" and '"statusCode"' in entry["body"]]
+    expected = Counter(str(line["res"]["statusCode"]) for line in lines if "res" in line)
+    assert len(expected) > 1 and values(server.ask("count", namespace="s*", query="deployment:frontend", by="res.statusCode")) == expected
+    assert "did you mean deployment?" in server.ask("count", namespace="shop", by="deploymnt")["info"]["hints"][0]
+
+
+def test_a_histogram_by_level_has_each_entry_in_its_bucket(server: Server, entries: list[Any]) -> None:
+    answer = server.ask("histogram", namespace="shop", by="severity", step="30m")
+    start_ms, shop = time_ms(answer["start"]), [entry for entry in entries if entry["namespace"] == "shop"]
+    expected = Counter((entry["severity"].lower(), (entry["timestamp_ms"] - start_ms) // 1_800_000) for entry in shop)
+    assert {(level, at): count for level, counts in answer["series"].items() for at, count in enumerate(counts) if count} == expected
+
+
+def test_pages_give_every_row_once_also_past_ten_thousand(server: Server, entries: list[Any]) -> None:
+    expected = sorted((entry["timestamp_ms"] for entry in entries if entry["deployment"] in ("ingress-nginx", "frontend")), reverse=True)
+    rows, page = [], ""
+    while page is not None:
+        answer = server.ask("search", namespace="s*", query="deployment:(ingress-nginx OR frontend)", limit=1000, page=page)
+        rows += answer["rows"]
+        page = answer["next_page"]
+    assert [time_ms(row["timestamp"]) for row in rows] == expected and len({row["address"] for row in rows}) == len(rows) > 10_000
+    best = {"namespace": "shop", "query": "timeout", "order": "best"}
+    first = server.ask("search", limit=3, **best)
+    assert first["rows"] + server.ask("search", limit=3, page=first["next_page"], **best)["rows"] == server.ask("search", limit=6, **best)["rows"]
+
+
+def test_all_patterns_add_up_and_the_query_of_each_finds_its_entries(server: Server, entries: list[Any]) -> None:
+    answer = server.ask("changes", namespace="shop,platform", new_since=HOUR["since"], until=HOUR["until"], all="true", limit=1000)
+    hour = range(time_ms(HOUR["since"]), time_ms(HOUR["until"]))
+    expected = sum(entry["namespace"] in ("shop", "platform") and entry["timestamp_ms"] in hour for entry in entries)
+    assert sum(change["count"] for change in answer["changes"]) == answer["count"] == expected
+    assert any(change["variants"] > 6 for change in answer["changes"])
+    for change in answer["changes"]:
+        found = server.ask("count", namespace="shop,platform", query=change["query"], **HOUR)["count"]
+        assert found == change["count"] if "pattern:" in change["query"] else found >= change["count"], change
+
+
+def test_new_gone_and_moved_patterns_stand_beside_the_rollout(server: Server) -> None:
+    lines: list[dict[str, object]] = []
+    for minute in range(420):
+        pod, version = ("web-7d9f8b6c5-x2x4z", "1.0") if minute < 380 else ("web-5c6b8f9d7-q7w8r", "1.1")
+        bodies = ["cache is warm"] if minute < 380 else [f"no session for user {['ada', 'bob', 'eve'][minute % 3]} found"] + ["slow query"] * 9
+        tags = {"timestamp": f"2026-01-01T{minute // 60:02}:{minute % 60:02}:00Z", "deployment": "web", "pod": pod, "service.version": version}
+        lines += [{"body": body, **tags} for body in [*bodies, "slow query", f"order {minute} paid"]]
+    server.write("changing", *lines)
+    command = ["patterns", "-n", "changing", "--new-since", "2026-01-01T06:00"]
+    answer = json.loads(server.cli(*command, "-o", "json"))
+    found = {change["message"]: (change["change"], change["count"], change["variants"]) for change in answer["changes"]}
+    assert found == {"no session for user <*> found": ("new", 40, 3), "cache is warm": ("gone", 20, 1), "slow query": ("more", 420, 1)}
+    assert [(rollout["at"][11:19], rollout["message"]) for rollout in answer["rollouts"]] == [("06:20:00", "version 1.0 → 1.1")]
+    assert re.search(r"^new +40 .*06:20:00.* changing/web +no session for user <\*> found +\(3 variants\)$", server.cli(*command), re.MULTILINE)
+    assert server.ask("changes", namespace="changing", new_since="2026-01-01T05:00", until="2026-01-01T06:00")["changes"] == []
+    assert "the newest entry is older" in server.ask("changes", namespace="changing", new_since="1h")["info"]["hints"][0]
+
+
+@pytest.mark.parametrize("path", [f"{endpoint}?" for endpoint in ENDPOINTS] + ["count?by=pod&", "context?address=1&timestamp=1h&"])
+def test_every_endpoint_keeps_to_the_rights_of_its_token(server: Server, path: str) -> None:
+    assert [server.send(f"/api/v1/{path}namespace=platform", token)[0] for token in (None, "wrong", TEAM)] == [401, 401, 403]
+    assert server.send(f"/api/v1/{path}namespace=platform", headers={"x-siltstone-namespaces": "shop"})[0] == 403
+
+
+def test_a_glob_tells_nothing_of_other_namespaces(server: Server) -> None:
+    assert list(json.loads(server.cli("count", "-n", "p*", "-o", "json", token=TEAM))["by_namespace"]) == ["payments"]
+    assert {namespace["name"] for namespace in server.send("/api/v1/namespaces", TEAM)[1]["namespaces"]} == {"shop", "payments"}
+    hidden, absent = (str(server.send(f"/api/v1/count?namespace={glob}*", TEAM)).replace(glob, "") for glob in ("plat", "zzz"))
+    assert hidden == absent and "none that you may read" in hidden
+
+
+@pytest.mark.parametrize(("path", "cause"), [
+    ("search?qeury=x", "`qeury`"),
+    ("search?query=(x", "never closed"),
+    ("search?limit=1001", "from 1 to 1000"),
+    ("search?page=7_x", "`page`"),
+    ("count?since=soon", "`since`"),
+    ("count?since=1h&until=2h", "`since` must lie before `until`"),
+    ("count?max_cost=0", "`max_cost`"),
+    ("histogram?step=21:00", "`step`"),
+    ("changes?new_since=2h&since=1h", "`new_since`"),
+])
+def test_a_wrong_request_is_told_why(server: Server, path: str, cause: str) -> None:
+    status, answer = server.send(f"/api/v1/{path}&namespace=shop")
+    assert status == 400 and cause in answer["error"]
+
+
+def test_a_server_without_tokens_answers_no_other_site(tmp_path: Path) -> None:
+    with serving(tmp_path) as server:
+        assert server.send("/api/v1/namespaces", None) == (200, {"namespaces": []})
+        for path in ("/api/v1/namespaces", "/mcp"):
+            assert [server.send(path, headers=headers)[0] for headers in ({"host": "other.example"}, {"origin": "http://other.example"})] == [403] * 2
+
+
+def test_the_examples_of_the_manual_have_the_fields_that_it_shows(server: Server) -> None:
+    manual = (Path(__file__).parents[2] / "docs/http-api.md").read_text()
+    examples = re.findall(r"^    curl (?:-N )?\$API/(\w+)(.*)\n((?:    [^c].*\n)+)", manual, re.MULTILINE)
+    assert {endpoint for endpoint, _, _ in examples} >= set(ENDPOINTS)
+    for endpoint, flags, shown in examples:
+        status, answer = server.send(f"/api/v1/{endpoint}", body="&".join(quote(pair, "=") for pair in shlex.split(flags)[1::2]).encode())
+        assert status == 200 and not [name for name in re.findall(r'"\w+":', shown) if name not in json.dumps(answer)], (endpoint, answer)

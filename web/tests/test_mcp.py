@@ -1,0 +1,76 @@
+"""The tools, as the protocol's official Python client meets them."""
+
+import asyncio
+import json
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Any
+
+import httpx2
+import pytest
+from harness import ENVIRONMENT, HOUR, PATIENCE_S, PROGRAM, TEAM, Server
+from mcp import Client, StdioServerParameters
+from mcp.client.streamable_http import streamable_http_client
+
+ANSWER_BYTES_MAX = 8_000
+
+CALLS: dict[str, dict[str, Any]] = {
+    "namespaces": {},
+    "what_changed": {"namespace": "*", "new_since": HOUR["since"], "until": HOUR["until"]},
+    "patterns": {"namespace": "shop", "near": "the database refuses connections", "query": "severity:error OR severity:warn"},
+    "count": {"namespace": "shop", "query": "severity:error", "by": "deployment"},
+    "histogram": {"namespace": "shop", "query": "severity:error"},
+    "search": {"namespace": "shop,payments", "query": '"no free connection"'},
+}
+
+
+@asynccontextmanager
+async def connected(server: Server, transport: str, mode: str) -> AsyncIterator[Client]:
+    process = StdioServerParameters(command=PROGRAM, args=["mcp", "--server", server.grpc, "--token", TEAM], env=ENVIRONMENT)
+    async with (
+        httpx2.AsyncClient(headers={"authorization": f"Bearer {TEAM}"}, timeout=PATIENCE_S) as http,
+        Client(process if transport == "stdio" else streamable_http_client(f"{server.url}/mcp", http_client=http), mode=mode) as client,
+    ):
+        yield client
+
+
+async def use_every_tool(client: Client, errors: int) -> None:
+    called = set()
+
+    async def call(name: str, arguments: dict[str, Any]) -> Any:
+        called.add(name)
+        result = await client.call_tool(name, arguments)
+        assert not result.is_error and len(json.dumps(result.structured_content)) < ANSWER_BYTES_MAX, (name, arguments, result.content)
+        return result.structured_content
+
+    answers = {name: await call(name, arguments) for name, arguments in CALLS.items()}
+    assert {namespace["name"] for namespace in answers["namespaces"]["namespaces"]} == {"shop", "payments"}
+    assert any("no free connection" in change["message"] for change in answers["what_changed"]["changes"][:3])
+    assert {change["namespace"] for change in answers["what_changed"]["changes"]} == {"shop", "payments"}
+    assert answers["count"]["count"] == sum(answers["histogram"]["buckets"].values()) == errors
+    assert ["no free connection" in row["line"] for row in answers["search"]["rows"]] == [True] * 10
+    for answer in answers.values():
+        assert answer["next"]
+        for step in answer["next"]:
+            followed = await call(step["tool"], step["arguments"])
+            assert any(followed.get(name) for name in ("rows", "count", "before", "new_since")), (step, followed)
+
+    tools = (await client.list_tools()).tools
+    assert {tool.name for tool in tools} == called and all(tool.annotations and tool.annotations.read_only_hint for tool in tools)
+    for wrong, cause in [({"namespace": "platform"}, "not allowed"), ({"query": "(x"}, "never closed"), ({"limit": "500"}, "from 1 to 50")]:
+        refused = await client.call_tool("search", {"namespace": "shop"} | wrong)
+        assert refused.is_error and cause in str(refused.content)
+
+
+@pytest.mark.parametrize("mode", ["auto", "legacy"])
+@pytest.mark.parametrize("transport", ["stdio", "http"])
+def test_every_tool_is_listed_answers_briefly_and_leads_on(server: Server, entries: list[Any], transport: str, mode: str) -> None:
+    async def session() -> None:
+        async with connected(server, transport, mode) as client:
+            await use_every_tool(client, sum(entry["namespace"] == "shop" and entry["severity"] == "ERROR" for entry in entries))
+
+    asyncio.run(asyncio.wait_for(session(), 3 * PATIENCE_S))
+
+
+def test_a_wrong_token_does_not_connect(server: Server) -> None:
+    assert [server.send("/mcp", token, b"{}")[0] for token in (None, "wrong")] == [401, 401]

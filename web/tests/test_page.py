@@ -1,0 +1,200 @@
+"""The page in Chromium. Pictures of each screen are left in target/screenshots."""
+
+import re
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Literal
+from urllib.parse import parse_qsl, urlencode, urlsplit
+
+import pytest
+from harness import ADMIN, CHROMIUM, HOUR, PATIENCE_S, TEAM, Server, chromium
+from playwright.sync_api import Browser, Page, expect
+
+AXE = Path(sys.prefix) / "node_modules/axe-core/axe.min.js"
+SCREENSHOTS = Path(__file__).parents[2] / "target/screenshots"
+
+# Controls and columns that leave the screen, lose some of their width, or lie on a sibling.
+MISPLACED = """() => [...document.querySelectorAll("button, .field, .row > :not(svg), #axis > *, dt, dd")].filter((element) => {
+  const [box, next] = [element, element.nextElementSibling].map((one) => one?.getBoundingClientRect());
+  const overlaps = next?.width && box.right > next.left + 1 && box.left < next.right - 1 && box.bottom > next.top + 1;
+  return element.checkVisibility() && (box.left < 0 || box.right > innerWidth || element.scrollWidth > element.clientWidth + 1 || overlaps);
+}).map((element) => element.outerHTML)"""
+
+expect.set_options(timeout=PATIENCE_S * 1000)
+
+
+@pytest.fixture(scope="module")
+def browser() -> Iterator[Browser]:
+    if not CHROMIUM:
+        pytest.skip("there is no chromium")
+    with chromium() as browser:
+        yield browser
+
+
+@pytest.fixture
+def page(browser: Browser, server: Server) -> Iterator[Page]:
+    """Signed in. Whatever a test does, no script fails, nothing breaks the page's policy, and no other host is asked."""
+    with browser.new_context(base_url=server.url, permissions=["clipboard-read", "clipboard-write"]) as context:
+        page = context.new_page()
+        page.set_default_timeout(PATIENCE_S * 1000)
+        wrong: list[object] = []
+        page.on("pageerror", lambda error: wrong.append(error))
+        page.on("request", lambda request: None if request.url.startswith(server.url) else wrong.append(request))
+        page.on("console", lambda message: wrong.append(message.text) if "Policy" in message.text else None)
+        page.goto("/?namespace=shop&since=1s")
+        sign_in(page, ADMIN)
+        yield page
+        assert not wrong
+
+
+def settled(page: Page) -> dict[str, str]:
+    expect(page.locator("#results")).to_have_attribute("aria-busy", "false")
+    return dict(parse_qsl(urlsplit(page.url).query))
+
+
+def sign_in(page: Page, token: str) -> None:
+    page.get_by_label("Token").fill(token)
+    page.keyboard.press("Enter")
+    settled(page)
+
+
+def visit(page: Page, **state: str) -> None:
+    page.goto(f"/?{urlencode(state)}")
+    settled(page)
+
+
+def expect_total(page: Page, server: Server) -> None:
+    asked = {name: value for name, value in settled(page).items() if name != "view"}
+    count = server.ask("count", **asked)["count"]
+    assert count > 1
+    expect(page.locator("#total")).to_have_text(f"{count:,} entries")
+
+
+def test_the_address_of_the_demo_shows_the_outage_and_leads_to_its_lines(page: Page, demo_link: str) -> None:
+    page.goto(f"/?{demo_link}")
+    change = page.get_by_role("link").filter(has_text="no free connection").first
+    expect(change).to_be_in_viewport()
+    count = change.locator(".count").inner_text()
+    change.click()
+    expect(page.locator("#total")).to_have_text(f"{count} entries")
+    expect(page.locator("summary").first).to_contain_text("no free connection after 5s")
+
+
+def test_a_search_is_typed_completed_and_opened_with_keys_alone(page: Page, server: Server) -> None:
+    visit(page, namespace="shop")
+    page.keyboard.press("/")
+    for typed, option in [("depl", "deployment:"), ("checko", "deployment:checkout")]:
+        page.keyboard.type(typed)
+        expect(page.get_by_role("option")).to_have_text([re.compile(f"^{option}")])
+        page.keyboard.press("ArrowDown")
+        page.keyboard.press("Enter")
+    page.keyboard.type('"no free connection"\n')
+    assert settled(page)["query"] == 'deployment:checkout "no free connection"'
+    expect_total(page, server)
+    for key in ["Escape", "j", "j", "Enter"]:
+        page.keyboard.press(key)
+    second = server.ask("search", namespace="shop", query=settled(page)["query"])["rows"][1]
+    expect(page.locator("[open] pre")).to_have_text(second["body"])
+    expect(page.locator("[open] .context .row")).to_have_count(11)
+    page.get_by_role("button", name="Only this pod").click()
+    assert settled(page)["query"].endswith(f" pod:{second['pod']}")
+    expect_total(page, server)
+
+
+def test_a_time_is_dragged_and_back_and_a_link_bring_the_view_again(page: Page, server: Server) -> None:
+    visit(page, namespace="shop", **HOUR)
+    box = page.get_by_role("slider").bounding_box()
+    assert box
+    page.mouse.move(box["x"] + box["width"] * 29.5 / 60, box["y"] + 20)
+    page.mouse.down()
+    page.mouse.move(box["x"] + box["width"] * 15.5 / 60, box["y"] + 30, steps=3)
+    page.mouse.up()
+    assert [settled(page)[name][11:] for name in HOUR] == ["21:15:00", "21:30:00"]
+    expect_total(page, server)
+    lines = page.locator("summary").all_text_contents()
+    page.get_by_role("button", name="Copy link").click()
+    expect(page.get_by_role("status")).to_have_text("The link is copied.")
+    page.go_back()
+    expect_total(page, server)
+    for key in ["h", "Home", "ArrowRight", "Shift+ArrowRight", "Enter"]:
+        page.keyboard.press(key)
+    assert [settled(page)[name][11:] for name in HOUR] == ["21:01:00", "21:03:00"]
+    page.goto(page.evaluate("navigator.clipboard.readText()"))
+    expect(page.locator("summary")).to_have_text(lines)
+    page.get_by_role("button", name="Show more").click()
+    expect(page.locator("summary")).to_have_count(2 * len(lines))
+
+
+def test_patterns_mark_what_is_new_and_one_key_searches_by_meaning(page: Page) -> None:
+    visit(page, namespace="shop", **HOUR)
+    page.keyboard.press("2")
+    expect(page.get_by_role("link").filter(has_text="no free connection").first.locator(".badge")).to_have_text("new")
+    expect(page.get_by_role("link").filter(has_text="request completed").first.locator(".badge")).to_have_text("")
+    visit(page, namespace="platform", query="the database refuses connections severity>=error", **HOUR)
+    expect(page.get_by_role("status")).to_contain_text("No line matches")
+    page.keyboard.press("m")
+    assert settled(page)["query"] == 'near:"the database refuses connections" severity>=error'
+    expect(page.locator("summary").first).to_contain_text(re.compile("connection|clients"))
+
+
+def test_the_tail_shows_what_arrives_and_waits_while_a_line_is_open(page: Page, server: Server) -> None:
+    server.write("live", {"body": "order one"})
+    visit(page, namespace="live", query="order", view="tail")
+    server.write("live", {"body": "something else"}, {"body": "order two"})
+    expect(page.locator("summary .message")).to_have_text(["order two", "order one"])
+    page.locator("summary").first.click()
+    expect(page.get_by_role("status")).to_contain_text("Paused")
+    server.write("live", {"body": "order three"})
+    page.locator("summary").first.click()
+    expect(page.locator("summary .message")).to_have_text(["order three", "order two", "order one"])
+
+
+def test_a_hostile_line_stays_text(page: Page, server: Server) -> None:
+    markup = """"><img src=x onerror="document.title='owned'"><script>document.title='owned'</script>"""
+    server.write("hostile", {"body": f"{markup} \u202eexe.txt {'w' * 5000}", "deployment": "<b>web</b>", "<b>name</b>": markup})
+    for view in ["patterns", "tail", "lines"]:
+        visit(page, namespace="hostile", view=view)
+        expect(page.locator(".message")).to_contain_text(markup + r" \u{202e}exe.txt")
+        expect(page.locator("main").locator("img, script, b")).to_have_count(0)
+    page.locator("summary").click()
+    expect(page.locator(".detail dl")).to_contain_text(markup)
+    assert not page.evaluate(MISPLACED) and "owned" not in page.title()
+    page.get_by_role("button", name="Only this <b>name</b>").click()
+    settled(page)
+    expect(page.locator("summary")).to_have_count(1)
+    visit(page, namespace="hostile", query="(<b>x</b>")
+    expect(page.locator("#error")).to_contain_text("(<b>x</b>")
+
+
+def test_a_wrong_token_is_asked_for_again_and_a_right_one_has_its_rights(page: Page) -> None:
+    visit(page, namespace="platform", **HOUR)
+    with page.expect_navigation():
+        page.get_by_role("button", name="Sign out").click()
+    sign_in(page, "wrong")
+    expect(page.get_by_role("dialog")).to_contain_text("This token is not accepted")
+    sign_in(page, TEAM)
+    expect(page.locator("#error")).to_contain_text("team is not allowed")
+    expect(page.locator("summary")).to_have_count(0)
+    page.get_by_label("Namespaces").fill("shop")
+    page.keyboard.press("Enter")
+    expect(page.locator("summary").first).to_contain_text("shop/")
+    assert TEAM not in page.url
+
+
+@pytest.mark.parametrize(("width", "scheme"), [(1440, "light"), (1024, "dark"), (360, "light")])
+def test_nothing_overlaps_and_all_is_accessible(page: Page, width: int, scheme: Literal["light", "dark"]) -> None:
+    page.set_viewport_size({"width": width, "height": 900})
+    page.emulate_media(color_scheme=scheme)
+    visit(page, namespace="shop,p*", **HOUR)
+    if AXE.exists():
+        page.evaluate(AXE.read_text())
+    for name, keys in {"changes": ["3"], "lines": ["1", "j", "j", "Enter"], "help": ["?"]}.items():
+        for key in keys:
+            page.keyboard.press(key)
+            settled(page)
+        expect(page.locator(".own")).to_have_count(int(name != "changes"))
+        page.screenshot(path=SCREENSHOTS / f"{name}-{width}-{scheme}.png", animations="disabled", caret="initial")
+        assert not page.evaluate(MISPLACED)
+        if AXE.exists():
+            assert not [(rule["id"], rule["nodes"][0]) for rule in page.evaluate("axe.run({preload: false}).then((found) => found.violations)")]
