@@ -105,6 +105,19 @@ const SUCCESS: [&str; 22] = [
     "successfully",
 ];
 
+/// Whether a listed word has these first two letters and this length. A query asks it of every word of every pattern, and nearly all fail here.
+fn may_be_listed(word: &[u8]) -> bool {
+    const fn place(word: &[u8]) -> usize {
+        (word[0] as usize & 31) << 5 | (word[1] as usize & 31)
+    }
+    static LENGTHS: std::sync::LazyLock<[u32; 1 << 10]> = std::sync::LazyLock::new(|| {
+        let mut lengths = [0; 1 << 10];
+        FAILURE.iter().chain(&SUCCESS).for_each(|word| lengths[place(word.as_bytes())] |= 1 << word.len());
+        lengths
+    });
+    (2..32).contains(&word.len()) && LENGTHS[place(word)] >> word.len() & 1 == 1
+}
+
 /// How what a text tells of went.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Outcome {
@@ -122,13 +135,12 @@ impl Outcome {
     #[must_use]
     pub fn of(text: &str) -> Self {
         let mut outcome = Self::Open;
-        let longest = FAILURE.iter().chain(&SUCCESS).map(|word| word.len()).max().unwrap_or(0);
-        for word in text.split(|char: char| !char.is_alphabetic()).filter(|word| word.len() <= longest && word.is_ascii()) {
-            let word = word.to_ascii_lowercase();
-            if FAILURE.binary_search(&word.as_str()).is_ok() {
+        for word in text.split(|char: char| !char.is_alphabetic()).filter(|word| may_be_listed(word.as_bytes())) {
+            let is_in = |list: &[&str]| list.iter().any(|known| known.eq_ignore_ascii_case(word));
+            if is_in(&FAILURE) {
                 return Self::Failure;
             }
-            if SUCCESS.binary_search(&word.as_str()).is_ok() {
+            if is_in(&SUCCESS) {
                 outcome = Self::Success;
             }
         }
@@ -250,6 +262,7 @@ mod tests {
     #[test]
     fn outcomes_are_read_from_plain_words() {
         assert!(FAILURE.is_sorted() && SUCCESS.is_sorted());
+        assert!(FAILURE.iter().chain(&SUCCESS).all(|word| Outcome::of(&word.to_uppercase()) != Outcome::Open));
         for (text, outcome) in [
             ("", Outcome::Open),
             ("GET /index.html 200", Outcome::Open),

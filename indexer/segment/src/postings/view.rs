@@ -147,6 +147,18 @@ impl GroupRef<'_> {
         }
     }
 
+    /// Marks the cells that are stored as a whole, among all cells of the chunk, and gives the other rows.
+    pub(crate) fn split_cells<T: Copy>(&self, cells: &mut [T], mark: T) -> Result<Self, SegmentError> {
+        if self.form != Form::Cells {
+            return Ok(*self);
+        }
+        let (bits, rest) = self.bytes.split_at_checked(cells.len().div_ceil(8)).ok_or(corrupt("its bytes end early"))?;
+        for (cells, byte) in cells.chunks_mut(8).zip(bits).filter(|(_, byte)| **byte != 0) {
+            cells.iter_mut().zip(0..).for_each(|(cell, bit)| *cell = std::hint::select_unpredictable(byte >> bit & 1 == 1, mark, *cell));
+        }
+        Ok(Self { form: Form::List, bytes: rest, ..*self })
+    }
+
     /// The rows as bits.
     pub(crate) fn block(&self, layout: &Layout) -> Result<Block, SegmentError> {
         let mut block = Block::EMPTY;
@@ -167,11 +179,10 @@ impl GroupRef<'_> {
                 }
             }
             Form::Cells => {
-                let cells = layout.cells.patterns(self.chunk).len();
-                let (bits, rest) = self.bytes.split_at_checked(cells.div_ceil(8)).ok_or(corrupt("its bytes end early"))?;
-                let is_chosen: Vec<bool> = (0..cells).map(|cell| bits[cell / 8] >> (cell % 8) & 1 == 1).collect();
+                let mut is_chosen = vec![false; layout.cells.patterns(self.chunk).len()];
+                let rest = self.split_cells(&mut is_chosen, true)?;
                 block = layout.rows_of_cells(self.chunk, &is_chosen)?;
-                GroupRef { form: Form::List, bytes: rest, ..*self }.for_each_run(layout, |run| {
+                rest.for_each_run(layout, |run| {
                     block.insert_run(run);
                     Ok(())
                 })?;

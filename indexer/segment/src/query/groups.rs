@@ -5,7 +5,6 @@ use crate::body_field::BodyField;
 use crate::dictionary::{KeyEntry, RowsRef};
 use crate::error::SegmentError;
 use crate::key;
-use crate::layout::BURNED;
 use crate::postings::GroupRef;
 use crate::source::{Column, GroupCounts, Grouper, Parts, text_of};
 use siltstone_core::CHUNK_ROWS_MAX;
@@ -24,8 +23,8 @@ const BITMAP_COST_ROWS: usize = 16;
 pub(super) enum Opened<'a> {
     /// All rows have the same.
     Fixed,
-    /// The rows of each value, by chunk; and the first that was not looked at.
-    Rows(Vec<ValueRows<'a>>, usize),
+    /// The rows of each value, by chunk.
+    Rows(Vec<ValueRows<'a>>),
     /// A field of the body, and the numbers of its constant values.
     InBody(Arc<BodyField>, Vec<u32>),
     /// Patterns, and the number of each that was met.
@@ -77,8 +76,9 @@ impl<'a> Evaluator<'a> {
                 }
                 _ => {
                     self.number_chunk(&mut opened, ordinal, &mut grouper)?;
+                    let rows: Vec<u16> = block.iter().collect();
                     for (run, part) in runs {
-                        (run.start..run.last + 1).filter(|offset| block.contains(*offset)).for_each(|offset| grouper.add(offset, part));
+                        grouper.add_all(&rows[rows.partition_point(|row| *row < run.start)..rows.partition_point(|row| *row <= run.last)], part);
                     }
                 }
             }
@@ -122,7 +122,7 @@ impl<'a> Evaluator<'a> {
         columns.iter().enumerate().map(|(index, column)| self.open_column(index, column, grouper)).collect()
     }
 
-    /// Says what the rows of a chunk have in all columns. Chunks come in ascending order.
+    /// Says what the rows of a chunk have in all columns.
     pub(super) fn number_chunk(&self, opened: &mut [Opened<'a>], chunk: u32, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
         grouper.begin();
         opened.iter_mut().enumerate().try_for_each(|(index, column)| self.number_rows(index, column, chunk, grouper))
@@ -164,7 +164,7 @@ impl<'a> Evaluator<'a> {
             self.add_rows_of(&entry.rows, number, &mut rows)?;
         }
         rows.sort_by_key(|rows| rows.chunk);
-        Ok(Opened::Rows(rows, 0))
+        Ok(Opened::Rows(rows))
     }
 
     /// The values of the keys with a prefix, and what each has. First comes NaN, where some rows have that: of all that exist, other values are then
@@ -213,19 +213,26 @@ impl<'a> Evaluator<'a> {
         Ok(())
     }
 
-    /// Says what the rows of a chunk have in a column. Chunks come in ascending order.
+    /// Says what the rows of a chunk have in a column.
     fn number_rows(&self, index: usize, column: &mut Opened<'a>, chunk: u32, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
         let layout = &self.reader.layout;
         match column {
             Opened::Fixed => {}
-            Opened::Rows(values, next) => {
-                while let Some(value) = values.get(*next).filter(|value| value.chunk <= chunk) {
-                    *next += 1;
-                    match &value.rows {
-                        _ if value.chunk < chunk => {}
-                        ChunkRows::One(offset) => grouper.set(index, *offset, value.number),
-                        ChunkRows::Many(group) => group.for_each(layout, |offset| grouper.set(index, offset, value.number))?,
+            Opened::Rows(values) => {
+                let values = values_in(values, chunk);
+                // Whole cells of all values are numbered in one pass over the rows. NaN has all rows with a value, so it goes first and alone.
+                let (first, others) =
+                    values.split_at(usize::from(values.first().is_some_and(|value| grouper.value(index, value.number) == NOT_A_NUMBER)));
+                for values in [first, others].into_iter().filter(|values| !values.is_empty()) {
+                    let mut of_cell = vec![0; layout.cells.patterns(chunk).len()];
+                    for ValueRows { number, rows, .. } in values {
+                        let mut set = |offset| grouper.set(index, offset, *number);
+                        match rows {
+                            ChunkRows::One(offset) => set(*offset),
+                            ChunkRows::Many(group) => group.split_cells(&mut of_cell, *number)?.for_each(layout, set)?,
+                        }
                     }
+                    self.number_cells(index, &of_cell, chunk, grouper)?;
                 }
             }
             Opened::InBody(field, numbers) => {
@@ -259,10 +266,8 @@ impl<'a> Evaluator<'a> {
     }
 
     fn number_cells(&self, index: usize, of_cell: &[u32], chunk: u32, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
-        for (offset, cell) in (0_u16..).zip(self.reader.layout.cell_of_offset(chunk)?) {
-            if *cell != BURNED {
-                grouper.set(index, offset, of_cell.get(usize::from(*cell)).copied().unwrap_or(0));
-            }
+        if of_cell.iter().any(|number| *number != 0) {
+            grouper.set_by_cell(index, self.reader.layout.cell_of_offset(chunk)?, of_cell);
         }
         Ok(())
     }
@@ -273,9 +278,11 @@ fn only_values<'o, 'a>(opened: &'o [Opened<'a>], chunk: u32) -> Option<&'o [Valu
     let mut varying = opened.iter().filter(|column| !matches!(column, Opened::Fixed));
     match (varying.next(), varying.next()) {
         (None, _) => Some(&[]),
-        (Some(Opened::Rows(values, _)), None) => {
-            Some(&values[values.partition_point(|value| value.chunk < chunk)..values.partition_point(|value| value.chunk <= chunk)])
-        }
+        (Some(Opened::Rows(values)), None) => Some(values_in(values, chunk)),
         _ => None,
     }
+}
+
+fn values_in<'o, 'a>(values: &'o [ValueRows<'a>], chunk: u32) -> &'o [ValueRows<'a>] {
+    &values[values.partition_point(|value| value.chunk < chunk)..values.partition_point(|value| value.chunk <= chunk)]
 }

@@ -17,6 +17,9 @@ const CHUNKS_MAX: usize = 4;
 
 impl Evaluator<'_> {
     pub(crate) fn field_names(&self) -> Result<BTreeSet<String>, SegmentError> {
+        if let Some(known) = self.reader.field_names.get() {
+            return Ok(known.clone());
+        }
         let mut names = self.read_attribute_names()?;
         let mut is_read = vec![false; self.reader.patterns.len()];
         let (mut patterns, mut chunks) = (0, 0);
@@ -38,7 +41,7 @@ impl Evaluator<'_> {
                 break;
             }
         }
-        Ok(names)
+        Ok(self.reader.field_names.get_or_init(|| names).clone())
     }
 
     /// The names of all attributes; `None` where there are too many.

@@ -37,6 +37,8 @@ pub struct SegmentReader {
     pub(crate) texts: FoundTexts,
     /// Names of attributes, looked up when first asked for; `None` where there are too many.
     pub(crate) attribute_names: OnceLock<Option<BTreeSet<String>>>,
+    /// The same with the fields of bodies: completion asks for them all the time.
+    pub(crate) field_names: OnceLock<BTreeSet<String>>,
     /// Whether there are words within attributes, looked up when first asked for.
     has_prose: OnceLock<bool>,
     /// Patterns by their hash, made when first asked for.
@@ -85,6 +87,7 @@ impl SegmentReader {
             body_fields: BodyFields::default(),
             texts: FoundTexts::default(),
             attribute_names: OnceLock::new(),
+            field_names: OnceLock::new(),
             has_prose: OnceLock::new(),
             by_hash: OnceLock::new(),
             splitter_version,

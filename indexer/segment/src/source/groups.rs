@@ -167,15 +167,29 @@ struct Numbers {
     /// Numbers for what the columns before this one and this one have together.
     pairs: FxHashMap<(u32, u32), u32>,
     members: Vec<(u32, u32)>,
+    /// By what the columns before have: the value and the pair that came last. A pod has one deployment, so this spares most lookups.
+    latest: Vec<(u32, u32)>,
 }
 
 impl Numbers {
+    #[inline]
     fn pair(&mut self, before: u32, number: u32) -> u32 {
+        match self.latest.get(before as usize) {
+            Some((latest, pair)) if *latest == number => *pair,
+            _ => self.look_up(before, number),
+        }
+    }
+
+    fn look_up(&mut self, before: u32, number: u32) -> u32 {
         let next = self.members.len() as u32;
         let pair = *self.pairs.entry((before, number)).or_insert(next);
         if pair == next {
             self.members.push((before, number));
         }
+        if self.latest.len() <= before as usize {
+            self.latest.resize(before as usize + 1, (u32::MAX, 0));
+        }
+        self.latest[before as usize] = (number, pair);
         pair
     }
 }
@@ -197,6 +211,11 @@ impl<'c> Grouper<'c> {
         let number = numbers.values.len() as u32;
         numbers.known.insert(value, number);
         number
+    }
+
+    /// The value that [`number`](Self::number) gave a number for.
+    pub(crate) fn value(&self, column: usize, number: u32) -> &str {
+        &self.columns[column].values[number as usize - 1]
     }
 
     /// Says that all rows have the same in a column: then nobody need say it of each. Before any row is counted.
@@ -228,6 +247,25 @@ impl<'c> Grouper<'c> {
         if let Some(value) = self.columns[column].of_rows.get_mut(usize::from(row)) {
             *value = number;
         }
+    }
+
+    /// The same for all rows, by their cells. Burned offsets and rows of a cell with 0 keep what they have.
+    pub(crate) fn set_by_cell(&mut self, column: usize, cell_of_row: &[u16], of_cell: &[u32]) {
+        for (value, cell) in self.columns[column].of_rows.iter_mut().zip(cell_of_row) {
+            let number = of_cell.get(usize::from(*cell)).copied().unwrap_or(0);
+            *value = std::hint::select_unpredictable(number == 0, *value, number);
+        }
+    }
+
+    /// Counts some rows of the chunk at hand. Column by column, so that each loop is short and its loads overlap.
+    pub(crate) fn add_all(&mut self, rows: &[u16], part: usize) {
+        let mut columns = self.columns.iter_mut().filter(|column| column.fixed.is_none());
+        let Some(first) = columns.next() else { return self.add_rows(0, part, rows.len() as u64) };
+        let mut groups: Vec<u32> = rows.iter().map(|row| first.of_rows[usize::from(*row)]).collect();
+        for column in columns {
+            groups.iter_mut().zip(rows).for_each(|(group, row)| *group = column.pair(*group, column.of_rows[usize::from(*row)]));
+        }
+        groups.into_iter().for_each(|group| self.add_rows(group, part, 1));
     }
 
     pub(crate) fn part_of(&mut self, time_ns: i64) -> Option<usize> {
