@@ -24,6 +24,11 @@ fn report(server: &Server, flags: &[&str]) -> Value {
     report
 }
 
+fn newest_record(store: &Path) -> Option<std::ffi::OsString> {
+    let names = std::fs::read_dir(store.join("usage")).into_iter().flatten().map(|file| file.unwrap().file_name());
+    names.filter(|name| !name.to_string_lossy().starts_with('.')).max()
+}
+
 /// Of the rows that have these values.
 fn sum(report: &Value, values: &[(&str, &str)]) -> u64 {
     let rows = report["rows"].as_array().unwrap().iter().filter(|row| values.iter().all(|(name, value)| row[name] == *value));
@@ -81,10 +86,7 @@ fn usage_outlasts_indexers_that_stop_or_are_killed() {
     let mut indexers = Indexers::start_on(Some(&folder.path().display().to_string()), &[], 1, &["--pool", "stopped"]);
     let reporter = indexers.add(&["--roles", "search"]);
     let puts = |report: &Value, pool, namespace| sum(report, &[("pool", pool), ("namespace", namespace), ("resource", "put_requests")]);
-    let stored = || {
-        let names = std::fs::read_dir(folder.path().join("usage")).into_iter().flatten().map(|file| file.unwrap().file_name());
-        names.filter(|name| !name.to_string_lossy().starts_with('.')).max()
-    };
+    let stored = || newest_record(folder.path());
 
     import(&indexers[0], "shop", &[]);
     wait_until("a peer tells what it has not stored", || puts(&report(&indexers[reporter], &[]), "stopped", "shop") > 0);
@@ -102,6 +104,25 @@ fn usage_outlasts_indexers_that_stop_or_are_killed() {
     }
     indexers.kill(killed);
     assert!(puts(&report(&indexers[reporter], &[]), "killed", "bank") > 0);
+}
+
+#[test]
+fn pod_hours_outlast_recorders_that_are_killed_one_after_the_other() {
+    let (store, settings) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
+    let mut indexers = Indexers::start_on(Some(&store.path().display().to_string()), &[], 2, &[]);
+    let batch = |server: &Server| sum(&report(server, &[]), &[("pool", "batch")]);
+    for count in [1_000, 0] {
+        std::fs::write(&settings, json!({"pods": [{"pool": "batch", "count": count, "cpuMillis": 1_000}]}).to_string()).unwrap();
+        indexers[1].ok(&["cost", "--settings", settings.path().to_str().unwrap()]);
+        wait_until("the pool has cost something", || batch(&indexers[1]) > 1_000);
+    }
+    let stored = || newest_record(store.path());
+    let before = stored();
+    indexers.kill(0);
+    wait_until("the other one stores its record", || stored() != before);
+    indexers.kill(1);
+    let later = indexers.add(&[]);
+    assert!(batch(&indexers[later]) > 0);
 }
 
 #[test]

@@ -19,12 +19,12 @@ use crate::usage::{Resource, Usage, WorkKind};
 use archive::Writer;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use siltstone_core::{Clock, ErrorKind};
+use siltstone_core::{Clock, Epoch, ErrorKind};
 use siltstone_cost::{DayFile, Kind, Meter, PodGroup, Terms, Used};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_store::{ObjectStore, StoreError};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -135,7 +135,7 @@ impl Costs {
     pub fn run(self) -> BoxFuture<'static, ()> {
         // Side by side: an object store that hangs must not stop the meter.
         Box::pin(async move {
-            tokio::join!(self.follow(), self.save_regularly());
+            tokio::join!(self.follow(), self.save_regularly(), self.save_after_losses());
         })
     }
 
@@ -161,6 +161,18 @@ impl Costs {
                 saved_at = Instant::now();
                 self.note(self.save().await.inspect_err(|_| self.0.has_unsaved_work.store(true, Ordering::Relaxed)));
             }
+        }
+    }
+
+    /// A member that is lost may have been the other recorder. Then this process has the only copy of the time since the last save.
+    async fn save_after_losses(&self) {
+        let (mut members, mut before) = (self.0.cluster.changes(), reached_members(&self.0.cluster));
+        while members.changed().await.is_ok() {
+            let now = reached_members(&self.0.cluster);
+            if before.iter().take(RECORDERS).any(|recorder| !now.contains(recorder)) {
+                self.note(self.save().await.inspect_err(|_| self.0.has_unsaved_work.store(true, Ordering::Relaxed)));
+            }
+            before = now;
         }
     }
 
@@ -238,7 +250,12 @@ fn terms(manifest: &Manifest, cluster: &Cluster) -> Terms {
 
 /// How many of the members that are reached have joined before this process.
 fn older_members(cluster: &Cluster) -> usize {
-    cluster.roster().iter().filter(|(member, trouble)| trouble.is_none() && Some(member.id) < cluster.id()).count()
+    reached_members(cluster).into_iter().filter(|id| Some(*id) < cluster.id()).count()
+}
+
+/// The oldest first.
+fn reached_members(cluster: &Cluster) -> BTreeSet<Epoch> {
+    cluster.roster().iter().filter(|(_, trouble)| trouble.is_none()).map(|(member, _)| member.id).collect()
 }
 
 /// Bytes by namespace. What objects hold beyond that, such as garbage that waits to be collected, stands under the empty name.
