@@ -35,7 +35,10 @@ async function queryOptions(typed) {
 /** @type {(typed: string) => Promise<Option[]>} */
 async function namespaceOptions(typed) {
   const { namespaces } = await askOnce("namespaces", {});
-  return namespaces.filter(({ name }) => name.includes(typed.replaceAll("*", ""))).map(({ name }) => ({ text: name }));
+  // Who clicks on a whole name looks for another one.
+  const part = namespaces.some(({ name }) => name === typed) ? "" : typed.replaceAll("*", "");
+  const all = part ? [] : [{ text: "*", note: `all ${grouped(namespaces.length)}` }];
+  return [...all, ...namespaces.filter(({ name }) => name.includes(part)).map(({ name }) => ({ text: name }))];
 }
 
 /**

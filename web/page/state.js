@@ -49,8 +49,8 @@ export const filterOf = (query) => terms(query).filter((term) => !isNear(term)).
 /** The query with one more condition. @param {string} more */
 export function narrowed(more, query = current().query) {
   const [parts, filter] = [terms(query), filterOf(query)];
-  if (parts.includes("OR")) return [...parts.filter(isNear), `(${filter})`, more].join(" ");
-  return [...parts, ...terms(more).filter((term) => !parts.includes(term))].join(" ");
+  const all = parts.includes("OR") ? [...parts.filter(isNear), `(${filter})`] : parts;
+  return (all.at(-1) === more ? all : [...all, more]).join(" ");
 }
 
 /** Words become a description, and back. Conditions on fields stay. @param {string} query */

@@ -91,6 +91,16 @@ def test_new_gone_and_moved_patterns_stand_beside_the_rollout(server: Server) ->
     assert "the newest entry is older" in server.ask("changes", namespace="changing", new_since="1h")["info"]["hints"][0]
 
 
+def test_an_access_log_that_turns_to_502_and_a_failure_without_a_level_are_changes(server: Server) -> None:
+    request = '192.0.2.7 - - [01/Jan/2026:{:02}:{:02}:00 +0000] "GET /cart HTTP/1.1" {} 12\n'
+    log = "".join(request.format(*divmod(minute, 60), 200 if minute < 400 else 502) for minute in range(420))
+    server.cli("import", "-", "--namespace", "edge", stdin=log)
+    server.write("edge", {"body": "Out of memory: Killed process 12", "timestamp": "2026-01-01T06:39:00Z"})
+    changes = server.ask("changes", namespace="edge")["changes"]
+    found = [(change["message"], change["count"], server.ask("count", namespace="edge", query=change["query"])["count"]) for change in changes]
+    assert found == [("HTTP status 500, 502, 503 or 504", 20, 20), ("Out of memory: Killed process <*>", 1, 1)]
+
+
 @pytest.mark.parametrize("path", [f"{endpoint}?" for endpoint in ENDPOINTS] + ["count?by=pod&", "context?address=1&timestamp=1h&"])
 def test_every_endpoint_keeps_to_the_rights_of_its_token(server: Server, path: str) -> None:
     assert [server.send(f"/api/v1/{path}namespace=platform", token)[0] for token in (None, "wrong", TEAM)] == [401, 401, 403]

@@ -26,7 +26,7 @@ pub fn pattern_message(row: &Row) -> String {
 /// The pattern of a change: words of the example that its variants do not share are variables too.
 #[must_use]
 pub fn change_message(change: &Change) -> String {
-    let message = change.example.as_ref().map_or_else(|| change.text.clone(), pattern_message);
+    let message = change.example.as_ref().filter(|_| change.variants > 0).map_or_else(|| change.text.clone(), pattern_message);
     if change.variants < 2 {
         return message;
     }

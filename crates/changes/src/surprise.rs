@@ -87,9 +87,13 @@ impl Baseline {
         Self { entries, length: counts.len() as f64 / periods.part_ratio(), dispersion: (steps / 2.0 / entries.max(1.0)).max(1.0) }
     }
 
+    fn is_below(&self, entries: f64, length: f64) -> bool {
+        self.entries * length < entries * self.length
+    }
+
     /// The surprise of so many entries in so many parts; 0 unless their rate is off in the given direction.
     fn surprise(&self, entries: f64, length: f64, is_rise: bool) -> f64 {
-        if (entries * self.length > self.entries * length) != is_rise {
+        if self.is_below(entries, length) != is_rise {
             return 0.0;
         }
         let rate = (entries + self.entries) / (length + self.length);
@@ -114,9 +118,13 @@ pub fn compare(series: &Series, severity: Severity, traffic: f64, periods: &Peri
     let is_regular = series[..BASELINE_PARTS].iter().filter(|count| **count > 0).count() * 2 > BASELINE_PARTS;
     let (mut surprise, mut parts, mut is_rise) = (0.0, window.clone(), true);
     for stretch in window.clone().flat_map(|start| (start..PARTS).map(move |last| start..last + 1)) {
+        // A rise is best told without the empty parts at its ends, and most patterns are rare.
+        if !is_regular && stretch != window && (series[stretch.start] == 0 || series[stretch.end - 1] == 0) {
+            continue;
+        }
         let (entries, length) = (sum(&series[stretch.clone()]), stretch.len() as f64);
         let (most, least) = (length * traffic.max(1.0) * DRIFT, length * traffic.min(1.0) / DRIFT);
-        let rise = if whole.surprise(entries, most, true) > 0.0 { early.surprise(entries, most, true) } else { 0.0 };
+        let rise = if whole.is_below(entries, most) { early.surprise(entries, most, true) } else { 0.0 };
         let fall = if is_regular { whole.surprise(entries, least, false) } else { 0.0 };
         let found = rise.max(fall) - if stretch == window { 0.0 } else { STRETCH_PENALTY };
         if found > surprise {

@@ -1,6 +1,6 @@
 //! Joins patterns that differ by a name only. Stored patterns take words with digits for variables, so `alice` and `bob` make two.
 
-use crate::words::{Word, words};
+use crate::words::{MANY_VALUES_MIN, VALUES_MIN, Word, words};
 use rustc_hash::FxHashMap;
 use siltstone_core::pattern::{Piece, SLOT_BYTE, pieces};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -40,32 +40,38 @@ fn shape_hash(pattern: &[u8]) -> u64 {
 }
 
 impl Shape {
-    fn new(hash: u64, pattern: &[u8]) -> Self {
-        let (mut constants, mut texts, mut candidates) = (0, Vec::new(), Vec::<Candidate>::new());
+    fn new(hash: u64, pattern: &[u8], is_error: bool) -> Self {
+        let (mut constants, mut texts, mut candidates) = (0, Vec::with_capacity(WORDS_MAX), Vec::<Candidate>::new());
         for (word, place) in words(pattern).zip(0..).take(WORDS_MAX).filter(|(word, _)| !word.text.is_empty() && !word.is_variable()) {
             constants += 1;
-            let Some(values_min) = word.values_min() else { continue };
-            match texts.iter().position(|text| *text == word.text).map(|at| &mut candidates[at]) {
+            let Some(values_min) = word.values_min(is_error) else { continue };
+            let text = hash_of(&word, 0);
+            match texts.iter().position(|known| *known == text).map(|at| &mut candidates[at]) {
                 Some(known) => {
                     *known = Candidate { hash: known.hash.wrapping_add(hash_of(&word, place)), values_min: values_min.min(known.values_min) }
                 }
                 None => {
-                    texts.push(word.text);
+                    texts.push(text);
                     candidates.push(Candidate { hash: hash_of(&word, place), values_min });
                 }
             }
         }
         Self { hash, constants, candidates, patterns: Vec::new() }
     }
+
+    fn join(mut self, shapes: &mut FxHashMap<u64, Self>) {
+        let mut patterns = std::mem::take(&mut self.patterns);
+        shapes.entry(self.hash).or_insert(self).patterns.append(&mut patterns);
+    }
 }
 
 /// The positions of the patterns, group by group. They are those of one workload and level, as `siltstone_core::pattern` writes them.
 #[must_use]
-pub fn group_variants(patterns: &[&[u8]]) -> Vec<Vec<usize>> {
+pub fn group_variants(patterns: &[&[u8]], are_errors: bool) -> Vec<Vec<usize>> {
     let mut shapes: FxHashMap<u64, Shape> = FxHashMap::default();
     for (at, pattern) in patterns.iter().enumerate() {
         let hash = shape_hash(pattern);
-        shapes.entry(hash).or_insert_with(|| Shape::new(hash, pattern)).patterns.push(at);
+        shapes.entry(hash).or_insert_with(|| Shape::new(hash, pattern, are_errors)).patterns.push(at);
     }
     for _ in 0..ROUNDS {
         let before = shapes.len();
@@ -73,6 +79,9 @@ pub fn group_variants(patterns: &[&[u8]]) -> Vec<Vec<usize>> {
         if shapes.len() == before {
             break;
         }
+    }
+    if shapes.len() >= MANY_VALUES_MIN {
+        shapes = without_a_name(without_two_names(shapes));
     }
     let mut groups: Vec<Vec<usize>> = shapes.into_values().map(|shape| shape.patterns).collect();
     groups.iter_mut().for_each(|group| group.sort_unstable());
@@ -82,8 +91,8 @@ pub fn group_variants(patterns: &[&[u8]]) -> Vec<Vec<usize>> {
 
 /// Makes a variable of that word of each shape in whose place the most others stand, if they are enough.
 fn without_a_name(shapes: FxHashMap<u64, Shape>) -> FxHashMap<u64, Shape> {
-    // A shape that has a variable in the place already is proof enough.
-    let mut values: FxHashMap<u64, usize> = shapes.keys().map(|hash| (*hash, usize::MAX / 2)).collect();
+    // A shape that has a variable in the place already counts as several values.
+    let mut values: FxHashMap<u64, usize> = shapes.keys().map(|hash| (*hash, VALUES_MIN)).collect();
     for shape in shapes.values() {
         shape.candidates.iter().for_each(|word| *values.entry(shape.hash.wrapping_sub(word.hash)).or_default() += 1);
     }
@@ -95,8 +104,26 @@ fn without_a_name(shapes: FxHashMap<u64, Shape>) -> FxHashMap<u64, Shape> {
             shape.hash = shape.hash.wrapping_sub(shape.candidates.remove(at).hash);
             shape.constants -= 1;
         }
-        let mut patterns = std::mem::take(&mut shape.patterns);
-        joined.entry(shape.hash).or_insert(shape).patterns.append(&mut patterns);
+        shape.join(&mut joined);
+    }
+    joined
+}
+
+/// Lines like "ada wrote to bob" have no twin that differs in one word. Their names are their two rarest words.
+fn without_two_names(shapes: FxHashMap<u64, Shape>) -> FxHashMap<u64, Shape> {
+    let (mut frequencies, mut values) = (FxHashMap::<u64, usize>::default(), FxHashMap::<u64, usize>::default());
+    shapes.values().flat_map(|shape| &shape.candidates).for_each(|word| *frequencies.entry(word.hash).or_default() += 1);
+    let reduced = shapes.into_values().map(|mut shape| {
+        shape.candidates.sort_by_cached_key(|word| frequencies[&word.hash]);
+        let rarest = shape.candidates.iter().take(if shape.constants > CONSTANTS_MIN + 1 { 2 } else { 0 });
+        let hash = rarest.fold(shape.hash, |hash, word| hash.wrapping_sub(word.hash));
+        *values.entry(hash).or_default() += 1;
+        (hash, shape)
+    });
+    let mut joined = FxHashMap::default();
+    for (hash, shape) in reduced.collect::<Vec<_>>() {
+        let shape = if values[&hash] >= MANY_VALUES_MIN { Shape { hash, candidates: Vec::new(), ..shape } } else { shape };
+        shape.join(&mut joined);
     }
     joined
 }
@@ -141,7 +168,8 @@ mod tests {
     fn templates(line: &str, words: &str) -> Vec<String> {
         let lines: Vec<String> = words.split(',').map(|word| line.replace('%', word).replace('#', "\x11")).collect();
         let patterns: Vec<&[u8]> = lines.iter().map(String::as_bytes).collect();
-        let templates = group_variants(&patterns).into_iter().map(|group| Template::of(group.iter().map(|at| patterns[*at])));
+        let templates =
+            group_variants(&patterns, line.starts_with("ERROR")).into_iter().map(|group| Template::of(group.iter().map(|at| patterns[*at])));
         templates.map(|template| String::from_utf8(template.0).unwrap().replace('\x11', "#")).collect()
     }
 
@@ -162,11 +190,19 @@ mod tests {
     }
 
     #[test]
+    fn many_names_are_one_also_in_pairs_and_where_they_end_like_verbs() {
+        let names = |form: &str| ('b'..='z').map(|letter| form.replace('?', &letter.to_string())).collect::<Vec<_>>().join(",");
+        assert_eq!(templates("ERROR % today", &names("?ana wrote to ?eo")), ["ERROR # wrote to # today"]);
+        assert_eq!(templates("ERROR auth % accepted", &(names("?ana") + ",mohammed")), ["ERROR auth # accepted"]);
+    }
+
+    #[test]
     fn patterns_that_say_different_things_stay_apart() {
         for (line, words) in [
             ("connection to peer %", "refused,reset,closed,established,lost,timeout"),
             ("the user % today", "created,deleted,login,logout"),
             ("request ended error=%", "quota,auth,disk,dns,tls"),
+            ("ERROR cannot reach %", "ads,mail,geo,fonts,stats,#,postgres"),
             ("cannot reach %", "postgres,redis"),
             ("caught in handler: %", "KeyError,ValueError,TypeError,OSError,IndexError"),
             ("# %", "alpha,beta,gamma,delta,epsilon"),
@@ -179,7 +215,7 @@ mod tests {
         #[test]
         fn any_bytes_are_in_one_group_whose_phrases_they_have(lines in prop::collection::vec("(user|[a-cA-Bé .=@\\\\\x10\x11]){0,12}", 0..30)) {
             let patterns: Vec<&[u8]> = lines.iter().map(String::as_bytes).collect();
-            let groups = group_variants(&patterns);
+            let groups = group_variants(&patterns, false);
             let mut all = groups.concat();
             all.sort_unstable();
             prop_assert!(all.into_iter().eq(0..lines.len()));

@@ -15,14 +15,18 @@ const OUTCOMES: [&str; 22] = [
     "ok", "no", "not", "up", "down", "true", "false", "null", "error", "fatal", "panic", "failure", "success", "timeout", "reset", "lost", "full",
     "invalid", "unknown", "added", "login", "logout",
 ];
-const OUTCOME_ENDINGS: [&str; 5] = ["ed", "ing", "able", "Error", "Exception"];
+const OUTCOME_ENDINGS: [&str; 2] = ["Error", "Exception"];
+
+/// Endings of verbs, and of a few names.
+const VERB_ENDINGS: [&str; 3] = ["ed", "ing", "able"];
 
 /// Without these, every pattern with a date would be new at midnight.
 const CALENDAR: &[u8] = b"JanFebMarAprMayJunJulAugSepOctNovDecMonTueWedThuFriSatSun";
 
-/// Different words in one place that show it to be a variable: after a word like "user", and elsewhere.
+/// Different words in one place that show it to be a variable: after a word like "user", elsewhere, and where joining may hide news.
 const NAMES_MIN: usize = 2;
-const VALUES_MIN: usize = 5;
+pub(crate) const VALUES_MIN: usize = 5;
+pub(crate) const MANY_VALUES_MIN: usize = 20;
 
 /// A word with what stands before it.
 pub(crate) struct Word<'p> {
@@ -30,15 +34,38 @@ pub(crate) struct Word<'p> {
     pub(crate) text: &'p [u8],
     pub(crate) separator: &'p [u8],
     previous: &'p [u8],
+    classes: u8,
 }
 
-fn is_among(word: &[u8], list: &[&str]) -> bool {
+#[inline]
+fn is_among<const N: usize>(word: &[u8], list: &[&str; N]) -> bool {
     list.iter().any(|known| known.as_bytes().eq_ignore_ascii_case(word))
 }
 
-const fn is_letter(byte: u8) -> bool {
-    byte.is_ascii_alphabetic() || byte == SLOT_BYTE || !byte.is_ascii()
-}
+/// What a byte is, as bits. Those of a word's bytes are gathered while it is found.
+const LETTER: u8 = 1;
+const LOWER_CASE: u8 = 2;
+const SLOT: u8 = 4;
+const JOINER: u8 = 8;
+const DOT: u8 = 16;
+const AT: u8 = 32;
+
+static CLASSES: [u8; 256] = {
+    let (mut classes, mut byte) = ([0; 256], 0);
+    while byte < classes.len() {
+        classes[byte] = match byte as u8 {
+            b'a'..=b'z' => LETTER | LOWER_CASE,
+            b'A'..=b'Z' | 0x80.. => LETTER,
+            SLOT_BYTE => LETTER | SLOT,
+            b'.' => JOINER | DOT,
+            b'@' => JOINER | AT,
+            b'_' | b'-' | b'+' | b'\'' => JOINER,
+            _ => 0,
+        };
+        byte += 1;
+    }
+    classes
+};
 
 const fn is_capitalized(text: &[u8]) -> bool {
     matches!(text, [b'A'..=b'Z', b'a'..=b'z' | 0x80.., ..])
@@ -49,55 +76,60 @@ pub(crate) fn words(pattern: &[u8]) -> impl Iterator<Item = Word<'_>> {
     let (mut next, mut previous) = (Some(0), &pattern[..0]);
     std::iter::from_fn(move || {
         let from = next?;
-        let start = from + pattern[from..].iter().take_while(|byte| !is_letter(**byte)).count();
-        let mut end = start;
+        let class = |at: usize| pattern.get(at).map_or(0, |byte| CLASSES[usize::from(*byte)]);
+        let start = (from..pattern.len()).find(|at| class(*at) & LETTER != 0).unwrap_or(pattern.len());
+        let (mut end, mut classes) = (start, 0);
         loop {
-            end += pattern[end..].iter().take_while(|byte| is_letter(**byte)).count();
-            let word = &pattern[start..end];
-            match &pattern[end..] {
-                [b'.' | b'@' | b'_' | b'-' | b'+' | b'\'', byte, ..] if is_letter(*byte) => end += 1,
-                [b' ', rest @ ..] if is_capitalized(rest) && is_capitalized(word) && !is_among(word, &USER_KEYS) && !is_date(word) => end += 1,
-                _ => break,
+            while class(end) & LETTER != 0 {
+                (classes, end) = (classes | class(end), end + 1);
             }
+            let word = &pattern[start..end];
+            let goes_on = match &pattern[end..] {
+                [b' ', rest @ ..] => is_capitalized(word) && is_capitalized(rest) && !is_among(word, &USER_KEYS) && !is_date(word),
+                _ => class(end) & JOINER != 0 && class(end + 1) & LETTER != 0,
+            };
+            if !goes_on {
+                break;
+            }
+            (classes, end) = (classes | class(end), end + 1);
         }
         next = (start < end).then_some(end);
         let text = &pattern[start..end];
-        Some(Word { place: start..end, text, separator: &pattern[from..start], previous: std::mem::replace(&mut previous, text) })
+        Some(Word { place: start..end, text, classes, separator: &pattern[from..start], previous: std::mem::replace(&mut previous, text) })
     })
 }
 
 fn is_date(word: &[u8]) -> bool {
-    word.len() == 3 && CALENDAR.chunks_exact(3).any(|name| name == word)
+    word.len() == 3 && is_capitalized(word) && CALENDAR.chunks_exact(3).any(|name| name == word)
 }
 
 impl Word<'_> {
-    fn is_value_of(&self, keys: &[&str]) -> bool {
+    fn is_value_of<const N: usize>(&self, keys: &[&str; N]) -> bool {
         matches!(self.separator, [b'='] | [b'=', b'"' | b'\''] | [b'"', b':', b'"'] | [b'"', b':', b' ', b'"']) && is_among(self.previous, keys)
     }
 
     /// Whether it varies by its form alone: an id, a mail address, a date, the value of `user=`.
     pub(crate) fn is_variable(&self) -> bool {
-        let (mut has_slot, mut has_dot, mut has_at, mut is_mail) = (false, false, false, false);
-        for byte in self.text {
-            has_slot |= *byte == SLOT_BYTE;
-            has_dot |= *byte == b'.';
-            has_at |= *byte == b'@';
-            is_mail |= has_at && *byte == b'.';
-        }
+        let [has_slot, has_dot, has_at] = [SLOT, DOT, AT].map(|class| self.classes & class != 0);
         // With dots it may be the name of a class or a host.
-        (has_slot && !has_dot) || is_mail || is_date(self.text) || (!self.text.is_empty() && self.is_value_of(&USER_KEYS))
+        (has_slot && !has_dot) || (has_at && has_dot) || is_date(self.text) || (!self.text.is_empty() && self.is_value_of(&USER_KEYS))
     }
 
     /// How many different words in its place show that it varies; `None` for one that says what happened.
-    pub(crate) fn values_min(&self) -> Option<usize> {
-        let is_outcome = is_among(self.text, &OUTCOMES)
-            || (self.text.len() > 5 && OUTCOME_ENDINGS.iter().any(|ending| self.text.ends_with(ending.as_bytes())))
-            || self.is_value_of(&OUTCOME_KEYS);
-        match is_among(self.previous, &USER_KEYS) && !self.separator.contains(&b':') {
-            _ if is_outcome || self.text.is_empty() => None,
-            true => Some(NAMES_MIN),
+    pub(crate) fn values_min(&self, is_error: bool) -> Option<usize> {
+        let ends_with = |ending: &&str| self.text.len() > 5 && self.text.ends_with(ending.as_bytes());
+        if is_among(self.text, &OUTCOMES) || OUTCOME_ENDINGS.iter().any(ends_with) || self.is_value_of(&OUTCOME_KEYS) {
+            None
+        } else if VERB_ENDINGS.iter().any(ends_with) {
+            Some(MANY_VALUES_MIN)
+        } else if is_among(self.previous, &USER_KEYS) && !self.separator.contains(&b':') {
+            Some(NAMES_MIN)
+        } else if self.classes & LOWER_CASE == 0 {
             // Capitals alone are constants, and in a script without spaces a word is a whole sentence.
-            false => self.text.iter().any(u8::is_ascii_lowercase).then_some(VALUES_MIN),
+            None
+        } else {
+            // In an error, one of a few words is more often a service or a reason than a person.
+            Some(if is_error && !is_among(self.previous, &["for", "by", "as"]) { MANY_VALUES_MIN } else { VALUES_MIN })
         }
     }
 }

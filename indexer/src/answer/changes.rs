@@ -4,7 +4,7 @@ use super::request::limit_of;
 use super::{Answer, AnswerError, Answers, Ask};
 use crate::query::{self, Changes, Rollouts, RowFilter};
 use crate::view::NamespaceView;
-use siltstone_changes::Periods;
+use siltstone_changes::{PARTS, Periods};
 use siltstone_core::CallerScope;
 use siltstone_query::TimeRange;
 
@@ -60,6 +60,8 @@ impl Answers {
                     _ => None,
                 };
                 let changes = query::changes(views, &filter.expr, &periods, all_patterns, limit)?;
+                let silent_ns = logs_ns.map(|(_, last_ns)| last_ns).filter(|last_ns| *last_ns < periods.cut_ns(PARTS - 1));
+                let hint = hint.or(silent_ns.map(|last_ns| format!("nothing at all was logged here after {}", time_text(last_ns))));
                 Ok((Comparison { periods, changes, rollouts: query::rollouts(views, &periods)? }, hint))
             };
             let (Answer { found: (mut found, hint), mut info }, _) = self.ask(&asked, compare, |(found, _)| found.changes.rows_total == 0).await?;

@@ -2,15 +2,16 @@
 
 use super::groups::{counted_by, severity_of};
 use super::search::first_in;
-use super::{FoundRow, Hit, QueryError, RowFilter, pattern_bytes, prefetch};
+use super::{FoundRow, Hit, QueryError, RowFilter, field_names, pattern_bytes, prefetch};
 use crate::usage;
 use crate::view::NamespaceView;
 use rustc_hash::FxHashMap;
 use siltstone_changes::{BASELINE_PARTS, ChangeKind, PARTS, Periods, Series, Template, Verdict, compare, group_variants, traffic_factor};
-use siltstone_core::Severity;
 use siltstone_core::pattern::PatternHash;
+use siltstone_core::{Entry, Severity};
 use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
 use siltstone_segment::{Column, GroupValues, TimeOrder};
+use siltstone_vector::fusion::Outcome;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -22,6 +23,12 @@ const IDS_MAX: usize = 6;
 const PHRASES_MAX: usize = 5;
 const PHRASE_BYTES_MAX: usize = 120;
 
+/// A status is a variable of its pattern, so an access log that turns from 200 to 502 keeps its patterns. These are counted by themselves.
+const SERVER_ERRORS: [&str; 4] = ["500", "502", "503", "504"];
+const SERVER_ERRORS_TEXT: &str = "HTTP status 500, 502, 503 or 504";
+const STATUS_FIELDS: [&str; 7] =
+    ["status", "status_code", "statusCode", "res.statusCode", "response_code", "http.status_code", "http.response.status_code"];
+
 /// Patterns of one deployment and level that differ by names only, and what became of them.
 #[derive(Clone, PartialEq, Debug)]
 pub struct FoundChange {
@@ -29,7 +36,7 @@ pub struct FoundChange {
     pub verdict: Verdict,
     /// What they share.
     pub template: Template,
-    /// How many they are.
+    /// How many they are; 0 for server errors.
     pub variants: usize,
     /// Their rows over time.
     pub series: Series,
@@ -52,13 +59,16 @@ pub struct Changes {
     pub rows_total: u64,
 }
 
-/// Patterns that are shown as one.
+/// Patterns that are shown as one, or the server errors of a deployment.
 struct Group {
     namespace: usize,
     deployment: Option<Arc<str>>,
+    /// What it is ranked as.
     severity: Severity,
-    /// By rising hash.
+    /// By rising hash; none for server errors.
     patterns: Vec<(PatternHash, Arc<[u8]>)>,
+    /// What its rows have beside their deployment.
+    condition: Expr,
     series: Series,
 }
 
@@ -70,12 +80,16 @@ pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &Periods, all_patt
     let filter = RowFilter { expr: expr.clone(), range: TimeRange { start_ns: periods.baseline_ns, end_ns: periods.end_ns } };
     let (mut found, mut best) = (Changes::default(), Vec::new());
     for (namespace, view) in views.iter().enumerate() {
-        let groups = groups_of(namespace, view, &filter.for_namespace(view.name()), periods)?;
+        let expr = filter.for_namespace(view.name());
+        let mut groups = groups_of(namespace, view, &expr, periods)?;
+        found.rows_total += groups.iter().map(Group::window_rows).sum::<u64>();
+        if !all_patterns {
+            groups.extend(server_errors(namespace, view, expr, periods)?);
+        }
         let traffic = traffic_factor(groups.iter().map(|group| (&group.series, group.severity)), periods);
         for group in groups {
-            let (verdict, rows) = (compare(&group.series, group.severity, traffic, periods), group.series[BASELINE_PARTS..].iter().sum::<u64>());
-            found.rows_total += rows;
-            let rank = if all_patterns { rows as f64 } else { verdict.score };
+            let verdict = compare(&group.series, group.severity, traffic, periods);
+            let rank = if all_patterns { group.window_rows() as f64 } else { verdict.score };
             if rank > 0.0 {
                 found.changes_total += 1;
                 best.push((rank, verdict, group));
@@ -90,8 +104,11 @@ pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &Periods, all_patt
         let Some(example) = hit.map(|hit| hit.read(views)).transpose()? else { continue };
         let exact_ns = example.entry.timestamp_ns.filter(|_| matches!(verdict.kind, ChangeKind::New | ChangeKind::Gone));
         let at_ns = exact_ns.unwrap_or(periods.cut_ns(verdict.parts.start));
-        let template = Template::of(group.patterns.iter().map(|(_, bytes)| &**bytes));
-        let query = group.query(views, &template);
+        let template = match group.patterns.as_slice() {
+            [] => Template(SERVER_ERRORS_TEXT.into()),
+            patterns => Template::of(patterns.iter().map(|(_, bytes)| &**bytes)),
+        };
+        let query = group.query(&example.entry, &template);
         found.changes.push(FoundChange { verdict, template, variants: group.patterns.len(), series: group.series, at_ns, query, example });
     }
     Ok(found)
@@ -103,36 +120,52 @@ pub(super) fn series_by(
     expr: &Expr,
     columns: Vec<Column>,
     periods: &Periods,
-) -> Result<Option<impl Iterator<Item = (GroupValues, Series)> + use<>>, QueryError> {
+) -> Result<Option<impl Iterator<Item = (GroupValues, Box<Series>)> + use<>>, QueryError> {
     let groups = counted_by(view, expr, columns, (0..=PARTS).map(|part| periods.cut_ns(part)).collect(), SERIES_MAX)?;
     Ok(groups.map(|groups| groups.into_iter().filter_map(|(values, counts)| Some((values, counts.try_into().ok()?)))))
 }
 
 /// In an order that does not depend on where rows are stored.
 fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Periods) -> Result<Vec<Group>, QueryError> {
-    let counted = series_by(view, expr, vec![Column::Deployment, Column::Severity, Column::Pattern], periods)?;
+    let counted = series_by(view, expr, vec![Column::Pattern, Column::Deployment, Column::Severity], periods)?;
     let counted = counted.ok_or_else(|| QueryError::TooManyGroups { what: format!("patterns in {}", view.name()), most: SERIES_MAX })?;
     let bytes: FxHashMap<_, Arc<[u8]>> = pattern_bytes(view, expr)?.into_iter().map(|(hash, bytes)| (hash, bytes.into())).collect();
     let mut workloads: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (values, series) in counted {
-        let [deployment, severity, Some(hash)] = values.as_slice() else { continue };
+        let [Some(hash), deployment, severity] = values.as_slice() else { continue };
         let Some((hash, bytes)) = u128::from_str_radix(hash, 16).ok().and_then(|hash| bytes.get_key_value(&PatternHash(hash))) else { continue };
         workloads.entry((deployment.clone(), severity_of(severity.as_deref()))).or_default().push((*hash, bytes, series));
     }
     let mut groups = Vec::new();
     for ((deployment, severity), mut patterns) in workloads {
         usage::check()?;
-        patterns.sort_by_cached_key(|(hash, ..)| *hash);
-        for members in group_variants(&patterns.iter().map(|(_, bytes, _)| &***bytes).collect::<Vec<_>>()) {
-            let mut group = Group { namespace, deployment: deployment.clone(), severity, patterns: Vec::new(), series: [0; PARTS] };
-            for (hash, bytes, series) in members.into_iter().map(|member| &patterns[member]) {
-                group.patterns.push((*hash, Arc::clone(bytes)));
-                group.series.iter_mut().zip(series).for_each(|(sum, rows)| *sum += rows);
-            }
-            groups.push(group);
+        patterns.sort_unstable_by_key(|(hash, ..)| *hash);
+        for members in group_variants(&patterns.iter().map(|(_, bytes, _)| &***bytes).collect::<Vec<_>>(), severity >= Severity::ERROR) {
+            let mut series = [0; PARTS];
+            members.iter().for_each(|member| series.iter_mut().zip(patterns[*member].2.iter()).for_each(|(sum, rows)| *sum += rows));
+            let patterns: Vec<_> = members.iter().map(|member| (patterns[*member].0, Arc::clone(patterns[*member].1))).collect();
+            let condition = Expr::And(vec![Expr::Severity(severity, severity), Expr::Patterns(patterns.iter().map(|(hash, _)| *hash).collect())]);
+            // Without a level, the words tell.
+            let is_failure = severity == Severity::UNSPECIFIED && Outcome::of(&String::from_utf8_lossy(&patterns[0].1)) == Outcome::Failure;
+            let severity = if is_failure { Severity::ERROR } else { severity };
+            groups.push(Group { namespace, deployment: deployment.clone(), severity, patterns, condition, series });
         }
     }
     Ok(groups)
+}
+
+/// A group for each deployment that has any.
+fn server_errors(namespace: usize, view: &NamespaceView, expr: Expr, periods: &Periods) -> Result<Vec<Group>, QueryError> {
+    let known = field_names(std::slice::from_ref(view))?;
+    let fields = STATUS_FIELDS.into_iter().filter(|name| known.contains(*name));
+    let condition = Expr::Or(fields.flat_map(|name| SERVER_ERRORS.map(|code| having(Field::Attribute(name.to_owned()), Some(code)))).collect());
+    let counted = series_by(view, &Expr::And(vec![expr, condition.clone()]).simplify(), vec![Column::Deployment], periods)?;
+    let groups = counted.into_iter().flatten().collect::<BTreeMap<_, _>>().into_iter().map(|(mut values, series)| {
+        // Below the errors that say why.
+        let (deployment, severity) = (values.pop().flatten(), Severity::WARN);
+        Group { namespace, deployment, severity, patterns: Vec::new(), condition: condition.clone(), series: *series }
+    });
+    Ok(groups.collect())
 }
 
 /// Rows with this value of a field, or without any.
@@ -144,9 +177,12 @@ pub(super) fn having(field: Field, value: Option<&str>) -> Expr {
 }
 
 impl Group {
-    fn conditions(&self) -> [Expr; 3] {
-        let patterns = Expr::Patterns(self.patterns.iter().map(|(hash, _)| *hash).collect());
-        [having(Field::Deployment, self.deployment.as_deref()), Expr::Severity(self.severity, self.severity), patterns]
+    fn window_rows(&self) -> u64 {
+        self.series[BASELINE_PARTS..].iter().sum()
+    }
+
+    fn of_deployment(&self) -> Expr {
+        having(Field::Deployment, self.deployment.as_deref())
     }
 
     /// The first row of what came, else the last one.
@@ -158,15 +194,18 @@ impl Group {
         };
         let (view, Some(part)) = (&views[self.namespace], part) else { return Ok(None) };
         let range = TimeRange { start_ns: periods.cut_ns(part), end_ns: periods.cut_ns(part + 1) };
-        let filter = RowFilter { expr: Expr::And(self.conditions().into_iter().chain([expr.clone()]).collect()), range };
+        let filter = RowFilter { expr: Expr::And(vec![self.of_deployment(), self.condition.clone(), expr.clone()]), range };
         Ok(first_in(view, &filter.for_namespace(view.name()), order, 1, None)?.first().map(|row| Hit::new(self.namespace, row.position.address, 0.0)))
     }
 
-    fn query(&self, views: &[NamespaceView], template: &Template) -> String {
-        let namespace = Expr::Namespace(Predicate::Equals(Literal::bare(views[self.namespace].name().to_owned())));
-        let [deployment, _, patterns] = self.conditions();
+    fn query(&self, example: &Entry, template: &Template) -> String {
+        let (namespace, deployment) = (Expr::Namespace(Predicate::Equals(Literal::bare(example.namespace.clone()))), self.of_deployment());
+        if self.patterns.is_empty() {
+            return format!("{namespace} {deployment} ({})", self.condition);
+        }
+        let patterns = Expr::Patterns(self.patterns.iter().map(|(hash, _)| *hash).collect());
         let phrases = template.phrases(PHRASE_BYTES_MAX).into_iter().take(PHRASES_MAX).map(|phrase| format!("\"{}\"", phrase.replace('"', "\\\"")));
         let words = Some(phrases.collect::<Vec<_>>().join(" ")).filter(|words| self.patterns.len() > IDS_MAX && !words.is_empty());
-        format!("{namespace} {deployment} severity:{} {}", self.severity.name(), words.unwrap_or_else(|| patterns.to_string()))
+        format!("{namespace} {deployment} severity:{} {}", example.severity.name(), words.unwrap_or_else(|| patterns.to_string()))
     }
 }

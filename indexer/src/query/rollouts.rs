@@ -42,15 +42,15 @@ pub struct Rollouts {
 pub fn rollouts(views: &[NamespaceView], periods: &Periods) -> Result<Rollouts, QueryError> {
     let mut found = Rollouts::default();
     for view in views.iter().filter(|_| periods.has_baseline()) {
-        let columns = [Column::Deployment, Column::Pod].into_iter().chain(VERSION_ATTRIBUTES.map(|name| Column::Attribute(name.to_owned())));
+        let columns = [Column::Pod, Column::Deployment].into_iter().chain(VERSION_ATTRIBUTES.map(|name| Column::Attribute(name.to_owned())));
         let counted = series_by(view, &Expr::All, columns.collect(), periods)?;
         found.is_partial |= counted.is_none();
         let mut workloads: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (values, series) in counted.into_iter().flatten() {
             // Without a deployment, pods of different workloads would pass for revisions of one.
-            let [Some(deployment), pod, versions @ ..] = values.as_slice() else { continue };
+            let [pod, Some(deployment), versions @ ..] = values.as_slice() else { continue };
             let text = |value: Option<&Arc<str>>| value.map(ToString::to_string).unwrap_or_default();
-            let pod = PodSeries { pod: text(pod.as_ref()), version: text(versions.iter().flatten().next()), series };
+            let pod = PodSeries { pod: text(pod.as_ref()), version: text(versions.iter().flatten().next()), series: *series };
             workloads.entry(deployment.to_string()).or_default().push(pod);
         }
         for (deployment, pods) in workloads {

@@ -21,7 +21,7 @@ struct Arguments {
     #[arg(long, default_value_t = 60, global = true)]
     delay_ms: u64,
     /// The run is given up after so long.
-    #[arg(long, default_value_t = 600, global = true)]
+    #[arg(long, default_value_t = 1_800, global = true)]
     seconds_max: u64,
     #[command(subcommand)]
     bench: Bench,
