@@ -152,11 +152,7 @@ impl Generator {
                 // Each workload begins with the first message of its section: the evidence.
                 let first = self.messages[storm.service].all(storm.section).next();
                 if let Some(message) = first {
-                    // By a pod of that time: one that a rollout has replaced would look like a rollback.
-                    let at_start = self.fleet.clone();
-                    self.fleet.advance(incident.at_us(storm.from_permille));
                     let (pod, subject) = self.pods_of_wave(storm.service, storm.section);
-                    self.fleet = at_start;
                     events.push(self.event(incident.at_us(storm.from_permille), storm.service, message, pod, subject));
                 }
             }

@@ -22,7 +22,7 @@ fn the_bytes_of_a_seed_never_change() {
     let hash = xxh3_128(&ndjson(&Config::day(1, 20_000, END_MS)));
     assert_eq!(
         format!("{hash:032x}"),
-        "05aea3945b29fee663313fadcb3fd3ca",
+        "bbe2d180dd50af55c7766fec5c742b5e",
         "a change of the messages changes what demos and benches see: set the new hash knowingly"
     );
 }
