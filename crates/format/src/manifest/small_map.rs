@@ -5,7 +5,7 @@
 use super::Map;
 use std::sync::Arc;
 
-/// As [`Map`], and as large where keys are ids and values are pointers.
+/// As [`Map`]. Where values are pointers, it is as large as one entry.
 #[derive(Clone, PartialEq, Debug)]
 pub struct SmallMap<K: Ord, V>(Entries<K, V>);
 
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn one_entry_takes_no_room_of_its_own() {
-        assert_eq!(size_of::<SmallMap<u64, Arc<u8>>>(), size_of::<Map<u64, Arc<u8>>>());
+        assert_eq!(size_of::<SmallMap<u64, Arc<u8>>>(), size_of::<(u64, Arc<u8>)>());
     }
 
     proptest! {
