@@ -6,11 +6,13 @@ use siltstone_cost::Micros;
 use siltstone_proto::v1::QuerySpec;
 use std::fmt::Display;
 use std::str::FromStr;
+use std::sync::Arc;
 
 /// Values by name. An empty one counts as left out.
 #[derive(Clone, Debug)]
 pub(crate) struct Params {
-    pairs: Vec<(String, String)>,
+    /// The items of a list share their name: copies of a long one would make gigabytes of a small request.
+    pairs: Vec<(Arc<str>, String)>,
     /// What relative times count from.
     pub(crate) now_ns: i64,
 }
@@ -24,12 +26,13 @@ impl Params {
     }
 
     pub(crate) fn add_form(&mut self, form: &[u8]) {
-        self.pairs.extend(form_urlencoded::parse(form).into_owned());
+        self.pairs.extend(form_urlencoded::parse(form).map(|(name, value)| (name.into(), value.into_owned())));
     }
 
     /// A list is the same name several times.
     pub(crate) fn add_json(&mut self, object: &Map<String, Value>) {
         for (name, value) in object {
+            let name = Arc::<str>::from(name.as_str());
             let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice).iter().filter(|value| !value.is_null());
             self.pairs.extend(values.map(|value| (name.clone(), value.as_str().map_or_else(|| value.to_string(), str::to_owned))));
         }
@@ -37,7 +40,7 @@ impl Params {
 
     /// A misspelled filter that was passed over would give a wrong answer.
     pub(crate) fn refuse_others(&self, known: &[&str]) -> Result<(), WebError> {
-        match self.pairs.iter().find(|(name, _)| !known.contains(&name.as_str())) {
+        match self.pairs.iter().find(|(name, _)| !known.contains(&name.as_ref())) {
             Some((name, _)) => Err(WebError::parameter(name, format!("there is no such parameter here, only [{}]", known.join(", ")))),
             None => Ok(()),
         }
@@ -45,7 +48,7 @@ impl Params {
 
     /// The last value of a name.
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
-        self.pairs.iter().rfind(|(other, value)| other == name && !value.is_empty()).map(|(_, value)| value.as_str())
+        self.pairs.iter().rfind(|(other, value)| **other == *name && !value.is_empty()).map(|(_, value)| value.as_str())
     }
 
     pub(crate) fn parsed<T: FromStr<Err: Display>>(&self, name: &str) -> Result<Option<T>, WebError> {
@@ -71,7 +74,7 @@ impl Params {
     }
 
     pub(crate) fn spec(&self) -> Result<Option<QuerySpec>, WebError> {
-        let lists = self.pairs.iter().filter(|(name, _)| name == "namespace");
+        let lists = self.pairs.iter().filter(|(name, _)| &**name == "namespace");
         let mut query = self.text("query").unwrap_or_default().to_owned();
         if let Some(near) = self.text("near") {
             let filter = if query.trim().is_empty() { String::new() } else { format!(" ({query})") };
