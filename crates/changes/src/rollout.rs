@@ -1,6 +1,6 @@
 //! Rollouts, as logs show them: pods of a new template, or a new version.
 
-use crate::periods::{BASELINE_PARTS, Series};
+use crate::periods::{BASELINE_PARTS, PARTS, Series};
 use std::collections::BTreeMap;
 
 /// Attributes that name a version. The first that an entry has counts.
@@ -58,17 +58,23 @@ pub fn rollouts(pods: &[PodSeries]) -> Vec<Rollout> {
     revisions.remove("");
     let first_part = |pod: &PodSeries| pod.series.iter().position(|count| *count > 0);
     let last_before = |pods: &[&PodSeries], part: usize| pods.iter().filter_map(|pod| pod.series[..part].iter().rposition(|count| *count > 0)).max();
+    let begun = |pods: &[&PodSeries]| pods.iter().filter_map(|pod| first_part(pod)).min();
+    // What ran last, once for each part and not for each revision: an attribute `version` may have a value an entry.
+    let latest_before = |part| {
+        let pods = revisions.values().max_by_key(|pods| (last_before(pods, part), begun(pods)))?;
+        Some((last_before(pods, part), revision_of(pods)))
+    };
+    let latest: Vec<_> = (BASELINE_PARTS..PARTS).map(latest_before).collect();
     let found = revisions.values().filter_map(|pods| {
         let active: Vec<_> = pods.iter().filter(|pod| pod.series[BASELINE_PARTS..].iter().any(|count| *count > 0)).collect();
         let part = active.iter().filter_map(|pod| first_part(pod)).min().filter(|part| *part >= BASELINE_PARTS)?;
-        let begun = |pods: &[&PodSeries]| pods.iter().filter_map(|pod| first_part(pod)).min();
-        let before = revisions.values().max_by_key(|other| (last_before(other, part), begun(other)))?;
+        let (last_part, from) = latest[part - BASELINE_PARTS].as_ref()?;
         // A rollback brings a known template, after another one has run.
-        (last_before(before, part) > last_before(pods, part)).then(|| {
+        (*last_part > last_before(pods, part)).then(|| {
             let mut names: Vec<String> = active.iter().map(|pod| pod.pod.clone()).filter(|name| !name.is_empty()).collect();
             names.sort_unstable();
             names.dedup();
-            Rollout { from: revision_of(before), to: revision_of(pods), pods: names }
+            Rollout { from: from.clone(), to: revision_of(pods), pods: names }
         })
     });
     found.collect()
