@@ -16,7 +16,9 @@ const kept = new Map();
 function askOnce(endpoint, params) {
   const key = JSON.stringify([endpoint, params]);
   const answer = kept.get(key) ?? ask(endpoint, params);
-  if (!kept.has(key)) answer.then(() => setTimeout(() => kept.delete(key), KEPT_MS), () => kept.delete(key));
+  const expire = () => setTimeout(() => kept.delete(key), KEPT_MS);
+  // A field with too many values is refused only after they were counted, so a refusal is kept too.
+  if (!kept.has(key)) answer.then(expire, (error) => (error.status === 400 ? expire() : kept.delete(key)));
   kept.set(key, answer);
   return answer;
 }
