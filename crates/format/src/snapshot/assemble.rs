@@ -30,7 +30,7 @@ pub fn assemble<'a>(root: &SnapshotRoot, shards: impl IntoIterator<Item = &'a [u
         reference.check(bytes)?;
         checked.push((reference, bytes));
     }
-    // What namespaces name comes first. Shards are decoded one at a time: the holes that all of them leave would double the manifest's memory.
+    // What namespaces name comes first. Shards are decoded one at a time: all at once, they leave holes between the manifest's records.
     checked.sort_by_key(|(reference, _)| !matches!(reference.content, ShardContent::Batches | ShardContent::Objects | ShardContent::Models));
     let mut described = BTreeMap::new();
     for (reference, bytes) in checked {
