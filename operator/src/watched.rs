@@ -20,6 +20,7 @@ use kube::{Api, Client, Resource, ResourceExt};
 use serde::de::DeserializeOwned;
 use std::fmt::Debug;
 use std::sync::Arc;
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 /// Clusters that are to be looked at.
@@ -32,6 +33,8 @@ pub(crate) struct Watched {
     pub(crate) stateful_sets: Store<StatefulSet>,
     pub(crate) deployments: Store<Deployment>,
     pub(crate) pods: Store<Pod>,
+    /// For the one task that counts pods. `pods` has the change by then.
+    pub(crate) pod_changed: Arc<Notify>,
     pub(crate) claims: Store<PersistentVolumeClaim>,
     pub(crate) config_maps: Store<ConfigMap>,
     pub(crate) services: Store<PartialObjectMeta<Service>>,
@@ -62,12 +65,17 @@ impl Watched {
             of_all.state().iter().map(|cluster| ObjectRef::from_obj(cluster.as_ref())).collect()
         });
         let ours = || watcher::Config::default().labels(SELECTOR);
+        let pod_changed = Arc::new(Notify::new());
         let watched = Self {
             clusters,
             namespaces,
             stateful_sets: follower.follow(follower.api(), ours(), cluster_of),
             deployments: follower.follow(follower.api(), ours(), cluster_of),
-            pods: follower.follow(follower.api(), ours(), cluster_of),
+            pod_changed: pod_changed.clone(),
+            pods: follower.follow(follower.api(), ours(), move |pod: &Pod| {
+                pod_changed.notify_one();
+                cluster_of(pod)
+            }),
             claims: follower.follow(follower.api(), ours(), cluster_of),
             config_maps: follower.follow(follower.api(), ours(), cluster_of),
             services: follower.follow(follower.api(), ours(), cluster_of),

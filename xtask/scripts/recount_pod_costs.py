@@ -21,7 +21,7 @@ from typing import Any
 PROGRAM = os.environ.get("SILTSTONE_PROGRAM", "siltstone")
 UNITS: dict[str, int | Fraction] = {"": 1, "m": Fraction(1, 1000), "k": 10**3, "M": 10**6, "G": 10**9, "Ki": 1 << 10, "Mi": 1 << 20, "Gi": 1 << 30}
 MONTH_HOURS = 730
-# The operator looks at pods once a second.
+# The operator tells of a pod at once, unless the metadata group is electing a leader.
 LAG_S = 1
 
 

@@ -19,6 +19,8 @@ use std::time::{Duration, Instant};
 
 /// A look reads only what is watched anyway.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// A change of a pod brings the next look forward, but no closer than this: each looks at all clusters.
+const LOOK_PAUSE_MIN: Duration = Duration::from_millis(25);
 /// How long a cluster is taken to have what it was told. A restored one has older settings.
 const KEPT: Duration = Duration::from_secs(60);
 /// How long one group may hold up the others.
@@ -34,7 +36,8 @@ pub(super) async fn run(context: &Context) {
             async move { Some((cluster.uid(), tell(&cluster, before, context).await?)) }
         });
         told = join_all(looks).await.into_iter().flatten().collect();
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(LOOK_PAUSE_MIN).await;
+        let _ = tokio::time::timeout(LOOK_EVERY, context.watched.pod_changed.notified()).await;
     }
 }
 
