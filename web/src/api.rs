@@ -7,7 +7,7 @@ use futures::{Stream, StreamExt};
 use serde_json::{Map, Value, json};
 use siltstone_client::neighbours;
 use siltstone_proto::v1::{self, AnswerInfo, Order, QuerySpec, Row};
-use siltstone_query::ParseOptions;
+use siltstone_query::is_by_meaning;
 use siltstone_render::{changes_json, count_json, message_of, pattern_json, pattern_message, row_json, time_text, values_json, without_head};
 
 const LIMIT_DEFAULT: u32 = 20;
@@ -97,11 +97,6 @@ async fn search(backend: &Backend, params: &Params) -> Answered {
     let answer = backend.search().search(request).await?.into_inner();
     let next_page = (!answer.next_page.is_empty()).then(|| format!("{now_ns}_{}", answer.next_page));
     Ok(with_info(json!({"rows": rows_json(&answer.rows), "next_page": next_page}), answer.info))
-}
-
-fn is_by_meaning(query: &str, now_ns: i64) -> bool {
-    siltstone_query::question_words(query).is_some()
-        || siltstone_query::parse(query, &ParseOptions { now_ns }).is_ok_and(|query| query.near.is_some())
 }
 
 async fn count(backend: &Backend, params: &Params) -> Answered {

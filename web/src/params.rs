@@ -75,11 +75,8 @@ impl Params {
 
     pub(crate) fn spec(&self) -> Result<Option<QuerySpec>, WebError> {
         let lists = self.pairs.iter().filter(|(name, _)| &**name == "namespace");
-        let mut query = self.text("query").unwrap_or_default().to_owned();
-        if let Some(near) = self.text("near") {
-            let filter = if query.trim().is_empty() { String::new() } else { format!(" ({query})") };
-            query = format!("near:\"{}\"{filter}", near.replace('\\', "\\\\").replace('"', "\\\""));
-        }
+        let filter = self.text("query").unwrap_or_default();
+        let query = self.text("near").map_or_else(|| filter.to_owned(), |near| siltstone_query::near_query(near, filter));
         Ok(Some(QuerySpec {
             namespaces: lists.flat_map(|(_, list)| list.split(',')).map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect(),
             query,

@@ -54,7 +54,7 @@ pub(super) async fn compare(args: &ModelCompareArgs, screen: &mut Screen) -> Res
 /// The patterns of an answer by one model, best first.
 async fn patterns_of(client: &Client, args: &ModelCompareArgs, query: &str, model: &str) -> Result<Vec<String>, Failure> {
     // A plain line is a description; what names near: itself is a query.
-    let query = if query.contains("near:") { query.to_owned() } else { super::near_of(query) };
+    let query = if query.contains("near:") { query.to_owned() } else { siltstone_query::near_query(query, "") };
     let spec = QuerySpec { namespaces: args.namespace.clone(), query, model: model.to_owned(), wait_vectors: true, ..QuerySpec::default() };
     let request = SearchRequest { spec: Some(spec), limit: args.limit, collapse_patterns: true, ..SearchRequest::default() };
     let rows = client.search().search(request).await?.into_inner().rows;

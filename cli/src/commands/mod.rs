@@ -54,8 +54,3 @@ pub(crate) fn spec_of(args: &QueryArgs, clock: &dyn Clock) -> Result<QuerySpec, 
 pub(crate) fn spec_with_vectors(args: &QueryArgs, vectors: &VectorArgs, clock: &dyn Clock) -> Result<QuerySpec, Failure> {
     Ok(QuerySpec { vector: vectors::vector_query(vectors)?, ..spec_of(args, clock)? })
 }
-
-/// The part of a query that ranks by likeness to a text.
-pub(crate) fn near_of(text: &str) -> String {
-    format!("near:\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
-}

@@ -14,7 +14,6 @@ use siltstone_proto::v1::{
     AnswerInfo, ChangesRequest, CostEstimate, CountByRequest, CountRequest, ExplainRequest, HistogramRequest, Order, PatternsRequest, QuerySpec,
     SearchRequest, StatusRequest,
 };
-use siltstone_query::ParseOptions;
 
 pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
     let output = args.rows.output(args.query.output)?;
@@ -60,8 +59,7 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
 
 /// Whether a query orders nothing by itself: neither a question, nor near:, nor by vectors.
 fn is_words_alone(spec: &QuerySpec, clock: &dyn Clock) -> bool {
-    let is_query = || siltstone_query::parse(&spec.query, &ParseOptions { now_ns: clock.now_ns() }).is_ok_and(|query| query.near.is_none());
-    spec.vector.is_none() && siltstone_query::question_words(&spec.query).is_none() && is_query()
+    spec.vector.is_none() && !siltstone_query::is_by_meaning(&spec.query, clock.now_ns())
 }
 
 pub(crate) async fn count(args: &CountArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
@@ -78,7 +76,8 @@ pub(crate) async fn count_by(args: &CountByArgs, clock: &dyn Clock, screen: &mut
     let client = connect(&query.server).await?;
     let mut answer = client.search().count_by(request).await?.into_inner();
     name_similar(&client, query.output, answer.info.as_mut()).await;
-    output::count::print_values(screen, query.output, field, &answer)
+    output::count::print_values(screen, query.output, field, &answer)?;
+    output::remarks_for_scripts(screen, query.output, answer.info.as_ref())
 }
 
 async fn changes(args: &PatternsArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
@@ -87,7 +86,8 @@ async fn changes(args: &PatternsArgs, clock: &dyn Clock, screen: &mut Screen) ->
     let client = connect(&args.query.server).await?;
     let mut answer = client.search().changes(request).await?.into_inner();
     name_similar(&client, args.query.output, answer.info.as_mut()).await;
-    output::changes::print(screen, args.query.output, &answer)
+    output::changes::print(screen, args.query.output, &answer)?;
+    output::remarks_for_scripts(screen, args.query.output, answer.info.as_ref())
 }
 
 pub(crate) async fn patterns(args: &PatternsArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
@@ -96,7 +96,7 @@ pub(crate) async fn patterns(args: &PatternsArgs, clock: &dyn Clock, screen: &mu
     }
     let mut spec = spec_of(&args.query, clock)?;
     if let Some(near) = &args.near {
-        spec.query = format!("{} {}", super::near_of(near), spec.query);
+        spec.query = format!("{} {}", siltstone_query::near_query(near, ""), spec.query);
     }
     let request = PatternsRequest { spec: Some(spec), limit: args.limit };
     let client = connect(&args.query.server).await?;

@@ -13,6 +13,7 @@ pub(crate) use entry::unknown_fields;
 pub(crate) use siltstone_render::time_text;
 pub(crate) use text::printable;
 
+use crate::args::Output;
 use crate::failure::Failure;
 use siltstone_proto::v1::AnswerInfo;
 use std::io::{self, IsTerminal, Write};
@@ -110,6 +111,15 @@ pub(crate) fn summary(screen: &mut Screen, what: &str, info: Option<&AnswerInfo>
     let spread = spread.map_or_else(String::new, |of| format!("; {} indexers searched {}", of.indexers, counted(of.entries, "entry", "entries")));
     screen.note(&format!("{what}{elapsed}{spread}"));
     if let Some(info) = info {
+        remarks(screen, info);
+    }
+    Ok(())
+}
+
+/// A table has its remarks in its summary. Other output needs them too: of a misspelled namespace it says only that there is nothing.
+pub(crate) fn remarks_for_scripts(screen: &mut Screen, output: Output, info: Option<&AnswerInfo>) -> Result<(), Failure> {
+    screen.flush()?;
+    if let Some(info) = info.filter(|_| output != Output::Table) {
         remarks(screen, info);
     }
     Ok(())

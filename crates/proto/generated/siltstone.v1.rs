@@ -1211,7 +1211,7 @@ pub struct Change {
     /// What the patterns share, with \<\*\> for the rest.
     #[prost(string, tag = "3")]
     pub text: ::prost::alloc::string::String,
-    /// How many patterns they are.
+    /// How many patterns they are; 0 for the HTTP server errors of a deployment, which are counted across patterns.
     #[prost(uint64, tag = "4")]
     pub variants: u64,
     /// Entries in the window.

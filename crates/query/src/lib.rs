@@ -9,6 +9,7 @@
 mod display;
 pub mod expr;
 mod fingerprint;
+mod meaning;
 pub mod names;
 mod needle;
 mod number;
@@ -21,6 +22,7 @@ pub mod time;
 mod words;
 
 pub use expr::{Expr, Field, Literal, Number, Predicate, Text, TimeRange};
+pub use meaning::{is_by_meaning, near_query};
 pub use names::{Missing, NameUse, Written, similar_name};
 pub use needle::Needle;
 pub use parse::{Hint, ParseError, ParseOptions, Problem, Query, Span, parse};
