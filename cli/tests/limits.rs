@@ -1,6 +1,7 @@
 //! Limits of queries as callers meet them, and what the metrics say that work has cost.
 
 use crate::support::{Server, cli_with, get, settle, text, wait_until};
+use serde_json::json;
 use std::path::Path;
 
 const LINES: &str = "/loki/api/v1/query_range?query=%7Bnamespace%3D%22shop%22%7D&limit=";
@@ -50,6 +51,36 @@ async fn a_query_past_a_limit_is_told_which_over_grpc_and_logql_and_smaller_ones
         assert!(get(server.http, &format!("{LINES}5")).starts_with("HTTP/1.1 200"));
     }
     assert_refused(&start("--query-timeout", "1ns"), "--query-timeout", "query_timeout");
+}
+
+#[tokio::test]
+async fn a_count_by_value_is_refused_past_its_memory_and_passes_when_it_is_narrowed() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path(), &["--query-memory", "4MiB"]);
+    let line = |id: u32| format!("{}\n", json!({"body": format!("paid order={id}"), "pod": format!("web-{}", id % 100), "trace": id}));
+    let lines: String = (0..40_000).map(line).collect();
+    assert!(cli_with(&["import", "-", "--namespace", "shop"], Some(server.grpc), Some(lines.as_bytes())).status.success());
+    settle(&server).await;
+    for field in ["order", "trace"] {
+        let count = |query| server.cli(&["count", "-n", "shop,shpo", query, "--by", field, "-o", "json"]);
+        let (wide, narrow) = (count("*"), count("pod:web-7"));
+        assert!(!wide.status.success() && text(&wide.stderr).contains("--query-memory"), "{field}: {wide:?}");
+        assert!(text(&narrow.stdout).contains("\"values_total\":400") && text(&narrow.stderr).contains("shpo"), "{field}: {narrow:?}");
+    }
+}
+
+#[tokio::test]
+async fn more_values_or_patterns_than_can_be_counted_are_refused_with_the_limit() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path(), &["--memory", "4GiB"]);
+    let line = |id: u32| format!("{}\n", json!({"body": format!("paid order={id}"), "deployment": format!("web-{}", id % 100_001)}));
+    let lines: String = (0..=250_000).map(line).collect();
+    assert!(cli_with(&["import", "-", "--namespace", "shop"], Some(server.grpc), Some(lines.as_bytes())).status.success());
+    for (command, flag, value, limit) in [("count", "--by", "order", "more than 250000"), ("patterns", "--new-since", "1h", "more than 100000")] {
+        let refused = server.cli(&[command, "-n", "shop", flag, value]);
+        assert!(!refused.status.success() && text(&refused.stderr).contains(limit), "{refused:?}");
+    }
+    assert!(server.ok(&["count", "-n", "shop", "order>0", "--by", "order", "-o", "json"]).contains("\"values_total\":250000"));
 }
 
 #[tokio::test]

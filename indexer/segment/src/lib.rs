@@ -38,6 +38,7 @@ pub use rank::words_bound;
 pub use reader::{ChunkSummary, SegmentReader};
 pub use scan::scan_matches;
 pub use source::{
-    Column, GroupCounts, GroupValues, Matches, OutdatedSegment, PatternCount, PatternLookup, PatternRows, Plan, Position, ScanSlice, ScanSource,
-    ScoredRow, ScoringTerms, SegmentSource, SelectedRow, SelectedRows, Selection, Source, SourcePatterns, TextStatistics, TimeBuckets, TimeOrder,
+    Column, GroupCounts, GroupValues, Matches, MemoryBudget, OutdatedSegment, PatternCount, PatternLookup, PatternRows, Plan, Position, ScanSlice,
+    ScanSource, ScoredRow, ScoringTerms, SegmentSource, SelectedRow, SelectedRows, Selection, Source, SourcePatterns, TextStatistics, TimeBuckets,
+    TimeOrder,
 };

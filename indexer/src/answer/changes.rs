@@ -3,6 +3,7 @@
 use super::request::limit_of;
 use super::{Answer, AnswerError, Answers, Ask};
 use crate::query::{self, Changes, Rollouts, RowFilter};
+use crate::usage::{self, WorkContext};
 use crate::view::NamespaceView;
 use siltstone_changes::{PARTS, Periods};
 use siltstone_core::CallerScope;
@@ -48,6 +49,7 @@ impl Answers {
                 return Err(AnswerError::NewSince);
             }
             let (limit, now_ns) = (limit_of(limit)?, asked.now_ns);
+            WorkContext::current().mark_parallel();
             let compare = move |views: &[NamespaceView], filter: &RowFilter| {
                 let logs_ns = query::extent(views.iter(), &TimeRange::ALL).map(|(range, _)| (range.start_ns, range.end_ns - 1));
                 let mut periods = Periods::choose(baseline_ns, new_since_ns, end_ns, logs_ns.unwrap_or((now_ns, now_ns)), now_ns);
@@ -59,10 +61,11 @@ impl Answers {
                     }
                     _ => None,
                 };
-                let changes = query::changes(views, &filter.expr, &periods, all_patterns, limit)?;
+                let (changes, rollouts) =
+                    usage::join(|| query::changes(views, &filter.expr, &periods, all_patterns, limit), || query::rollouts(views, &periods));
                 let silent_ns = logs_ns.map(|(_, last_ns)| last_ns).filter(|last_ns| *last_ns < periods.cut_ns(PARTS - 1));
                 let hint = hint.or(silent_ns.map(|last_ns| format!("nothing at all was logged here after {}", time_text(last_ns))));
-                Ok((Comparison { periods, changes, rollouts: query::rollouts(views, &periods)? }, hint))
+                Ok((Comparison { periods, changes: changes?, rollouts: rollouts? }, hint))
             };
             let (Answer { found: (mut found, hint), mut info }, _) = self.ask(&asked, compare, |(found, _)| found.changes.rows_total == 0).await?;
             info.hints.extend(hint);

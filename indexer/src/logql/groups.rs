@@ -10,7 +10,7 @@ use siltstone_core::Severity;
 use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_logql::{Entry, Labels, Selector};
 use siltstone_query::{Expr, Literal, Predicate, TimeRange};
-use siltstone_segment::{Column, GroupCounts, GroupValues};
+use siltstone_segment::{Column, GroupValues};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::Arc;
@@ -157,11 +157,8 @@ impl Asked {
 
     fn count(&self, view: &NamespaceView, expr: &Expr, columns: &[Column], cuts_ns: &[i64]) -> Result<Option<Counted>, LogQlError> {
         crate::usage::check()?;
-        let mut counts = GroupCounts::new(columns.to_vec(), cuts_ns.to_vec(), CELLS_MAX);
-        if *expr != Expr::Nothing {
-            query::count_groups(view, expr, &mut counts)?;
-        }
-        Ok(counts.finish())
+        let groups_max = CELLS_MAX / cuts_ns.len().saturating_sub(1).max(1);
+        Ok(query::count_groups(view, expr, columns.to_vec(), cuts_ns.to_vec(), groups_max)?.map(Iterator::collect))
     }
 
     /// What tells entries apart that have other labels; `None` where that is too much. `sent` is what [`Names::Stream`] takes of attributes.

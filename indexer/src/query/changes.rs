@@ -1,22 +1,26 @@
 //! What changed: counts patterns by deployment, level and time, has `siltstone-changes` judge them, and finds an example of each change.
 
-use super::groups::{counted_by, severity_of};
+use super::groups::{count_groups, severity_of};
 use super::search::first_in;
 use super::{FoundRow, Hit, QueryError, RowFilter, field_names, pattern_bytes, prefetch};
 use crate::usage;
 use crate::view::NamespaceView;
+use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use siltstone_changes::{BASELINE_PARTS, ChangeKind, PARTS, Periods, Series, Template, Verdict, compare, group_variants, traffic_factor};
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{Entry, Severity};
 use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
-use siltstone_segment::{Column, GroupValues, TimeOrder};
+use siltstone_segment::{Column, GroupValues, MemoryBudget, TimeOrder};
 use siltstone_vector::fusion::Outcome;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Series of one namespace at most. Each takes about a kilobyte on its way.
+/// Series of one namespace at most.
 const SERIES_MAX: usize = 100_000;
+
+/// What a pattern takes beside its text and its counts, while variants are joined.
+const PATTERN_BYTES: usize = 512;
 
 /// A query names so many patterns by their ids, and more by so many phrases of such a length: it must fit into a link.
 const IDS_MAX: usize = 6;
@@ -72,32 +76,35 @@ struct Group {
     series: Series,
 }
 
+/// A group behind what it is ranked by.
+type Ranked = (f64, Verdict, Group);
+
 /// Finds the `limit` most surprising changes; with `all_patterns`, the most frequent patterns of the window, changed or not.
 ///
 /// # Errors
 /// [`QueryError`]
 pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &Periods, all_patterns: bool, limit: usize) -> Result<Changes, QueryError> {
     let filter = RowFilter { expr: expr.clone(), range: TimeRange { start_ns: periods.baseline_ns, end_ns: periods.end_ns } };
-    let (mut found, mut best) = (Changes::default(), Vec::new());
-    for (namespace, view) in views.iter().enumerate() {
-        let expr = filter.for_namespace(view.name());
-        let mut groups = groups_of(namespace, view, &expr, periods)?;
-        found.rows_total += groups.iter().map(Group::window_rows).sum::<u64>();
-        if !all_patterns {
-            groups.extend(server_errors(namespace, view, expr, periods)?);
-        }
-        let traffic = traffic_factor(groups.iter().map(|group| (&group.series, group.severity)), periods);
-        for group in groups {
-            let verdict = compare(&group.series, group.severity, traffic, periods);
-            let rank = if all_patterns { group.window_rows() as f64 } else { verdict.score };
-            if rank > 0.0 {
-                found.changes_total += 1;
-                best.push((rank, verdict, group));
-            }
-        }
-        best.sort_by(|left, right| right.0.total_cmp(&left.0));
-        best.truncate(limit);
-    }
+    // Two threads take the namespaces, the largest first, so that they end at about the same time.
+    let mut waiting: Vec<_> = views.iter().enumerate().collect();
+    waiting.sort_by_cached_key(|(_, view)| view.sources().iter().map(|source| source.row_count()).sum::<u64>());
+    let (waiting, ranking) = (Mutex::new(waiting), Mutex::new((Changes::default(), Vec::new())));
+    let work = || {
+        std::iter::from_fn(|| waiting.lock().pop()).try_for_each(|(namespace, view)| {
+            let ranked = rank_namespace(namespace, view, &filter.for_namespace(view.name()), periods, all_patterns);
+            let (rows, ranked) = ranked.inspect_err(|_| waiting.lock().clear())?;
+            let (found, best) = &mut *ranking.lock();
+            found.rows_total += rows;
+            found.changes_total += ranked.len() as u64;
+            best.extend(ranked);
+            best.sort_by(|left: &Ranked, right| right.0.total_cmp(&left.0).then(left.2.namespace.cmp(&right.2.namespace)));
+            best.truncate(limit);
+            Ok::<_, QueryError>(())
+        })
+    };
+    let (here, beside) = usage::join(work, work);
+    here.and(beside)?;
+    let (mut found, best) = ranking.into_inner();
     let hits = best.iter().map(|(_, verdict, group)| group.example(views, expr, verdict, periods)).collect::<Result<Vec<_>, _>>()?;
     prefetch(views, &hits.iter().flatten().cloned().collect::<Vec<_>>());
     for ((_, verdict, group), hit) in best.into_iter().zip(hits) {
@@ -114,6 +121,28 @@ pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &Periods, all_patt
     Ok(found)
 }
 
+/// The rows of a namespace in the window, and its groups that are worth showing.
+fn rank_namespace(
+    namespace: usize,
+    view: &NamespaceView,
+    expr: &Expr,
+    periods: &Periods,
+    all_patterns: bool,
+) -> Result<(u64, Vec<Ranked>), QueryError> {
+    let patterns = || groups_of(namespace, view, expr, periods);
+    let (groups, errors) =
+        if all_patterns { (patterns(), Ok(Vec::new())) } else { usage::join(patterns, || server_errors(namespace, view, expr, periods)) };
+    let mut groups = groups?;
+    let rows = groups.iter().map(Group::window_rows).sum();
+    groups.extend(errors?);
+    let traffic = traffic_factor(groups.iter().map(|group| (&group.series, group.severity)), periods);
+    let ranked = groups.into_iter().map(|group| {
+        let verdict = compare(&group.series, group.severity, traffic, periods);
+        (if all_patterns { group.window_rows() as f64 } else { verdict.score }, verdict, group)
+    });
+    Ok((rows, ranked.filter(|(rank, ..)| *rank > 0.0).collect()))
+}
+
 /// Rows by some columns and by the parts of two periods; `None` where the groups are too many.
 pub(super) fn series_by(
     view: &NamespaceView,
@@ -121,17 +150,24 @@ pub(super) fn series_by(
     columns: Vec<Column>,
     periods: &Periods,
 ) -> Result<Option<impl Iterator<Item = (GroupValues, Box<Series>)> + use<>>, QueryError> {
-    let groups = counted_by(view, expr, columns, (0..=PARTS).map(|part| periods.cut_ns(part)).collect(), SERIES_MAX)?;
-    Ok(groups.map(|groups| groups.into_iter().filter_map(|(values, counts)| Some((values, counts.try_into().ok()?)))))
+    let groups = count_groups(view, expr, columns, (0..=PARTS).map(|part| periods.cut_ns(part)).collect(), SERIES_MAX)?;
+    Ok(groups.map(|groups| groups.filter_map(|(values, counts)| Some((values, counts.try_into().ok()?)))))
 }
 
 /// In an order that does not depend on where rows are stored.
 fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Periods) -> Result<Vec<Group>, QueryError> {
     let counted = series_by(view, expr, vec![Column::Pattern, Column::Deployment, Column::Severity], periods)?;
-    let counted = counted.ok_or_else(|| QueryError::TooManyGroups { what: format!("patterns in {}", view.name()), most: SERIES_MAX })?;
+    let too_many = || QueryError::TooManyGroups { what: format!("patterns in {}", view.name()), most: SERIES_MAX };
+    let mut counted = counted.ok_or_else(too_many)?;
     let bytes: FxHashMap<_, Arc<[u8]>> = pattern_bytes(view, expr)?.into_iter().map(|(hash, bytes)| (hash, bytes.into())).collect();
+    let memory = view.reservation();
+    if !memory.try_reserve(bytes.values().map(|bytes| PATTERN_BYTES + bytes.len()).sum()) {
+        memory.check()?;
+        return Err(too_many());
+    }
     let mut workloads: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (values, series) in counted {
+    // By reference, so that the memory stays reserved while variants are joined.
+    for (values, series) in counted.by_ref() {
         let [Some(hash), deployment, severity] = values.as_slice() else { continue };
         let Some((hash, bytes)) = u128::from_str_radix(hash, 16).ok().and_then(|hash| bytes.get_key_value(&PatternHash(hash))) else { continue };
         workloads.entry((deployment.clone(), severity_of(severity.as_deref()))).or_default().push((*hash, bytes, series));
@@ -155,12 +191,13 @@ fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Peri
 }
 
 /// A group for each deployment that has any.
-fn server_errors(namespace: usize, view: &NamespaceView, expr: Expr, periods: &Periods) -> Result<Vec<Group>, QueryError> {
+fn server_errors(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Periods) -> Result<Vec<Group>, QueryError> {
     let known = field_names(std::slice::from_ref(view))?;
     let fields = STATUS_FIELDS.into_iter().filter(|name| known.contains(*name));
     let condition = Expr::Or(fields.flat_map(|name| SERVER_ERRORS.map(|code| having(Field::Attribute(name.to_owned()), Some(code)))).collect());
-    let counted = series_by(view, &Expr::And(vec![expr, condition.clone()]).simplify(), vec![Column::Deployment], periods)?;
-    let groups = counted.into_iter().flatten().collect::<BTreeMap<_, _>>().into_iter().map(|(mut values, series)| {
+    let counted = series_by(view, &Expr::And(vec![expr.clone(), condition.clone()]).simplify(), vec![Column::Deployment], periods)?;
+    let counted = counted.ok_or_else(|| QueryError::TooManyGroups { what: format!("deployments in {}", view.name()), most: SERIES_MAX })?;
+    let groups = counted.collect::<BTreeMap<_, _>>().into_iter().map(|(mut values, series)| {
         // Below the errors that say why.
         let (deployment, severity) = (values.pop().flatten(), Severity::WARN);
         Group { namespace, deployment, severity, patterns: Vec::new(), condition: condition.clone(), series: *series }

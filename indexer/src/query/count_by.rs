@@ -1,15 +1,18 @@
 //! The most frequent values of a field, perhaps over time.
 
-use super::groups::{counted_by, severity_of};
+use super::groups::{count_groups, severity_of};
 use super::histogram::bounds_of;
 use super::{QueryError, RowFilter, choose_step_ns};
 use crate::view::NamespaceView;
 use rustc_hash::FxHashMap;
-use siltstone_segment::Column;
+use siltstone_segment::{Column, MemoryBudget};
 use std::sync::Arc;
 
-/// Values at most; fewer where each has many buckets. One takes some 300 bytes on its way.
+/// Values at most; fewer where each has many buckets.
 const GROUPS_MAX: usize = 250_000;
+
+/// What a value takes beside its text and its buckets.
+const VALUE_BYTES: usize = 160;
 
 /// Buckets where nobody says how long they are, and at most.
 const BUCKETS_DEFAULT: usize = 100;
@@ -88,8 +91,10 @@ pub fn count_by(views: &[NamespaceView], filter: &RowFilter, field: &str, step_n
     let groups_max = GROUPS_MAX / (1 + buckets / 16);
     let too_many = || QueryError::TooManyGroups { what: format!("values of {field}"), most: groups_max };
     let mut values: FxHashMap<Arc<str>, ValueCount> = FxHashMap::default();
+    let Some(memory) = views.first().map(NamespaceView::reservation) else { return Ok(found) };
     for (view, expr) in &asked {
-        for (group, counts) in counted_by(view, expr, columns.clone(), cuts_ns.clone(), groups_max)?.ok_or_else(too_many)? {
+        let mut new_bytes = 0;
+        for (group, counts) in count_groups(view, expr, columns.clone(), cuts_ns.clone(), groups_max)?.ok_or_else(too_many)? {
             let (value, rows) = (group.into_iter().flatten().next(), counts.iter().sum::<u64>());
             found.rows_total += rows;
             let value = match (columns.first(), value) {
@@ -101,11 +106,15 @@ pub fn count_by(views: &[NamespaceView], filter: &RowFilter, field: &str, step_n
                     continue;
                 }
             };
-            let known = values.entry(Arc::clone(&value)).or_insert_with(|| ValueCount { value, count: 0, series: vec![0; buckets] });
+            let known = values.entry(Arc::clone(&value)).or_insert_with(|| {
+                new_bytes += VALUE_BYTES + value.len() + buckets * size_of::<u64>();
+                ValueCount { value, count: 0, series: vec![0; buckets] }
+            });
             known.count += rows;
             known.series.iter_mut().zip(counts.iter().skip(1)).for_each(|(sum, rows)| *sum += rows);
         }
-        if values.len() > groups_max {
+        if values.len() > groups_max || !memory.try_reserve(new_bytes) {
+            memory.check()?;
             return Err(too_many());
         }
     }

@@ -2,7 +2,7 @@
 
 use super::{Hit, QueryError, RowFilter, in_namespace};
 use crate::usage;
-use crate::view::NamespaceView;
+use crate::view::{NamespaceView, Reservation};
 use rustc_hash::FxHashMap;
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{RowAddress, Severity};
@@ -10,39 +10,40 @@ use siltstone_query::{Expr, TimeRange};
 use siltstone_segment::{Column, GroupCounts, GroupValues, SelectedRows, Selection, SourcePatterns};
 use std::collections::BTreeSet;
 use std::collections::hash_map::Entry;
+use std::sync::Arc;
 
-/// Counts the rows of a namespace that match, by the columns and the time that `counts` is for. The namespace's name is folded away already.
-///
-/// # Errors
-/// [`QueryError`]
-pub fn count_groups(view: &NamespaceView, expr: &Expr, counts: &mut GroupCounts) -> Result<(), QueryError> {
-    let (start_ns, end_ns) = counts.bounds_ns();
-    for source in view.sources() {
-        usage::check()?;
-        if !source.is_outside(&TimeRange { start_ns, end_ns }) {
-            source.count_groups(expr, counts).map_err(in_namespace(view))?;
-        }
-    }
-    Ok(())
+/// What rows have, and how many of them lie in each part of time. Their memory counts as the query's until this is dropped.
+pub(crate) struct CountedGroups {
+    groups: std::vec::IntoIter<(GroupValues, Vec<u64>)>,
+    _memory: Arc<Reservation>,
 }
 
-/// What rows have, and how many of them lie in each part of time.
-type Groups = Vec<(GroupValues, Vec<u64>)>;
+impl Iterator for CountedGroups {
+    type Item = (GroupValues, Vec<u64>);
 
-/// [`count_groups`] from its beginning to its end; `None` where there are more than `groups_max`.
-pub(super) fn counted_by(
+    fn next(&mut self) -> Option<Self::Item> {
+        self.groups.next()
+    }
+}
+
+/// Counts the rows of a namespace that match, by columns and time; `None` where there are more groups than `groups_max`, or than fit into the
+/// memory of an answer. The namespace's name is folded away already.
+pub(crate) fn count_groups(
     view: &NamespaceView,
     expr: &Expr,
     columns: Vec<Column>,
     cuts_ns: Vec<i64>,
     groups_max: usize,
-) -> Result<Option<Groups>, QueryError> {
-    let cells_max = groups_max * cuts_ns.len().saturating_sub(1);
-    let mut counts = GroupCounts::new(columns, cuts_ns, cells_max);
-    if *expr != Expr::Nothing {
-        count_groups(view, expr, &mut counts)?;
+) -> Result<Option<CountedGroups>, QueryError> {
+    let (cells_max, memory) = (groups_max * cuts_ns.len().saturating_sub(1), view.reservation());
+    let mut counts = GroupCounts::new(columns, cuts_ns, cells_max).within(memory.clone());
+    let (start_ns, end_ns) = counts.bounds_ns();
+    for source in view.sources().iter().filter(|source| *expr != Expr::Nothing && !source.is_outside(&TimeRange { start_ns, end_ns })) {
+        usage::check()?;
+        source.count_groups(expr, &mut counts).map_err(in_namespace(view))?;
+        memory.check()?;
     }
-    Ok(counts.finish())
+    Ok(counts.finish().map(|groups| CountedGroups { groups: groups.into_iter(), _memory: memory }))
 }
 
 /// What a value of [`Column::Severity`] stands for.

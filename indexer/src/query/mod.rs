@@ -24,7 +24,8 @@ pub use count_by::{ValueCount, ValueCounts, count_by};
 pub use entry_vectors::{EntryVectorAsk, EntryVectorRows, Like, Way, count_entry_vectors, explain_entry_vectors, search_entry_vectors};
 pub use explain::explain;
 pub use fields::{field_names, has_field, meant_instead, missing_part};
-pub use groups::{attribute_names, count_groups, extent, hit_at, pattern_bytes, select};
+pub(crate) use groups::count_groups;
+pub use groups::{attribute_names, extent, hit_at, pattern_bytes, select};
 pub use histogram::{Histogram, histogram};
 pub use near::{Near, NearRows, Ranks, search_near};
 pub use nearest::nearest_patterns;
@@ -60,7 +61,7 @@ pub enum QueryError {
         reason: String,
     },
     /// Exact counts would take too much memory.
-    #[error("count the {what}: there are more than {most}; narrow the query or its time")]
+    #[error("count the {what}: there are more than {most}, or more than fit into the server's --memory; narrow the query or its time")]
     TooManyGroups {
         /// What was counted.
         what: String,

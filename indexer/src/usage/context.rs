@@ -5,7 +5,7 @@ use super::{Cost, LimitError, Resource, Usage, WorkKind};
 use parking_lot::Mutex;
 use siltstone_core::NamespaceId;
 use siltstone_format::manifest::Manifest;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -25,7 +25,9 @@ struct Work {
     on_stop: Notify,
     cost: [AtomicU64; Resource::ALL.len()],
     shares: Mutex<Vec<(String, u64)>>,
-    turn: Mutex<Option<Turn>>,
+    is_parallel: AtomicBool,
+    /// In each queue that it has passed.
+    turns: Mutex<Vec<Turn>>,
 }
 
 #[derive(Clone, Copy)]
@@ -55,8 +57,8 @@ impl Usage {
 
 impl WorkContext {
     fn new(usage: &Usage, kind: WorkKind, span: Span) -> Self {
-        let (stopped, on_stop, cost, shares, turn) = Default::default();
-        Self(Some(Arc::new(Work { usage: usage.clone(), kind, span, stopped, on_stop, cost, shares, turn })))
+        let (stopped, on_stop, cost, shares, is_parallel, turns) = Default::default();
+        Self(Some(Arc::new(Work { usage: usage.clone(), kind, span, stopped, on_stop, cost, shares, is_parallel, turns })))
     }
 
     pub(super) fn of_query(usage: &Usage, time_left: Option<Duration>) -> Self {
@@ -155,19 +157,30 @@ impl WorkContext {
         self.share_among(names.iter().filter_map(|name| Some((name, manifest.namespace_by_name(name)?.totals.rows))));
     }
 
+    /// Says, before its turn, that a query will work on several threads.
+    pub(crate) fn mark_parallel(&self) {
+        if let Some(work) = self.query() {
+            work.is_parallel.store(true, Ordering::Relaxed);
+        }
+    }
+
     /// Waits in the queue of the namespace that pays most. A query that is stopped keeps its turn until its threads have ended.
     pub(crate) async fn wait_for_turn(&self) -> Result<(), LimitError> {
         let Some(work) = self.query() else { return Ok(()) };
         self.end_turn();
         let namespace = work.shares.lock().iter().max_by_key(|(_, weight)| *weight).map(|(name, _)| name.clone()).unwrap_or_default();
-        let turn = work.usage.0.queue.turn(&namespace).await.map_err(|reason| work.stop(reason))?;
-        *work.turn.lock() = Some(turn);
+        let mut turns = Vec::new();
+        let first = work.is_parallel.load(Ordering::Relaxed).then_some(&work.usage.0.parallel_queue);
+        for queue in first.into_iter().chain([&work.usage.0.queue]) {
+            turns.push(queue.turn(&namespace).await.map_err(|reason| work.stop(reason))?);
+        }
+        *work.turns.lock() = turns;
         Ok(())
     }
 
     /// Lets the next query run.
     pub(crate) fn end_turn(&self) {
-        drop(self.query().and_then(|work| work.turn.lock().take()));
+        drop(self.query().map(|work| std::mem::take(&mut *work.turns.lock())));
     }
 
     /// Counts rows that a query reads, and says whether it is to go on.

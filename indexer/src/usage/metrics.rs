@@ -20,7 +20,7 @@ impl Usage {
 
     pub(crate) fn metrics(&self) -> Vec<MetricFamily> {
         let mut families = Families::new(PREFIX);
-        let (running, waiting) = self.0.queue.load();
+        let (running, waiting) = self.load();
         families.gauges("queries", "Queries that run, or wait for their turn.", "state", [("running", running as f64), ("waiting", waiting as f64)]);
         let stopped = LimitError::CODES.map(|code| (code, self.0.ledger.lock().stopped.get(code).map_or(0.0, |count| *count as f64)));
         families.counters("queries_stopped_total", "Queries and parts of them that were cancelled or met a limit.", "reason", stopped);

@@ -10,6 +10,7 @@ mod current;
 mod ledger;
 mod limits;
 mod metrics;
+mod parallel;
 mod queue;
 mod store;
 
@@ -18,6 +19,7 @@ pub use cost::{Cost, Resource, WorkKind};
 pub use current::{charge, check, shared_step, spawn, spawn_blocking};
 pub use ledger::{NamespaceUsage, UsageReport};
 pub use limits::{LimitError, QueryLimits};
+pub(crate) use parallel::join;
 
 use ledger::Ledger;
 use parking_lot::Mutex;
@@ -25,6 +27,9 @@ use queue::FairQueue;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
+
+/// One running query in so many may work on several threads. More of them would take more memory and end no sooner.
+const PARALLEL_SHARE: usize = 8;
 
 /// How work is limited and counted.
 #[derive(Clone, Copy, Debug)]
@@ -50,6 +55,8 @@ pub struct Usage(Arc<Shared>);
 struct Shared {
     config: UsageConfig,
     queue: Arc<FairQueue>,
+    /// Queries that work on several threads pass this one first.
+    parallel_queue: Arc<FairQueue>,
     ledger: Mutex<Ledger>,
 }
 
@@ -64,7 +71,8 @@ impl Usage {
     #[must_use]
     pub fn new(config: UsageConfig) -> Self {
         let queue = FairQueue::new(config.limits.running_max, config.limits.waiting_max);
-        Self(Arc::new(Shared { config, queue, ledger: Mutex::new(Ledger::new(Instant::now())) }))
+        let parallel_queue = FairQueue::new(config.limits.running_max / PARALLEL_SHARE, config.limits.waiting_max);
+        Self(Arc::new(Shared { config, queue, parallel_queue, ledger: Mutex::new(Ledger::new(Instant::now())) }))
     }
 
     /// The context of a query whose time begins now.
@@ -105,8 +113,14 @@ impl Usage {
 
     /// Queries that run or wait for their turn.
     pub(crate) fn queries_under_way(&self) -> usize {
-        let (running, waiting) = self.0.queue.load();
+        let (running, waiting) = self.load();
         running + waiting
+    }
+
+    /// How many queries run, and how many wait in either queue.
+    fn load(&self) -> (usize, usize) {
+        let (running, waiting) = self.0.queue.load();
+        (running, waiting + self.0.parallel_queue.load().1)
     }
 
     fn book(&self, kind: WorkKind, shares: &[(String, u64)], cost: Cost) {

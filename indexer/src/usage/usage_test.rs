@@ -2,6 +2,7 @@
 
 use super::*;
 use cpu_time::ThreadTime;
+use futures::FutureExt;
 use tokio::sync::oneshot;
 
 /// Works until it is told to stop.
@@ -36,11 +37,26 @@ async fn a_dropped_query_stops_its_thread_and_keeps_its_turn_until_then() {
 }
 
 #[tokio::test]
+async fn a_parallel_query_that_waits_for_another_takes_no_place_from_plain_ones() {
+    let usage = Usage::new(UsageConfig { limits: QueryLimits { running_max: 2, ..QueryLimits::default() }, ..UsageConfig::default() });
+    let [first, second, plain] = [(); 3].map(|()| usage.query());
+    first.mark_parallel();
+    second.mark_parallel();
+    first.wait_for_turn().await.unwrap();
+    let mut waiting = std::pin::pin!(second.wait_for_turn());
+    assert_eq!(waiting.as_mut().now_or_never(), None);
+    assert_eq!((plain.wait_for_turn().now_or_never(), usage.load()), (Some(Ok(())), (2, 1)));
+    first.end_turn();
+    assert_eq!(waiting.now_or_never(), Some(Ok(())));
+}
+
+#[tokio::test]
 async fn past_its_time_a_query_ends_whether_it_works_or_waits() {
     let timeout = Duration::from_millis(20);
     let usage = Usage::new(UsageConfig { limits: QueryLimits { timeout, ..QueryLimits::default() }, ..UsageConfig::default() });
     assert_eq!(usage.query().enter(|| spawn_blocking(spin)).await.unwrap(), LimitError::Time { timeout });
     assert_eq!(usage.run_part("shop", None, std::future::pending::<()>()).await, Err(LimitError::Time { timeout }));
+    assert_eq!(usage.query().enter(|| join(|| (), spin)).1, LimitError::Time { timeout });
     assert_eq!(check(), Ok(()), "the thread is nobody's afterwards");
 }
 

@@ -14,6 +14,7 @@ mod packs;
 mod pattern_vectors;
 mod pins;
 mod read_ahead;
+mod reservation;
 mod scatter;
 mod segments;
 mod vector_indexes;
@@ -26,6 +27,7 @@ pub use pattern_vectors::VectorSet;
 
 pub(crate) use packs::{PackedChunk, Packs};
 pub(crate) use pattern_vectors::VectorSets;
+pub(crate) use reservation::Reservation;
 pub(crate) use segments::Segments;
 pub(crate) use vector_indexes::{OpenedIndex, VectorIndexes};
 

@@ -2,6 +2,7 @@
 
 use super::chunks::Chunks;
 use super::pins::Pinned;
+use super::reservation::Reservation;
 use super::scatter::{Gather, Holder, ScatteredSource, Split};
 use super::{Inner, ViewError, Views};
 use futures::stream::{self, StreamExt, TryStreamExt};
@@ -75,6 +76,11 @@ impl NamespaceView {
     /// Chunks with rows that lie in batches.
     pub(super) fn live_chunks(&self) -> impl Iterator<Item = ChunkId> {
         self.live.keys().copied()
+    }
+
+    /// Memory of this view's query; none yet.
+    pub(crate) fn reservation(&self) -> Arc<Reservation> {
+        Reservation::new(self.pinned.clone())
     }
 
     pub(super) fn begin_part(&self) {

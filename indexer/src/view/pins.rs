@@ -45,6 +45,8 @@ pub(super) struct Pinned {
     ids: Vec<PinId>,
     bytes: u64,
     read: AtomicU64,
+    /// For counts.
+    reserved: AtomicU64,
 }
 
 impl Pinned {
@@ -58,19 +60,34 @@ impl Pinned {
     /// # Errors
     /// [`ViewError::LongAnswer`] where that gets too long, [`ViewError::ManyAnswers`] where all together do, [`ViewError::Limit`].
     pub(super) fn read(&self, entry: &Entry) -> Result<(), ViewError> {
-        let bytes = (entry.body.len() + ENTRY_BYTES) as u64;
-        let bytes_max = self.pins.answer_bytes_max;
-        let [of_all, own] = [&self.pins.answer_bytes, &self.read].map(|sum| sum.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes));
-        if own > bytes_max {
-            return Err(ViewError::LongAnswer { bytes_max });
+        self.grow(&self.read, (entry.body.len() + ENTRY_BYTES) as u64)?;
+        Ok(WorkContext::current().read_rows(1)?)
+    }
+
+    /// Takes memory for a count, within the bounds of [`read`](Self::read). It is to be released even if it is refused.
+    pub(super) fn reserve(&self, bytes: u64) -> Result<(), ViewError> {
+        self.grow(&self.reserved, bytes)
+    }
+
+    pub(super) fn release(&self, bytes: u64) {
+        self.reserved.fetch_sub(bytes, Ordering::Relaxed);
+        self.pins.answer_bytes.fetch_sub(bytes, Ordering::Relaxed);
+    }
+
+    fn grow(&self, sum: &AtomicU64, bytes: u64) -> Result<(), ViewError> {
+        sum.fetch_add(bytes, Ordering::Relaxed);
+        let of_all = self.pins.answer_bytes.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
+        let read = self.read.load(Ordering::Relaxed);
+        let own = read.saturating_add(self.reserved.load(Ordering::Relaxed));
+        let bytes_max = self.pins.answer_bytes_max.saturating_mul(LONG_ANSWERS_MAX);
+        // Entries are copied on their way out. A count is not, so it may have the room of all answers.
+        if read > self.pins.answer_bytes_max || own > bytes_max {
+            return Err(ViewError::LongAnswer { bytes_max: self.pins.answer_bytes_max });
         }
-        let bytes_max = bytes_max.saturating_mul(LONG_ANSWERS_MAX);
         if own > SHORT_ANSWER_BYTES && of_all > bytes_max {
             return Err(ViewError::ManyAnswers { bytes_max });
         }
-        let context = WorkContext::current();
-        context.check_memory(self.bytes.saturating_add(own))?;
-        Ok(context.read_rows(1)?)
+        Ok(WorkContext::current().check_memory(self.bytes.saturating_add(own))?)
     }
 }
 
@@ -116,7 +133,13 @@ impl Pins {
         };
         let waited_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
         tokio::time::timeout(wait, room).await.map_err(|_| ViewError::Busy { bytes, waited_ms })?;
-        Ok(Pinned { pins: self.clone(), ids: wanted.into_iter().map(|(id, _)| id).collect(), bytes, read: AtomicU64::new(0) })
+        Ok(Pinned {
+            pins: self.clone(),
+            ids: wanted.into_iter().map(|(id, _)| id).collect(),
+            bytes,
+            read: AtomicU64::new(0),
+            reserved: AtomicU64::new(0),
+        })
     }
 }
 
@@ -156,6 +179,8 @@ impl Drop for Pinned {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::view::Reservation;
+    use siltstone_segment::MemoryBudget;
 
     const WAIT: Duration = Duration::from_secs(10);
 
@@ -202,6 +227,22 @@ mod tests {
         assert!(matches!(answer(3 << 20).await, Err(ViewError::ManyAnswers { .. })));
         held.pop();
         assert!(answer(3 << 20).await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn counts_are_bounded_together_and_give_their_memory_back() {
+        let pins = Arc::new(Pins::new(30, 3 << 20));
+        let count = async |bytes: usize| {
+            let reservation = Reservation::new(Arc::new(pins.pin(Vec::new(), WAIT).await.unwrap()));
+            let fits = reservation.try_reserve(bytes);
+            reservation.check().map(|()| fits.then_some(reservation))
+        };
+        assert!(matches!(count(10 << 20).await, Ok(None)), "too large by itself");
+        let held = [count(3 << 20).await, count(3 << 20).await, count(3 << 20).await];
+        assert!(held.iter().all(|held| matches!(held, Ok(Some(_)))));
+        assert!(matches!(count(3 << 20).await, Err(ViewError::ManyAnswers { .. })));
+        drop(held);
+        assert_eq!(pins.answer_bytes.load(Ordering::Relaxed), 0);
     }
 
     #[tokio::test]

@@ -1,16 +1,18 @@
 //! Counts by what rows have: chunk by chunk, from the postings of a column's values and from what patterns have of a field. Rows are not read.
 
-use super::Evaluator;
+use super::{Evaluator, Found};
 use crate::body_field::BodyField;
 use crate::dictionary::{KeyEntry, RowsRef};
 use crate::error::SegmentError;
 use crate::key;
 use crate::postings::GroupRef;
 use crate::source::{Column, GroupCounts, Grouper, Parts, text_of};
+use rustc_hash::FxHashMap;
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::{Block, Run};
 use siltstone_query::{Expr, Field};
+use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
 /// What NaN is called: it has no key of its own.
@@ -18,6 +20,9 @@ const NOT_A_NUMBER: &str = "NaN";
 
 /// To make the bitmap of a value is taken to cost as much as to count so many rows one by one.
 const BITMAP_COST_ROWS: usize = 16;
+
+/// A value with so few rows is kept only if one of them matches: a narrow count by an id takes no memory for all other ids.
+const RARE_ROWS_MAX: u64 = 64;
 
 /// Where a column's values come from.
 pub(super) enum Opened<'a> {
@@ -52,7 +57,7 @@ impl<'a> Evaluator<'a> {
         }
         let columns = counts.columns().to_vec();
         let mut grouper = Grouper::new(counts);
-        let mut opened = self.open_columns(&columns, &mut grouper)?;
+        let mut opened = self.open_columns(&columns, &found, &mut grouper)?;
         let mut is_chosen = Vec::new();
         for (ordinal, chunk) in (0_u32..).zip(self.reader.chunks()) {
             let part = match grouper.parts_of(chunk.first_ns, chunk.last_ns) {
@@ -75,7 +80,7 @@ impl<'a> Evaluator<'a> {
                     self.count_bitmaps(block, values, &runs, &mut grouper)?;
                 }
                 _ => {
-                    self.number_chunk(&mut opened, ordinal, &mut grouper)?;
+                    self.number_chunk(&mut opened, ordinal, &block, &mut grouper)?;
                     let rows: Vec<u16> = block.iter().collect();
                     for (run, part) in runs {
                         grouper.add_all(&rows[rows.partition_point(|row| *row < run.start)..rows.partition_point(|row| *row <= run.last)], part);
@@ -118,17 +123,17 @@ impl<'a> Evaluator<'a> {
         Ok(())
     }
 
-    pub(super) fn open_columns(&self, columns: &[Column], grouper: &mut Grouper<'_>) -> Result<Vec<Opened<'a>>, SegmentError> {
-        columns.iter().enumerate().map(|(index, column)| self.open_column(index, column, grouper)).collect()
+    pub(super) fn open_columns(&self, columns: &[Column], found: &Found, grouper: &mut Grouper<'_>) -> Result<Vec<Opened<'a>>, SegmentError> {
+        columns.iter().enumerate().map(|(index, column)| self.open_column(index, column, found, grouper)).collect()
     }
 
-    /// Says what the rows of a chunk have in all columns.
-    pub(super) fn number_chunk(&self, opened: &mut [Opened<'a>], chunk: u32, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
+    /// Says what some rows of a chunk have in all columns.
+    pub(super) fn number_chunk(&self, opened: &mut [Opened<'a>], chunk: u32, among: &Block, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
         grouper.begin();
-        opened.iter_mut().enumerate().try_for_each(|(index, column)| self.number_rows(index, column, chunk, grouper))
+        opened.iter_mut().enumerate().try_for_each(|(index, column)| self.number_rows(index, column, chunk, among, grouper))
     }
 
-    fn open_column(&self, index: usize, column: &Column, grouper: &mut Grouper<'_>) -> Result<Opened<'a>, SegmentError> {
+    fn open_column(&self, index: usize, column: &Column, found: &Found, grouper: &mut Grouper<'_>) -> Result<Opened<'a>, SegmentError> {
         let prefix = match column {
             Column::Deployment => key::field(&Field::Deployment),
             Column::Pod => key::field(&Field::Pod),
@@ -146,7 +151,7 @@ impl<'a> Evaluator<'a> {
                 return Ok(Opened::InBody(field, numbers));
             }
         };
-        let values = self.values_with(&prefix, *column == Column::Severity)?;
+        let values = self.values_with(&prefix, *column == Column::Severity, found, grouper)?;
         let mut lengths = Vec::with_capacity(values.len());
         for (_, entry) in &values {
             lengths.push(self.reader.rows_len(&entry.rows)?);
@@ -160,6 +165,9 @@ impl<'a> Evaluator<'a> {
         }
         let mut rows = Vec::new();
         for (value, entry) in &values {
+            if grouper.is_full() {
+                break;
+            }
             let number = grouper.number(index, value);
             self.add_rows_of(&entry.rows, number, &mut rows)?;
         }
@@ -169,11 +177,17 @@ impl<'a> Evaluator<'a> {
 
     /// The values of the keys with a prefix, and what each has. First comes NaN, where some rows have that: of all that exist, other values are then
     /// told too.
-    fn values_with(&self, prefix: &[u8], is_severity: bool) -> Result<Vec<(String, KeyEntry)>, SegmentError> {
-        let (mut values, mut all, mut rows) = (Vec::new(), None, 0);
+    fn values_with(
+        &self,
+        prefix: &[u8],
+        is_severity: bool,
+        found: &Found,
+        grouper: &mut Grouper<'_>,
+    ) -> Result<Vec<(String, KeyEntry)>, SegmentError> {
+        let (mut values, mut all, mut rows, mut blocks) = (Vec::new(), None, 0, FxHashMap::default());
         let mut entries = self.reader.dictionary.from(prefix)?;
         while let Some((key, entry)) = entries.next()? {
-            let Some(rest) = key.strip_prefix(prefix) else { break };
+            let Some(rest) = key.strip_prefix(prefix).filter(|_| !grouper.is_full()) else { break };
             let value = match rest {
                 [number] if is_severity => Some(number.to_string()),
                 [key::EXISTS] => {
@@ -182,8 +196,13 @@ impl<'a> Evaluator<'a> {
                 }
                 _ => key::value(rest).map(|value| text_of(&value)),
             };
-            rows = self.reader.rows_len(&entry.rows)?.saturating_add(rows);
-            values.push((value.ok_or(SegmentError::corrupt("dictionary", "a key has no value"))?, entry));
+            let (value, rows_of_value) =
+                (value.ok_or(SegmentError::corrupt("dictionary", "a key has no value"))?, self.reader.rows_len(&entry.rows)?);
+            rows = rows_of_value.saturating_add(rows);
+            if rows_of_value > RARE_ROWS_MAX || self.may_match(&entry.rows, found, &mut blocks)? {
+                grouper.reserve_value(&value);
+                values.push((value, entry));
+            }
         }
         if let Some(all) = all
             && self.reader.rows_len(&all.rows)? > rows
@@ -191,6 +210,24 @@ impl<'a> Evaluator<'a> {
             values.insert(0, (NOT_A_NUMBER.to_owned(), all));
         }
         Ok(values)
+    }
+
+    /// False only if none of these rows was found. `blocks` keeps what was found, chunk by chunk.
+    fn may_match(&self, rows: &RowsRef, found: &Found, blocks: &mut FxHashMap<u32, Option<Block>>) -> Result<bool, SegmentError> {
+        let mut listed = Vec::new();
+        self.add_rows_of(rows, 0, &mut listed)?;
+        for ValueRows { chunk, rows, .. } in listed.into_iter().filter(|rows| (rows.chunk as usize) < self.reader.chunks().len()) {
+            let block = match blocks.entry(chunk) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(place) => place.insert(self.block_of(found, chunk, &mut Vec::new())?),
+            };
+            match (block, rows) {
+                (None, _) => {}
+                (Some(block), ChunkRows::One(offset)) if !block.contains(offset) => {}
+                _ => return Ok(true),
+            }
+        }
+        Ok(false)
     }
 
     fn add_rows_of(&self, rows: &RowsRef, number: u32, out: &mut Vec<ValueRows<'a>>) -> Result<(), SegmentError> {
@@ -213,8 +250,8 @@ impl<'a> Evaluator<'a> {
         Ok(())
     }
 
-    /// Says what the rows of a chunk have in a column.
-    fn number_rows(&self, index: usize, column: &mut Opened<'a>, chunk: u32, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
+    /// Says what some rows of a chunk have in a column.
+    fn number_rows(&self, index: usize, column: &mut Opened<'a>, chunk: u32, among: &Block, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
         let layout = &self.reader.layout;
         match column {
             Opened::Fixed => {}
@@ -245,8 +282,11 @@ impl<'a> Evaluator<'a> {
                 self.number_cells(index, &of_cell, chunk, grouper)?;
                 if varies {
                     self.column_of(field, chunk)?.for_each_value(|row, value| {
-                        let number = grouper.number(index, value);
-                        grouper.set(index, layout.chunks.offset_of_rank(chunk, usize::from(row)), number);
+                        let offset = layout.chunks.offset_of_rank(chunk, usize::from(row));
+                        if among.contains(offset) {
+                            let number = grouper.number(index, value);
+                            grouper.set(index, offset, number);
+                        }
                     });
                 }
             }

@@ -33,9 +33,9 @@ impl Evaluator<'_> {
             }
             return Ok(());
         }
-        let mut opened = self.open_columns(columns, &mut collector.grouper)?;
+        let mut opened = self.open_columns(columns, &found, &mut collector.grouper)?;
         for (ordinal, id, block) in blocks {
-            self.number_chunk(&mut opened, ordinal, &mut collector.grouper)?;
+            self.number_chunk(&mut opened, ordinal, &block, &mut collector.grouper)?;
             let column = (collector.parser.width() > 0).then(|| self.parsed_column(&collector.parser, ordinal)).transpose()?;
             let locate = |offset| (chunks.rank_of_offset(ordinal, offset), RowAddress::new(id, usize::from(offset)));
             collector.add(&block, &self.timestamps(ordinal)?, column.as_ref().map(|column| &column.parsed), locate);

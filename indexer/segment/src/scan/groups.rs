@@ -19,13 +19,16 @@ pub(crate) fn number_rows(rows: &Rows, among: &Block, index: usize, column: &Col
         }
         Column::Attribute(name) => {
             for column in rows.attributes.iter().filter(|column| column.name == *name) {
-                let of_text: Vec<u32> = match &column.values {
-                    AttributeValues::Str(tags) => tags.values.iter().map(|value| grouper.number(index, value)).collect(),
+                let mut of_text = match &column.values {
+                    AttributeValues::Str(tags) => vec![None; tags.values.len()],
                     _ => Vec::new(),
                 };
-                for (place, row) in column.rows.iter().enumerate() {
+                for (place, row) in column.rows.iter().enumerate().filter(|(_, row)| among.contains(**row as u16)) {
                     let number = match &column.values {
-                        AttributeValues::Str(tags) => of_text[tags.ids[place] as usize],
+                        AttributeValues::Str(tags) => {
+                            let id = tags.ids[place] as usize;
+                            *of_text[id].get_or_insert_with(|| grouper.number(index, &tags.values[id]))
+                        }
                         _ => grouper.number(index, &text_of(&column.value(place))),
                     };
                     grouper.set(index, *row as u16, number);

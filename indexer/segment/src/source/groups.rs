@@ -1,9 +1,18 @@
 //! Counts by what rows have, and by time.
 
+use super::memory::{MemoryBudget, MemoryUse};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use siltstone_core::{CHUNK_ROWS_MAX, Value};
 use std::sync::Arc;
+
+/// What a group takes, and each of its columns and parts: in tables that double, and once more when they are finished.
+const GROUP_BYTES: usize = 128;
+const COLUMN_BYTES: usize = 32;
+const PART_BYTES: usize = 24;
+
+/// What a value takes beside its text while its source is counted.
+const VALUE_BYTES: usize = 96;
 
 /// What tells rows apart. All values are told as text.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -30,7 +39,7 @@ pub type GroupValues = Vec<Option<Arc<str>>>;
 /// How many rows there are, by what they have in some columns and by parts of time.
 ///
 /// It holds a number for each group and part, and gives up where there are too many.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct GroupCounts {
     columns: Vec<Column>,
     cuts_ns: Vec<i64>,
@@ -38,6 +47,7 @@ pub struct GroupCounts {
     places: FxHashMap<GroupValues, usize>,
     /// Group by group, part by part.
     counts: Vec<u64>,
+    memory: MemoryUse,
     is_full: bool,
     /// The part that was asked for last, from where to where: rows come nearly in the order of time.
     last: (i64, i64, usize),
@@ -57,7 +67,23 @@ impl GroupCounts {
     #[must_use]
     pub fn new(columns: Vec<Column>, cuts_ns: Vec<i64>, cells_max: usize) -> Self {
         debug_assert!(cuts_ns.is_sorted_by(|left, right| left < right), "cuts ascend");
-        Self { columns, cuts_ns, cells_max, places: FxHashMap::default(), counts: Vec::new(), is_full: false, last: (0, 0, 0) }
+        Self {
+            columns,
+            cuts_ns,
+            cells_max,
+            places: FxHashMap::default(),
+            counts: Vec::new(),
+            memory: MemoryUse::default(),
+            is_full: false,
+            last: (0, 0, 0),
+        }
+    }
+
+    /// Gives up, too, where a budget has no more memory.
+    #[must_use]
+    pub fn within(mut self, budget: Arc<dyn MemoryBudget>) -> Self {
+        self.memory.budget = Some(budget);
+        self
     }
 
     /// What groups are told apart by.
@@ -129,7 +155,9 @@ impl GroupCounts {
             return Some(*place);
         }
         let place = self.places.len();
-        if (place + 1) * self.parts() > self.cells_max {
+        let value_bytes: usize = values.iter().map(|value| COLUMN_BYTES + value.as_deref().map_or(0, str::len)).sum();
+        self.memory.group_bytes += GROUP_BYTES + value_bytes + self.parts() * PART_BYTES;
+        if self.is_full || (place + 1) * self.parts() > self.cells_max || !self.memory.fits() {
             self.is_full = true;
             return None;
         }
@@ -197,6 +225,7 @@ impl Numbers {
 impl<'c> Grouper<'c> {
     pub(crate) fn new(counts: &'c mut GroupCounts) -> Self {
         let columns = counts.columns.iter().map(|_| Numbers::default()).collect();
+        counts.memory.source_bytes = 0;
         Self { counts, columns, places: Vec::new() }
     }
 
@@ -206,11 +235,18 @@ impl<'c> Grouper<'c> {
         if let Some(known) = numbers.known.get(value) {
             return *known;
         }
-        let value: Arc<str> = value.into();
-        numbers.values.push(Arc::clone(&value));
+        let shared: Arc<str> = value.into();
+        numbers.values.push(Arc::clone(&shared));
         let number = numbers.values.len() as u32;
-        numbers.known.insert(value, number);
+        numbers.known.insert(shared, number);
+        self.reserve_value(value);
         number
+    }
+
+    /// Takes memory for a copy of a value.
+    pub(crate) fn reserve_value(&mut self, value: &str) {
+        self.counts.memory.source_bytes += VALUE_BYTES + value.len();
+        self.counts.is_full = self.counts.is_full || !self.counts.memory.fits();
     }
 
     /// The value that [`number`](Self::number) gave a number for.

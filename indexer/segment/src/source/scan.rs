@@ -179,6 +179,9 @@ impl Source for ScanSource {
         let columns = counts.columns().to_vec();
         let mut grouper = Grouper::new(counts);
         self.for_each_match(expr, |slice, found| {
+            if grouper.is_full() {
+                return;
+            }
             grouper.begin();
             for (index, column) in columns.iter().enumerate() {
                 number_rows(&slice.rows, found, index, column, &mut grouper);

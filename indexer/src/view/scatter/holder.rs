@@ -7,7 +7,7 @@ use crate::usage::{self, Usage};
 use crate::view::chunks::Chunks;
 use crate::view::namespace::source_of;
 use crate::view::pins::PinId;
-use crate::view::{Segments, ViewError, Views};
+use crate::view::{Reservation, Segments, ViewError, Views};
 use bytes::Bytes;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_core::{ErrorKind, with_causes};
@@ -44,9 +44,11 @@ impl Holder {
         let reader = inner.segments.open(&self.manifest, self.namespace.id, record).await.map_err(unanswered)?;
         let source = source_of(reader, self.chunks.clone());
         let answer = usage::spawn_blocking(move || {
-            let _pinned = pinned;
+            let memory = Reservation::new(Arc::new(pinned));
             usage::check().map_err(|error| unanswered(error.into()))?;
-            call.answer(source.as_ref())
+            let reply = call.answer(source.as_ref(), memory.clone())?;
+            memory.check().map_err(unanswered)?;
+            Ok(reply)
         });
         answer.await.map_err(|_| unanswered(ViewError::Stopping))?
     }

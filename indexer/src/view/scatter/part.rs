@@ -5,10 +5,11 @@ use siltstone_core::pattern::PatternHash;
 use siltstone_core::{CommitIndex, NamespaceId, RowAddress, SegmentId};
 use siltstone_query::Expr;
 use siltstone_segment::{
-    Column, GroupCounts, GroupValues, PatternCount, PatternRows, Plan, Position, ScoredRow, ScoringTerms, SegmentError, SelectedRows, Selection,
-    Source, SourcePatterns, TextStatistics, TimeBuckets, TimeOrder,
+    Column, GroupCounts, GroupValues, MemoryBudget, PatternCount, PatternRows, Plan, Position, ScoredRow, ScoringTerms, SegmentError, SelectedRows,
+    Selection, Source, SourcePatterns, TextStatistics, TimeBuckets, TimeOrder,
 };
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Which segments a call is for. They never change, so whoever answers reads exactly the rows that the asker's view has.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -86,7 +87,7 @@ pub(super) enum Reply {
 }
 
 impl Call {
-    pub(super) fn answer(&self, source: &dyn Source) -> Result<Reply, SegmentError> {
+    pub(super) fn answer(&self, source: &dyn Source, memory: Arc<dyn MemoryBudget>) -> Result<Reply, SegmentError> {
         Ok(match self {
             Self::Open => Reply::Open,
             Self::Rows(expr) => Reply::Rows(source.rows(expr)?.iter().collect()),
@@ -111,7 +112,7 @@ impl Call {
                 Reply::Histogram(buckets.finish())
             }
             Self::Groups { expr, columns, cuts_ns, cells_max } => {
-                let mut counts = GroupCounts::new(columns.clone(), cuts_ns.clone(), *cells_max);
+                let mut counts = GroupCounts::new(columns.clone(), cuts_ns.clone(), *cells_max).within(memory);
                 source.count_groups(expr, &mut counts)?;
                 Reply::Groups(counts.finish().map(|groups| groups.into_iter().map(|(values, rows)| (texts_of(&values), rows)).collect()))
             }
