@@ -69,7 +69,7 @@ def used_since(server: Indexer, before: dict[str, float], count: int) -> dict[st
 def measure_queries(server: Indexer, reads: Path, options: argparse.Namespace) -> dict[str, float]:
     """What a query takes. The first steps warm the caches and find the rate that keeps the cores as busy as planned."""
     rate, cores = 20.0, len(os.sched_getaffinity(0))
-    for seconds in (2, 2, options.step_s):
+    for seconds in (2, 2, 2, options.step_s):
         before = counters(server)
         flags = ["--server", server.grpc, "--reads", reads, "-n", "bench", "--rate", rate, "--steps", 1, "--step", f"{seconds}s", "-o", "json"]
         step = json.loads(run("load", *flags, check=False))["steps"][0]["reads"]
