@@ -26,9 +26,10 @@ use std::io::IsTerminal;
 use std::process::ExitCode;
 use tracing_subscriber::EnvFilter;
 
-/// A commit of the metadata group allocates some two hundred times, over three members: with the C library's allocator that is a fifth of its CPU.
+/// Queries run on many threads, which must share what they free: `docs/decisions/0020-allocator.md`. Its options are in `.cargo/config.toml`.
+#[cfg(feature = "jemalloc")]
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Does what the process's command line says, from the first byte of output to the exit code.
 #[must_use]

@@ -16,7 +16,7 @@ const OTHER_SEEDS: u64 = 1_000;
 const HOUR_MS: i64 = 3_600_000;
 const MS: i64 = 1_000_000;
 
-fn import_day(server: &Server, config: &Config) -> Vec<Incident> {
+pub(crate) fn import_day(server: &Server, config: &Config) -> Vec<Incident> {
     let (file, mut bytes) = (tempfile::NamedTempFile::new().unwrap(), Vec::new());
     Generator::new(config).for_each(|entry| entry.write_ndjson(&mut bytes));
     std::fs::write(&file, bytes).unwrap();

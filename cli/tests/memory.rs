@@ -20,9 +20,9 @@ const PADDING: usize = 900;
 /// requests that gather, show as twice this: the files differ by 74 MiB.
 const GROWTH_BYTES_MAX: u64 = 36 << 20;
 
-/// Resident memory is to be what the import holds. Else the allocator adds tens of megabytes by chance: huge pages, for each thread that happens to
-/// run, and what was freed in the last second.
-const STEADY_ALLOCATOR: [(&str, &str); 3] = [("MIMALLOC_ALLOW_THP", "0"), ("MIMALLOC_PURGE_DELAY", "0"), ("TOKIO_WORKER_THREADS", "1")];
+/// Resident memory is to be what the import holds. Else the allocator adds tens of megabytes by chance: huge pages, and what was freed in the last
+/// second.
+const STEADY_ALLOCATOR: [(&str, &str); 2] = [("_RJEM_MALLOC_CONF", "dirty_decay_ms:0,thp:never"), ("TOKIO_WORKER_THREADS", "1")];
 
 fn write_lines(path: &Path, lines: u64) {
     let mut file = std::io::BufWriter::new(std::fs::File::create(path).unwrap());

@@ -1,6 +1,7 @@
 //! A server in a container with little memory: whoever asks too much of it waits or is refused, and nobody is killed.
 
-use crate::support::{PATIENCE, SILTSTONE, Server, spec};
+use crate::changes::import_day;
+use crate::support::{PATIENCE, SILTSTONE, Server, get, settle, spec};
 use siltstone_loggen::{AttributeValue, Config, Generator, LogEntry as Line};
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::value::Kind;
@@ -154,10 +155,38 @@ async fn ask(server: Arc<Server>, until: Instant, seen: Arc<Seen>) {
     }
 }
 
-fn kib_of(process: u32, name: &str) -> u64 {
+fn status_number(process: u32, name: &str) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).expect("the server lives");
     let line = status.lines().find_map(|line| line.strip_prefix(name)).unwrap();
     line.trim_matches(|char: char| !char.is_ascii_digit()).parse().unwrap()
+}
+
+/// Without the pages of the program's own file: they can be given back at any time, and count where they were first read.
+fn peak_bytes(server: &Server) -> u64 {
+    (status_number(server.id(), "VmHWM:") - status_number(server.id(), "RssFile:")) << 10
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_dozen_callers_that_count_by_ids_and_patterns_stay_within_384_mib() {
+    let dir = tempfile::tempdir().unwrap();
+    let filled = Server::start(dir.path(), &[]);
+    import_day(&filled, &Config::day(1, 200_000, 1_780_272_000_000));
+    settle(&filled).await;
+    drop(filled);
+    let server = start(dir.path(), None);
+    let ask = |question: &str| get(server.http, &format!("/api/v1/{question}&namespace=*"));
+    let questions = ["count?by=trace_id", "changes?new_since=1970-01-01", "patterns?limit=20"];
+    let call = || {
+        for answer in questions.repeat(3).into_iter().map(ask) {
+            assert!(answer.starts_with("HTTP/1.1 200") || answer.contains("--memory"), "{answer:.500}");
+        }
+    };
+    std::thread::scope(|scope| (0..12).for_each(|_| drop(scope.spawn(call))));
+    let peak = peak_bytes(&server);
+    println!("peak {} MiB", peak >> 20);
+    assert!(peak < LIMIT_BYTES, "{peak} bytes");
+    assert!(ask(questions[1]).starts_with("HTTP/1.1 200"), "what was refused holds no memory");
 }
 
 #[cfg(target_os = "linux")]
@@ -177,8 +206,7 @@ async fn a_server_with_384_mib_takes_in_and_searches_what_it_can_and_is_not_kill
     for asker in asking {
         asker.await.unwrap();
     }
-    // Pages of the program's own file can be given back at any time, and count where they were first read.
-    let peak = (kib_of(server.id(), "VmHWM:") - kib_of(server.id(), "RssFile:")) << 10;
+    let peak = peak_bytes(&server);
     let Seen { accepted, told_to_wait, answers, refused } = &*seen;
     println!(
         "{} entries in {seconds} s, {} requests told to wait; {} answers, {} refused; peak {} MiB{}",
@@ -190,6 +218,7 @@ async fn a_server_with_384_mib_takes_in_and_searches_what_it_can_and_is_not_kill
         if group.is_some() { ", in a memory group of its own" } else { "" }
     );
     assert!(peak < LIMIT_BYTES, "{peak} bytes");
+    assert_eq!(status_number(server.id(), "THP_enabled:"), 0, "huge pages would take much of so little memory");
     let mut search = server.search().await;
     let mut counted = 0;
     for (namespace, lines) in sent {

@@ -203,6 +203,7 @@ impl Process {
             Some(addr) => addr,
             None => SocketAddr::new(listen.ip(), port_after(listen)?),
         };
+        crate::memory::limit_huge_pages(node.memory_bytes_max);
         let descriptors = descriptors::raise_limit();
         let tokens = tokens.map(|path| StaticTokens::from_file(&path)).transpose()?.map(|tokens| Arc::new(tokens) as Arc<dyn Authenticator>);
         let authenticator: Arc<dyn Authenticator> = match (tokens, access) {

@@ -165,7 +165,7 @@ pub(crate) fn ready(addr: SocketAddr) -> String {
 /// As [`ready`], of any path.
 pub(crate) fn get(addr: impl ToSocketAddrs, path: &str) -> String {
     let Ok(mut stream) = TcpStream::connect(addr) else { return String::new() };
-    write!(stream, "GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").unwrap();
+    write!(stream, "GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).unwrap();
     answer

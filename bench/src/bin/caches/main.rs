@@ -139,7 +139,7 @@ async fn many_namespaces(cluster: &Cluster, entries: u64, namespaces: u64, searc
 /// The heap of a process that could search and has not been asked. It varies by some 100 KB, so it tells of many namespaces only.
 async fn idle_bytes(cluster: &Cluster) -> Result<u64> {
     // The allocator is to give back what is free, and to take no huge pages.
-    let allocator = [("MIMALLOC_PURGE_DELAY", "0"), ("MIMALLOC_ALLOW_THP", "0")];
+    let allocator = [("_RJEM_MALLOC_CONF", "dirty_decay_ms:0,tcache:false,thp:never")];
     let idle = Process::start(cluster.indexer().args(["--roles", "search"]).envs(allocator)).await?;
     tokio::time::sleep(Duration::from_secs(1)).await;
     let bytes = idle.status_bytes("RssAnon")?;
