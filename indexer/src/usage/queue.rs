@@ -69,7 +69,7 @@ impl FairQueue {
 
 impl State {
     fn start_next(&mut self, running_max: usize) {
-        let lane_max = running_max - running_max / 4;
+        let lane_max = (running_max - running_max.div_ceil(4)).max(1);
         while self.running < running_max {
             let ready = self.lanes.values_mut().filter(|lane| !lane.waiting.is_empty() && lane.running < lane_max);
             let Some(lane) = ready.min_by_key(|lane| (lane.running, lane.served_at)) else { return };

@@ -37,15 +37,16 @@ async fn a_dropped_query_stops_its_thread_and_keeps_its_turn_until_then() {
 }
 
 #[tokio::test]
-async fn a_parallel_query_that_waits_for_another_takes_no_place_from_plain_ones() {
-    let usage = Usage::new(UsageConfig { limits: QueryLimits { running_max: 2, ..QueryLimits::default() }, ..UsageConfig::default() });
-    let [first, second, plain] = [(); 3].map(|()| usage.query());
-    first.mark_parallel();
-    second.mark_parallel();
+async fn parallel_queries_of_one_namespace_leave_room_for_plain_ones_and_for_other_namespaces() {
+    let usage = Usage::new(UsageConfig { limits: QueryLimits { running_max: 16, ..QueryLimits::default() }, ..UsageConfig::default() });
+    let [first, second, other, plain] = [(); 4].map(|()| usage.query());
+    [&first, &second, &other].into_iter().for_each(WorkContext::mark_parallel);
+    other.share_among([("bank", 1)]);
     first.wait_for_turn().await.unwrap();
     let mut waiting = std::pin::pin!(second.wait_for_turn());
     assert_eq!(waiting.as_mut().now_or_never(), None);
     assert_eq!((plain.wait_for_turn().now_or_never(), usage.load()), (Some(Ok(())), (2, 1)));
+    assert_eq!(other.wait_for_turn().now_or_never(), Some(Ok(())));
     first.end_turn();
     assert_eq!(waiting.now_or_never(), Some(Ok(())));
 }
