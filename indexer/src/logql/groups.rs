@@ -10,7 +10,7 @@ use siltstone_core::Severity;
 use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_logql::{Entry, Labels, Selector};
 use siltstone_query::{Expr, Literal, Predicate, TimeRange};
-use siltstone_segment::{Column, GroupValues};
+use siltstone_segment::Column;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::Arc;
@@ -56,9 +56,6 @@ pub(super) struct Group {
 
 /// Groups, with how many entries each has in each part of time.
 pub(super) type Groups = BTreeMap<Group, Vec<u64>>;
-
-/// What the engine counted, by the values of the columns that were asked for.
-type Counted = Vec<(GroupValues, Vec<u64>)>;
 
 impl Group {
     /// The group as an entry without a text.
@@ -155,10 +152,10 @@ impl Asked {
         Ok(Some(groups))
     }
 
-    fn count(&self, view: &NamespaceView, expr: &Expr, columns: &[Column], cuts_ns: &[i64]) -> Result<Option<Counted>, LogQlError> {
+    fn count(&self, view: &NamespaceView, expr: &Expr, columns: &[Column], cuts_ns: &[i64]) -> Result<Option<query::CountedGroups>, LogQlError> {
         crate::usage::check()?;
         let groups_max = CELLS_MAX / cuts_ns.len().saturating_sub(1).max(1);
-        Ok(query::count_groups(view, expr, columns.to_vec(), cuts_ns.to_vec(), groups_max)?.map(Iterator::collect))
+        Ok(query::count_groups(view, expr, columns.to_vec(), cuts_ns.to_vec(), groups_max)?)
     }
 
     /// What tells entries apart that have other labels; `None` where that is too much. `sent` is what [`Names::Stream`] takes of attributes.

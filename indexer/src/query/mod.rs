@@ -24,7 +24,7 @@ pub use count_by::{ValueCount, ValueCounts, count_by};
 pub use entry_vectors::{EntryVectorAsk, EntryVectorRows, Like, Way, count_entry_vectors, explain_entry_vectors, search_entry_vectors};
 pub use explain::explain;
 pub use fields::{field_names, has_field, meant_instead, missing_part};
-pub(crate) use groups::count_groups;
+pub(crate) use groups::{CountedGroups, count_groups};
 pub use groups::{attribute_names, extent, hit_at, pattern_bytes, select};
 pub use histogram::{Histogram, histogram};
 pub use near::{Near, NearRows, Ranks, search_near};
