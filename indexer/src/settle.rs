@@ -3,21 +3,22 @@
 //! The process that was asked leads all members through three steps. It names each one's namespaces, so that none is left out where they disagree
 //! about who is there.
 
-use crate::Patience;
-use crate::assignment::{Assignment, by_owner};
-use crate::build::Build;
-use crate::cluster::{self, Cluster, Member, Method};
-use crate::embed::EmbedJob;
-use crate::ingest::{Ingest, writer_of};
-use crate::node::{IndexerError, Shared};
-use crate::peer_handler::{refused, serve_with};
-use crate::roles::Role;
-use crate::usage::{Usage, WorkKind};
+use crate::error::IndexerError;
 use bytes::Bytes;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use siltstone_core::{CommitToken, ErrorKind, NamespaceId};
+use siltstone_ingest::{Ingest, writer_of};
+use siltstone_jobs::Build;
+use siltstone_jobs::embed::EmbedJob;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
+use siltstone_runtime::Runtime;
+use siltstone_runtime::assignment::{Assignment, by_owner};
+use siltstone_runtime::cluster::{self, Cluster, Member, Method};
+use siltstone_runtime::patience::Patience;
+use siltstone_runtime::peer_handler::{refused, serve_with};
+use siltstone_runtime::roles::Role;
+use siltstone_runtime::usage::{Usage, WorkKind};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -59,10 +60,10 @@ pub(crate) struct Settler {
 }
 
 impl Settler {
-    pub(crate) fn start(shared: &Shared, ingest: Option<Ingest>, build: Option<Arc<Build>>, embedder: Option<Arc<EmbedJob>>) -> Arc<Self> {
-        let (cluster, metadata) = (shared.cluster.clone(), shared.metadata.clone());
-        let settler = Arc::new(Self { cluster, metadata, patience: shared.patience, usage: shared.usage.clone(), ingest, build, embedder });
-        serve_with(&shared.cluster, Method::Settle, &settler, |settler, request| async move {
+    pub(crate) fn start(runtime: &Runtime, ingest: Option<Ingest>, build: Option<Arc<Build>>, embedder: Option<Arc<EmbedJob>>) -> Arc<Self> {
+        let (cluster, metadata) = (runtime.cluster.clone(), runtime.metadata.clone());
+        let settler = Arc::new(Self { cluster, metadata, patience: runtime.patience, usage: runtime.usage.clone(), ingest, build, embedder });
+        serve_with(&runtime.cluster, Method::Settle, &settler, |settler, request| async move {
             settler.answer(cluster::decode(&request)?).await.map_err(|error| refused(error.kind(), &error))?;
             Ok(Bytes::new())
         });

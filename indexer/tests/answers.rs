@@ -3,15 +3,15 @@
 
 use futures::StreamExt;
 use siltstone_access::AllowAllOnLoopback;
+use siltstone_api::{OtlpMapping, ServeConfig, ServeError, Startup};
 use siltstone_core::{CallerScope, Clock, Entry, Incarnation, ManualClock, NamespaceSet, Principal, RowAddress, Severity, Value};
-use siltstone_indexer::answer::{Answer, AnswerError, Answers, Ask, HistogramAsk, PageAsk, PartSize, SearchAsk};
-use siltstone_indexer::ingest::Arrival;
-use siltstone_indexer::query::{FoundRow, Histogram, Order};
-use siltstone_indexer::serve::{self, OtlpMapping, ServeConfig, ServeError, Startup};
 use siltstone_indexer::{Indexer, IndexerConfig, Patience, Roles};
+use siltstone_ingest::Arrival;
 use siltstone_metadata_local::LocalMetadata;
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::{QuerySpec, SearchRequest, TailRequest};
+use siltstone_search::answer::{Answer, AnswerError, Answers, Ask, HistogramAsk, PageAsk, PartSize, SearchAsk};
+use siltstone_search::query::{FoundRow, Histogram, Order};
 use siltstone_store::MemoryStore;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -282,20 +282,20 @@ async fn by_time_pages_go_on_behind_the_last_row_on_a_server_that_remembers_noth
     let second = other.search_page(&reader(None), search(), rest).await.unwrap().found;
     let times: Vec<i64> = first.rows.iter().chain(&second.rows).map(|row| (row.entry.timestamp_ns.unwrap() - MONDAY_NS) / SECOND_NS).collect();
     assert_eq!(times, (50..200).rev().collect::<Vec<_>>());
-    assert!("1-1.0".parse::<siltstone_indexer::answer::PageToken>().is_err_and(|error| matches!(error, AnswerError::Page)));
+    assert!("1-1.0".parse::<siltstone_search::answer::PageToken>().is_err_and(|error| matches!(error, AnswerError::Page)));
 }
 
 /// Serves a bed until it is told to stop.
 async fn served(bed: &Bed) -> (SearchClient<Channel>, watch::Sender<bool>, JoinHandle<Result<(), ServeError>>) {
     let any = || SocketAddr::from(([127, 0, 0, 1], 0));
-    let (grpc, http) = (serve::bind(any()).await.unwrap(), serve::bind(any()).await.unwrap());
+    let (grpc, http) = (siltstone_api::bind(any()).await.unwrap(), siltstone_api::bind(any()).await.unwrap());
     let address = grpc.local_addr().unwrap();
     let authenticator = Arc::new(AllowAllOnLoopback::for_binds(&[address]).unwrap());
     let config = ServeConfig { grpc, http, tls: None, authenticator, mapping: OtlpMapping::default(), gateway: None, connections_max: 8 };
     let (stop, stopped) = watch::channel(false);
     let startup = Startup::default();
     let clock: Arc<dyn Clock> = bed.clock.clone();
-    let served = tokio::spawn(serve::serve(config, startup.clone(), clock, stopped));
+    let served = tokio::spawn(siltstone_api::serve(config, startup.clone(), clock, stopped));
     startup.open(bed.indexer.clone()).await;
     (SearchClient::connect(format!("http://{address}")).await.unwrap(), stop, served)
 }

@@ -2,8 +2,8 @@
 
 use siltstone_core::{CallerScope, Entry, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_cost::{CostSettings, DAY_MS, GIB, HOUR_MS, Micros, Period, PodGroup, Prices, Report, Resource};
-use siltstone_indexer::ingest::Arrival;
 use siltstone_indexer::{Indexer, IndexerConfig, Roles};
+use siltstone_ingest::Arrival;
 use siltstone_metadata_client::MetadataClientExt;
 use siltstone_metadata_local::LocalMetadata;
 use siltstone_store::{CountingStore, MemoryStore, ObjectKey, ObjectStore, Operation, StoreMetrics, list_all};

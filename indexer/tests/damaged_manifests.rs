@@ -3,11 +3,12 @@
 
 use siltstone_core::{CallerScope, Entry, ErrorKind, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, SmallMap};
-use siltstone_indexer::ingest::Arrival;
-use siltstone_indexer::view::{LiveRows, ViewConfig, Views};
 use siltstone_indexer::{Indexer, IndexerConfig, Roles};
+use siltstone_ingest::Arrival;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_metadata_local::LocalMetadata;
+use siltstone_runtime::read::LiveRows;
+use siltstone_search::view::{ViewConfig, Views};
 use siltstone_store::MemoryStore;
 use std::sync::Arc;
 

@@ -3,13 +3,13 @@
 use siltstone_core::{CallerScope, Entry, EntryVector, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_format::command::CommandBody;
 use siltstone_format::manifest::{Manifest, Retention, retention_key};
-use siltstone_indexer::gpu::GpuPool;
-use siltstone_indexer::ingest::Arrival;
-use siltstone_indexer::query::{EntryVectorAsk, Like, Metric, Order, RowFilter, Way, count, patterns, search, search_entry_vectors};
 use siltstone_indexer::{Indexer, IndexerConfig, Patience, Roles};
+use siltstone_ingest::Arrival;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_metadata_local::{Fault, LocalMetadata};
 use siltstone_query::{ParseOptions, TimeRange, parse};
+use siltstone_search::gpu::GpuPool;
+use siltstone_search::query::{EntryVectorAsk, Like, Metric, Order, RowFilter, Way, count, patterns, search, search_entry_vectors};
 use siltstone_store::paths::{PathKind, kind_prefix};
 use siltstone_store::{MemoryStore, ObjectStore, list_all};
 use std::sync::Arc;

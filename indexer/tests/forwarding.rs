@@ -3,11 +3,11 @@
 //! A loaded machine may keep a fault from striking where it is meant to. Then the round must be right all the same, and another follows.
 
 use siltstone_core::{CallerScope, Entry, Incarnation, ManualClock, NamespaceSet, Principal, WriterId};
-use siltstone_indexer::cluster::PeerPort;
-use siltstone_indexer::ingest::{Arrival, IngestError, Receipt, RequestKey};
 use siltstone_indexer::{Indexer, IndexerConfig, Role};
+use siltstone_ingest::{Arrival, IngestError, Receipt, RequestKey};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_metadata_local::LocalMetadata;
+use siltstone_runtime::cluster::PeerPort;
 use siltstone_store::{Effect, FaultRule, FaultyStore, MemoryStore};
 use std::net::SocketAddr;
 use std::sync::Arc;

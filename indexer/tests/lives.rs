@@ -4,13 +4,13 @@
 use siltstone_core::{CallerScope, Entry, EntryVector, ErrorKind, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_format::command::CommandBody;
 use siltstone_format::manifest::Manifest;
-use siltstone_indexer::ingest::{Arrival, RequestKey};
-use siltstone_indexer::query::RowFilter;
 use siltstone_indexer::{Indexer, IndexerConfig, Patience, Roles};
+use siltstone_ingest::{Arrival, RequestKey};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_metadata_local::{Fault, LocalMetadata};
 use siltstone_metadata_publish::{Lead, PublishConfig, Publisher, ask_backup, backups_of, claim_first, claim_next, load_backup, remove_backup};
 use siltstone_query::{ParseOptions, TimeRange, parse};
+use siltstone_search::query::RowFilter;
 use siltstone_store::paths::{ObjectPath, PathKind, incarnation_prefix, kind_prefix};
 use siltstone_store::{MemoryStore, ObjectStore, list_all};
 use std::collections::BTreeSet;
@@ -245,7 +245,7 @@ async fn an_index_whose_process_died_between_put_and_commit_is_completed_by_the_
 async fn count(indexer: &Indexer, namespace: &str) -> u64 {
     let view = indexer.views().open(&[namespace.to_owned()], None).await.unwrap();
     let filter = RowFilter { expr: parse("line", &ParseOptions { now_ns: 0 }).unwrap().expr, range: TimeRange::ALL };
-    tokio::task::spawn_blocking(move || siltstone_indexer::query::count(&view.namespaces, &filter).unwrap().total()).await.unwrap()
+    tokio::task::spawn_blocking(move || siltstone_search::query::count(&view.namespaces, &filter).unwrap().total()).await.unwrap()
 }
 
 /// The keys of batches and objects of a life of the group.

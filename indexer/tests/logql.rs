@@ -2,8 +2,8 @@
 
 use crate::answers::{Bed, MONDAY_NS, SECOND_NS, reader};
 use siltstone_core::{Entry, ErrorKind, Severity, Value};
-use siltstone_indexer::logql::{LogQlAnswer, LogQlAnswers};
 use siltstone_logql::{Answer, Direction, Query, parse, parse_selector};
+use siltstone_search::logql::{LogQlAnswer, LogQlAnswers};
 use std::fmt::Debug;
 
 pub(crate) const ENTRIES: i64 = 1_200;

@@ -7,8 +7,8 @@ use proptest::sample::select;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use siltstone_core::{Entry, Severity, Value};
-use siltstone_indexer::logql::{LogQlAnswer, LogQlAnswers};
 use siltstone_logql::{Answer, Direction, parse};
+use siltstone_search::logql::{LogQlAnswer, LogQlAnswers};
 
 /// Seconds that entries lie in. There are more entries than that, so many share a time.
 const SPAN_S: i64 = 600;

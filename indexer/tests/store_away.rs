@@ -3,8 +3,8 @@
 use futures::FutureExt;
 use siltstone_core::{CallerScope, Entry, ErrorKind, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_format::command::CommandBody;
-use siltstone_indexer::ingest::Arrival;
 use siltstone_indexer::{Indexer, IndexerConfig, Roles};
+use siltstone_ingest::Arrival;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_metadata_local::{Fault, LocalMetadata};
 use siltstone_store::{CountingStore, Effect, FaultRule, FaultyStore, MemoryStore, Operation, StoreMetrics};
@@ -47,7 +47,7 @@ impl Bed {
         Indexer::start(roles, config, store.clone(), group.clone(), Arc::new(ManualClock::at_ns(1_700_000_000_000_000_000))).await.unwrap()
     }
 
-    async fn write(&self, namespaces: &[&str]) -> Result<siltstone_indexer::ingest::Receipt, ErrorKind> {
+    async fn write(&self, namespaces: &[&str]) -> Result<siltstone_ingest::Receipt, ErrorKind> {
         let all = || NamespaceSet::All;
         let scope = CallerScope::from_authenticator(Principal("test".to_owned()), all(), all(), all());
         let entry =

@@ -1,7 +1,7 @@
 //! The port where the other indexers of a cluster call this one.
 
 use crate::ProcessError;
-use siltstone_indexer::cluster::PeerPort;
+use siltstone_runtime::cluster::PeerPort;
 use siltstone_tls::{Authorities, ClientFiles, ClientTls, ServerFiles, ServerTls, TlsError};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;

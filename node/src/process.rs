@@ -3,11 +3,9 @@
 use crate::descriptors;
 use crate::report::Reporting;
 use crate::{Node, NodeConfig, NodeEnd, NodeError, NodeParts, PeerConfig};
+use siltstone_api::{AllowAllOnLoopback, AuthError, Authenticator, Either, Gateway, OtlpMapping, ServeConfig, ServeError, Startup, StaticTokens};
 use siltstone_core::{Clock, ErrorKind, SystemClock};
 use siltstone_disk::{DirLock, LockError, RealDisk, lock_dir};
-use siltstone_indexer::serve::{
-    self, AllowAllOnLoopback, AuthError, Authenticator, Either, Gateway, OtlpMapping, ServeConfig, ServeError, Startup, StaticTokens,
-};
 use siltstone_tls::{ServerFiles, ServerTls, TlsError};
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io;
@@ -214,7 +212,7 @@ impl Process {
         let tls = tls.map(ServerTls::open).transpose()?;
         let lock = lock(&node.data)?;
         // Bound before the data is opened: an address in use is found at once.
-        let (grpc, http) = (serve::bind(listen).await?, serve::bind(listen_http).await?);
+        let (grpc, http) = (siltstone_api::bind(listen).await?, siltstone_api::bind(listen_http).await?);
         let addr = |listener: &TcpListener| listener.local_addr().map_err(ProcessError::Listen);
         let (grpc_addr, http_addr) = (addr(&grpc)?, addr(&http)?);
         if node.group.is_some() {
@@ -237,7 +235,7 @@ impl Process {
         };
         let (stop, stopped) = watch::channel(false);
         let config = ServeConfig { grpc, http, tls, authenticator, mapping, gateway, connections_max: descriptors::connections_max(descriptors) };
-        let served = tokio::spawn(serve::serve(config, startup.clone(), clock, stopped));
+        let served = tokio::spawn(siltstone_api::serve(config, startup.clone(), clock, stopped));
         let node = tokio::select! {
             node = Node::start(node, parts) => node.map_err(|error| ProcessError::from(Box::new(error))),
             () = signals.stop() => Err(ProcessError::Asked),

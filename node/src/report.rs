@@ -7,7 +7,7 @@
 use crate::{ProcessError, Role, Roles};
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use siltstone_indexer::{Indexer, serve};
+use siltstone_indexer::Indexer;
 use siltstone_metadata_remote::RemoteMetadata;
 use siltstone_metrics::{Families, MetricFamily, Report};
 use siltstone_store::{Operation, OperationCounts, StoreMetrics};
@@ -40,7 +40,7 @@ impl Reporting {
         let report = Arc::new(ProcessReport { state: Mutex::new(State::Waiting("it is starting".to_owned())), memory_bytes_max });
         let (mut address, mut serving) = (None, JoinSet::new());
         if let Some(listen) = listen {
-            let listener = serve::bind(listen).await?;
+            let listener = siltstone_api::bind(listen).await?;
             address = Some(listener.local_addr().map_err(ProcessError::Listen)?);
             serving.spawn(siltstone_metrics::serve(listener, report.clone()));
         }

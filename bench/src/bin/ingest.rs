@@ -9,7 +9,7 @@
 use siltstone_bench::{Line, real_lines};
 use siltstone_core::{CallerScope, Entry, NamespaceSet, Principal, Severity, SystemClock};
 use siltstone_disk::RealDisk;
-use siltstone_indexer::ingest::RequestKey;
+use siltstone_ingest::RequestKey;
 use siltstone_metadata_client::MetadataClientExt;
 use siltstone_node::{Node, NodeConfig, NodeParts};
 use std::collections::BTreeSet;
@@ -137,7 +137,7 @@ fn with_siltstone(lines: &[Line], threads: usize) -> anyhow::Result<Measured> {
             let (ingest, scope) = (node.indexer().ingest()?.clone(), scope.clone());
             let key = RequestKey { producer: "bench".to_owned(), sequence, is_in_order: true };
             writes.spawn(async move {
-                let arrivals = entries.into_iter().map(siltstone_indexer::ingest::Arrival::from);
+                let arrivals = entries.into_iter().map(siltstone_ingest::Arrival::from);
                 if sequence == last {
                     ingest.write_and_flush(&scope, Some(key), arrivals).await
                 } else {

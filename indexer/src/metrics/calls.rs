@@ -1,9 +1,9 @@
 //! Calls by kind: how long they took, and how they failed.
 
-use super::{PREFIX, SECONDS};
 use prometheus::core::Collector;
 use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, Opts};
 use siltstone_metrics::MetricFamily;
+use siltstone_runtime::metrics::{PREFIX, SECONDS};
 use std::time::Duration;
 use tonic::Code;
 
@@ -28,12 +28,12 @@ const KINDS: [(&str, &str); 16] = [
 ];
 
 /// Calls that were answered.
-pub(crate) struct Calls {
+pub struct CallMetrics {
     seconds: HistogramVec,
     failures: IntCounterVec,
 }
 
-impl Default for Calls {
+impl Default for CallMetrics {
     fn default() -> Self {
         let help = "From a call's arrival until its answer, or the beginning of its answer for tails.";
         let seconds = HistogramOpts::new(format!("{PREFIX}_call_seconds"), help).buckets(SECONDS.to_vec());
@@ -45,9 +45,9 @@ impl Default for Calls {
     }
 }
 
-impl Calls {
+impl CallMetrics {
     /// A call to this path has ended, or its answer begins.
-    pub(crate) fn learn(&self, path: &str, code: Code, took: Duration) {
+    pub fn learn(&self, path: &str, code: Code, took: Duration) {
         let kind = KINDS.iter().find(|(end, _)| path.ends_with(end)).map_or("other", |(_, kind)| kind);
         self.seconds.with_label_values(&[kind]).observe(took.as_secs_f64());
         if code != Code::Ok {
@@ -55,7 +55,7 @@ impl Calls {
         }
     }
 
-    pub(crate) fn collect(&self) -> Vec<MetricFamily> {
+    pub fn collect(&self) -> Vec<MetricFamily> {
         [self.seconds.collect(), self.failures.collect()].concat()
     }
 }
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn calls_are_counted_by_kind_and_failures_by_code() {
-        let calls = Calls::default();
+        let calls = CallMetrics::default();
         calls.learn("/siltstone.v1.Search/Count", Code::Ok, Duration::from_millis(3));
         calls.learn("/opentelemetry.proto.collector.logs.v1.LogsService/Export", Code::Unavailable, Duration::ZERO);
         calls.learn("/v1/logs", Code::Ok, Duration::ZERO);

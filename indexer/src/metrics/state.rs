@@ -1,9 +1,9 @@
 //! What is known anyway, at the moment of a scrape: rows that wait to be sealed, what is held in memory.
 
-use crate::view::Held;
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_format::manifest::{ChunkState, Manifest};
 use siltstone_metrics::Families;
+use siltstone_runtime::read::Held;
 
 /// Chunks that are not sealed.
 #[derive(Default)]

@@ -7,10 +7,10 @@ use crate::target::{Figures, Target};
 use async_trait::async_trait;
 use siltstone_core::{CallerScope, CommitToken, NamespaceSet, Principal};
 use siltstone_indexer::Indexer;
-use siltstone_indexer::ingest::{Arrival, RequestKey};
-use siltstone_indexer::query::{self, Order};
-use siltstone_indexer::view::NamespaceView;
+use siltstone_ingest::{Arrival, RequestKey};
 use siltstone_query::{ParseOptions, TimeRange};
+use siltstone_search::query::{self, Order};
+use siltstone_search::view::NamespaceView;
 
 /// Searches that find more are counted only: fetching their rows once is enough.
 const ROWS_FETCHED_MAX: u64 = 64;

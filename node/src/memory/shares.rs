@@ -159,7 +159,7 @@ where
 #[cfg(test)]
 mod tests {
     use super::*;
-    use siltstone_indexer::view::ViewConfig;
+    use siltstone_search::view::ViewConfig;
 
     fn fitted(roles: &str, bytes: u64) -> IndexerConfig {
         let mut config = IndexerConfig::default();

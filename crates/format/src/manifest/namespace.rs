@@ -72,6 +72,19 @@ impl NamespaceManifest {
         self.packs.iter().flat_map(|(&id, pack)| pack.chunks.iter().map(move |chunk| (id, chunk)))
     }
 
+    /// The bytes that the namespace occupies in the object store.
+    #[must_use]
+    pub fn stored_bytes(&self) -> u64 {
+        let totals = &self.totals;
+        totals.pack_bytes + totals.segment_bytes + totals.slice_bytes + totals.vector_bytes + self.vector_index_bytes()
+    }
+
+    /// The bytes of its vector indexes, including their row addresses.
+    #[must_use]
+    pub fn vector_index_bytes(&self) -> u64 {
+        self.vector_indexes.values().map(|index| u64::from(index.range.len) + u64::from(index.addresses.len)).sum()
+    }
+
     /// The sums, counted anew: what `totals` must say.
     #[must_use]
     pub fn count_totals(&self) -> Totals {

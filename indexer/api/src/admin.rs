@@ -1,0 +1,145 @@
+//! `siltstone.v1.Admin`. What a caller may know is in `answer`; what it may do to models in `models`, to retentions in `retention`.
+
+use super::caller::{Identified, identify, status_of_auth};
+use super::refused::{Refused, Sees};
+use super::status::status_of;
+use super::{models, retention};
+use siltstone_access::{Asked, Authenticator, Right};
+use siltstone_core::CallerScope;
+use siltstone_format::manifest::Retention;
+use siltstone_indexer::Indexer;
+use siltstone_proto::v1::{self, IndexerStatus, admin_server};
+use siltstone_proto::v1::{
+    AddModelRequest, AddModelResponse, GetRetentionRequest, GetRetentionResponse, ListModelsRequest, ListModelsResponse, RemoveModelRequest,
+    RemoveModelResponse, SetRetentionRequest, SetRetentionResponse, SettleRequest, SettleResponse, StatusRequest, StatusResponse, UseModelRequest,
+    UseModelResponse,
+};
+use siltstone_runtime::cluster::Member;
+use siltstone_search::answer::{Answers, NamespaceStatus, StoreStatus, not_administered};
+use siltstone_tls::ServerTls;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tonic::metadata::MetadataMap;
+use tonic::{Request, Response, Status, async_trait};
+
+/// The service.
+pub(super) struct AdminService {
+    pub(super) indexer: Indexer,
+    pub(super) answers: Answers,
+    pub(super) authenticator: Arc<dyn Authenticator>,
+    pub(super) refused: Refused,
+    pub(super) tls: Option<ServerTls>,
+}
+
+impl AdminService {
+    /// What concerns everybody takes somebody who administers all namespaces.
+    async fn check_administers(&self, metadata: &MetadataMap, what: &str) -> Result<(), Status> {
+        let caller = identify(self.authenticator.as_ref(), metadata).await?;
+        let scope = caller.scope(Right::Administer, Asked::Everything).await.map_err(status_of_auth)?;
+        models::check_administers_all(&scope, &self.indexer.views().metadata().manifest(), what)
+    }
+
+    /// What whoever runs the server should mend.
+    fn problems(&self) -> Vec<String> {
+        let certificate = self.tls.as_ref().and_then(ServerTls::trouble).map(|reason| format!("the certificate is the one of before: {reason}"));
+        self.authenticator.trouble().into_iter().chain(certificate).chain(self.indexer.troubles()).collect()
+    }
+
+    /// What a caller may read of the namespaces that are known.
+    async fn readable(&self, caller: &Identified) -> Result<CallerScope, Status> {
+        let manifest = self.indexer.views().metadata().manifest();
+        // Some have a retention before their first entry, and some were only named by entries that were refused.
+        let refused = self.refused.namespaces();
+        let coming = manifest.retentions().filter_map(|setting| setting.namespace).chain(refused.iter().map(String::as_str));
+        let names: BTreeSet<String> = manifest.names.keys().map(AsRef::as_ref).chain(coming).map(str::to_owned).collect();
+        caller.scope(Right::Read, Asked::Namespaces(&names)).await.map_err(status_of_auth)
+    }
+}
+
+#[async_trait]
+impl admin_server::Admin for AdminService {
+    async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
+        let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
+        let reads = self.readable(&caller).await?;
+        let administers = caller.scope(Right::Administer, Asked::Everything).await.map_err(status_of_auth)?;
+        let StoreStatus { view, namespaces, volume, problems } = self.answers.status(&reads, &administers, self.problems());
+        let sees_all = not_administered(&administers, &self.indexer.views().metadata().manifest()).is_none();
+        let indexers = if sees_all { self.indexer.cluster().roster() } else { Vec::new() };
+        Ok(Response::new(StatusResponse {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            view: view.to_string(),
+            namespaces: namespaces.into_iter().map(wire_namespace).collect(),
+            stored_bytes: volume.bytes,
+            batches_live: volume.batches,
+            objects: volume.objects,
+            problems,
+            indexers: indexers.into_iter().map(wire_indexer).collect(),
+            refused: self.refused.told(&Sees { reads: &reads, administers: &administers, is_narrowed: caller.is_narrowed() }),
+        }))
+    }
+
+    async fn settle(&self, request: Request<SettleRequest>) -> Result<Response<SettleResponse>, Status> {
+        // Sealing early costs everybody's chunks their fill.
+        self.check_administers(request.metadata(), "settle").await?;
+        let token = self.indexer.settle().await.map_err(|error| status_of(error.kind(), &error))?;
+        Ok(Response::new(SettleResponse { commit_token: token.to_string() }))
+    }
+
+    async fn list_models(&self, request: Request<ListModelsRequest>) -> Result<Response<ListModelsResponse>, Status> {
+        let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
+        Ok(Response::new(ListModelsResponse { models: models::list(&self.indexer, &self.readable(&caller).await?).await }))
+    }
+
+    async fn add_model(&self, request: Request<AddModelRequest>) -> Result<Response<AddModelResponse>, Status> {
+        self.check_administers(request.metadata(), "add a model").await?;
+        Ok(Response::new(AddModelResponse { model: Some(models::add(&self.indexer, &request.get_ref().path).await?) }))
+    }
+
+    async fn use_model(&self, request: Request<UseModelRequest>) -> Result<Response<UseModelResponse>, Status> {
+        self.check_administers(request.metadata(), "use a model").await?;
+        models::serve(&self.indexer, &request.get_ref().id, request.get_ref().force).await?;
+        Ok(Response::new(UseModelResponse {}))
+    }
+
+    async fn remove_model(&self, request: Request<RemoveModelRequest>) -> Result<Response<RemoveModelResponse>, Status> {
+        self.check_administers(request.metadata(), "remove a model").await?;
+        models::remove(&self.indexer, &request.get_ref().id).await?;
+        Ok(Response::new(RemoveModelResponse {}))
+    }
+
+    async fn get_retention(&self, request: Request<GetRetentionRequest>) -> Result<Response<GetRetentionResponse>, Status> {
+        let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
+        let reads = self.readable(&caller).await?;
+        Ok(Response::new(retention::list(&self.indexer.views().metadata().manifest(), &reads)))
+    }
+
+    async fn set_retention(&self, request: Request<SetRetentionRequest>) -> Result<Response<SetRetentionResponse>, Status> {
+        let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
+        let name = &request.get_ref().namespace;
+        let (one, all) = (BTreeSet::from([name.clone()]), name.is_empty());
+        let asked = if all { Asked::Everything } else { Asked::Namespaces(&one) };
+        let scope = caller.scope(Right::Administer, asked).await.map_err(status_of_auth)?;
+        Ok(Response::new(retention::set(self.indexer.views().metadata().as_ref(), &scope, request.get_ref()).await?))
+    }
+}
+
+fn wire_indexer((member, trouble): (Member, Option<String>)) -> IndexerStatus {
+    IndexerStatus { id: member.id.0, address: member.address.to_string(), roles: member.roles.to_string(), trouble: trouble.unwrap_or_default() }
+}
+
+fn wire_namespace(status: NamespaceStatus) -> v1::NamespaceStatus {
+    v1::NamespaceStatus {
+        name: status.name,
+        id: status.id.0,
+        rows: status.rows,
+        body_bytes: status.body_bytes,
+        chunks_live: status.chunks_live,
+        chunks_sealed: status.chunks_sealed,
+        segments: status.segments,
+        vector_indexes: status.vector_indexes,
+        vectors_indexed: status.vectors_indexed,
+        vector_index_bytes: status.vector_index_bytes,
+        fill_ratio: status.fill_ratio,
+        retention: if status.retention == Retention::Forever { String::new() } else { status.retention.to_string() },
+    }
+}

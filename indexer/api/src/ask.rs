@@ -1,0 +1,61 @@
+//! From the messages of a search to what is asked, in our own terms.
+
+use super::convert::row_bytes;
+use siltstone_proto::v1::{Metric as WireMetric, Order as WireOrder, QuerySpec, SearchRequest, SearchWay, VectorQuery};
+use siltstone_search::answer::{AnswerError, Ask, PageAsk, PartSize, SearchAsk, commit_token_of, like_of, model_id_of};
+use siltstone_search::query::{EntryVectorAsk, Order, Way};
+use siltstone_vector::Metric;
+
+/// What every message has.
+pub(super) fn ask_of(spec: QuerySpec) -> Result<Ask, AnswerError> {
+    Ok(Ask {
+        min_commit: commit_token_of(&spec.min_commit)?,
+        model: model_id_of(&spec.model)?,
+        entry_vectors: spec.vector.map(entry_vector_ask_of).transpose()?,
+        namespaces: spec.namespaces,
+        query: spec.query,
+        start_ns: spec.start_ns,
+        end_ns: spec.end_ns,
+        wait_pattern_vectors: spec.wait_vectors,
+        max_cost: spec.max_cost_micros.map(siltstone_cost::Micros),
+    })
+}
+
+pub(super) fn search_ask_of(ask: Ask, message: &SearchRequest) -> SearchAsk {
+    let order = match message.order() {
+        WireOrder::Unspecified => Order::Natural,
+        WireOrder::Best => Order::Best,
+        WireOrder::Newest => Order::Newest,
+        WireOrder::Oldest => Order::Oldest,
+    };
+    SearchAsk { ask, limit: message.limit, order, collapse_patterns: message.collapse_patterns, with_entry_vectors: message.with_vectors }
+}
+
+/// Rows of one message. gRPC's clients take 4 MiB unless they are told otherwise; what stands beside the rows has the rest.
+const PAGE: PartSize = PartSize { bytes_max: 3 << 20, bytes_of: row_bytes };
+
+/// Rows of one message of a stream: the first ones are there soon.
+pub(super) const STREAM_PART: PartSize = PartSize { bytes_max: 256 << 10, bytes_of: row_bytes };
+
+/// The page that a request wants; `None` where it wants everything at once.
+pub(super) fn page_ask_of(message: &SearchRequest) -> Result<Option<PageAsk>, AnswerError> {
+    if message.page.is_empty() {
+        return Ok(message.paged.then_some(PageAsk { after: None, size: PAGE, is_limit_per_page: message.limit_per_page }));
+    }
+    Ok(Some(PageAsk { after: Some(message.page.parse()?), size: PAGE, is_limit_per_page: message.limit_per_page }))
+}
+
+fn entry_vector_ask_of(query: VectorQuery) -> Result<EntryVectorAsk, AnswerError> {
+    let metric = match query.metric() {
+        WireMetric::Unspecified | WireMetric::Cosine => Metric::Cosine,
+        WireMetric::L2 => Metric::L2,
+        WireMetric::Dot => Metric::InnerProduct,
+    };
+    let way = match query.way() {
+        SearchWay::Unspecified => Way::Planned,
+        SearchWay::Exact => Way::Exact,
+        SearchWay::Graph => Way::Graph,
+    };
+    let VectorQuery { field, values, like, within, .. } = query;
+    Ok(EntryVectorAsk { like: like_of(values, like)?, field: (!field.is_empty()).then_some(field), metric, within, way })
+}

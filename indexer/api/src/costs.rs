@@ -1,0 +1,111 @@
+//! `siltstone.v1.Costs`: a report as far as its caller may see it, and the settings for those who administer everything.
+
+use super::caller::{identify, status_of_auth};
+use super::status::{status_of, status_of_answer};
+use serde_json::json;
+use siltstone_access::{Asked, Authenticator, Right};
+use siltstone_cost::{CostSettings, DAY_MS, Period, Report, RowKey};
+use siltstone_format::manifest::{SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, is_namespace_name};
+use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
+use siltstone_proto::v1::{ConfigureCostsRequest, ConfigureCostsResponse, CostRow, GetCostsRequest, GetCostsResponse, costs_server};
+use siltstone_runtime::costs::{Costs, settings};
+use siltstone_search::answer::{AnswerError, NAMESPACES_MAX};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use tonic::{Request, Response, Status, async_trait};
+
+/// The service.
+pub(super) struct CostsService {
+    pub(super) costs: Costs,
+    pub(super) metadata: Arc<dyn MetadataClient>,
+    pub(super) authenticator: Arc<dyn Authenticator>,
+}
+
+#[async_trait]
+impl costs_server::Costs for CostsService {
+    async fn get_costs(&self, request: Request<GetCostsRequest>) -> Result<Response<GetCostsResponse>, Status> {
+        let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
+        let GetCostsRequest { start_ms, end_ms, namespaces, hourly } = request.into_inner();
+        let (period, asked) = (Period { start_ms, end_ms }.in_hours(), BTreeSet::from_iter(namespaces));
+        if start_ms >= end_ms {
+            return Err(Status::invalid_argument("choose a period: its start must lie before its end"));
+        }
+        if hourly && period.end_ms - period.start_ms > DAY_MS {
+            return Err(Status::invalid_argument("choose a period: hourly rows are given for 24 hours at a time"));
+        }
+        if asked.len() > NAMESPACES_MAX {
+            return Err(status_of_answer(AnswerError::TooManyNamespaces));
+        }
+        let mut report = self.costs.report(period, hourly).await.map_err(|error| status_of(error.kind(), &error))?;
+        if asked.is_empty() {
+            let names = report.rows.keys().map(|key| key.namespace.clone()).filter(|name| !name.is_empty()).collect();
+            let reads = caller.scope(Right::Read, Asked::Namespaces(&names)).await.map_err(status_of_auth)?;
+            let sees_total = caller.scope(Right::Administer, Asked::Everything).await.map_err(status_of_auth)?.administers_all();
+            report.regroup(|key| match !key.namespace.is_empty() && reads.may_read(&key.namespace) {
+                true => Some(key),
+                false => sees_total.then(|| RowKey { namespace: String::new(), ..key }),
+            });
+        } else {
+            let reads = caller.scope(Right::Read, Asked::Namespaces(&asked)).await.map_err(status_of_auth)?;
+            reads.check_read(asked.iter().map(String::as_str)).map_err(|denied| status_of_answer(denied.into()))?;
+            report.rows.retain(|key, _| !key.namespace.is_empty() && asked.contains(&key.namespace));
+        }
+        Ok(Response::new(wire_report(report, &settings::teams(&self.metadata.manifest()))))
+    }
+
+    async fn configure_costs(&self, request: Request<ConfigureCostsRequest>) -> Result<Response<ConfigureCostsResponse>, Status> {
+        let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
+        let scope = caller.scope(Right::Administer, Asked::Everything).await.map_err(status_of_auth)?;
+        if !scope.administers_all() {
+            return Err(Status::permission_denied(format!("configure costs: {} does not administer all namespaces", scope.principal())));
+        }
+        let changes = checked(&request.get_ref().settings_json).map_err(|reason| Status::invalid_argument(format!("configure costs: {reason}")))?;
+        for (key, value) in changes.encode() {
+            self.metadata.put_setting(&key, value, None).await.map_err(|error| status_of(error.kind(), &error))?;
+        }
+        let manifest = self.metadata.manifest();
+        let all =
+            CostSettings { prices: Some(settings::prices(&manifest)), pods: Some(settings::pods(&manifest)), teams: settings::teams(&manifest) };
+        Ok(Response::new(ConfigureCostsResponse { settings_json: format!("{:#}", json!(all)) }))
+    }
+}
+
+/// Everything is checked before anything is changed.
+fn checked(json: &str) -> Result<CostSettings, String> {
+    let settings: CostSettings = serde_json::from_str(json).map_err(|error| error.to_string())?;
+    if let Some(name) = settings.teams.keys().find(|name| !is_namespace_name(name)) {
+        return Err(format!("{name:?} is no name that a namespace can have"));
+    }
+    if settings.prices.as_ref().is_some_and(|prices| prices.source.trim().is_empty() || prices.as_of.parse::<jiff::civil::Date>().is_err()) {
+        return Err("prices need a source, and a date such as 2026-01-31 in asOf".to_owned());
+    }
+    for (key, value) in settings.encode() {
+        if key.len() > SETTING_KEY_LEN_MAX || value.is_some_and(|value| value.len() > SETTING_VALUE_LEN_MAX) {
+            return Err(format!("the setting {key} is too long"));
+        }
+    }
+    Ok(settings)
+}
+
+fn wire_report(report: Report, teams: &BTreeMap<String, String>) -> GetCostsResponse {
+    let (total_micros, warnings) = (report.total().0, report.warnings());
+    let rows = report.rows.into_iter().map(|(RowKey { hour_ms, pool, namespace, kind, resource }, amount)| CostRow {
+        hour_ms,
+        pool,
+        team: teams.get(&namespace).cloned().unwrap_or_default(),
+        namespace,
+        kind: kind.as_str().to_owned(),
+        resource: resource.as_str().to_owned(),
+        quantity: amount.quantity,
+        cost_micros: amount.cost.0,
+    });
+    GetCostsResponse {
+        start_ms: report.period.start_ms,
+        end_ms: report.period.end_ms,
+        rows: rows.collect(),
+        total_micros,
+        prices_json: report.prices.iter().map(|prices| json!(prices).to_string()).collect(),
+        warnings,
+        days_ms: report.days_ms.into_iter().collect(),
+    }
+}

@@ -1,0 +1,104 @@
+//! `siltstone.v1.Ingest`.
+
+use super::caller::{identify, status_of_auth};
+use super::convert::entry_of;
+use super::read_positions;
+use super::refused::{Refused, agent_of};
+use super::status::status_of;
+use siltstone_access::{Asked, Authenticator, Right};
+use siltstone_core::Principal;
+use siltstone_ingest::{AcceptedPart, Ingest, IngestError, Receipt, RequestKey};
+use siltstone_metadata_client::MetadataClient;
+use siltstone_proto::v1::ingest_server;
+use siltstone_proto::v1::{self, Refusal, WriteRequest, WriteResponse};
+use siltstone_proto::v1::{
+    GetProducerRequest, GetProducerResponse, GetReadPositionsRequest, GetReadPositionsResponse, PutReadPositionRequest, PutReadPositionResponse,
+};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tonic::metadata::MetadataMap;
+use tonic::{Request, Response, Status, async_trait};
+
+/// Refusals that an answer carries; the others are counted.
+const REFUSALS_MAX: usize = 100;
+
+/// The service.
+pub(super) struct IngestService {
+    pub(super) ingest: Ingest,
+    pub(super) metadata: Arc<dyn MetadataClient>,
+    pub(super) authenticator: Arc<dyn Authenticator>,
+    pub(super) refused: Refused,
+}
+
+impl IngestService {
+    /// The caller's name, whatever it may do: what it asks about is its own.
+    async fn principal(&self, metadata: &MetadataMap) -> Result<Principal, Status> {
+        let caller = identify(self.authenticator.as_ref(), metadata).await?;
+        let scope = caller.scope(Right::Write, Asked::Namespaces(&BTreeSet::new())).await.map_err(status_of_auth)?;
+        Ok(scope.principal().clone())
+    }
+}
+
+#[async_trait]
+impl ingest_server::Ingest for IngestService {
+    async fn write(&self, request: Request<WriteRequest>) -> Result<Response<WriteResponse>, Status> {
+        let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
+        let agent = agent_of(request.metadata().as_ref()).to_owned();
+        let WriteRequest { producer, sequence, entries, flush, in_order } = request.into_inner();
+        let names: BTreeSet<&str> = entries.iter().map(|entry| entry.namespace.as_str()).filter(|name| !name.is_empty()).collect();
+        let names = names.into_iter().map(str::to_owned).collect();
+        let scope = caller.scope(Right::Write, Asked::Namespaces(&names)).await.map_err(status_of_auth)?;
+        let key = (!producer.is_empty()).then_some(RequestKey { producer, sequence, is_in_order: in_order });
+        let arrivals = entries.into_iter().map(|entry| entry_of(entry).into());
+        let written = if flush { self.ingest.write_and_flush(&scope, key, arrivals).await } else { self.ingest.write(&scope, key, arrivals).await };
+        let receipt = written.map_err(|error| match error {
+            // Trying again, as after any other conflict, would not help.
+            IngestError::TooFarBehind { .. } => Status::failed_precondition(error.to_string()),
+            error => status_of(error.kind(), &error),
+        })?;
+        self.refused.note(scope.principal(), &agent, &receipt.refusals);
+        Ok(Response::new(response_of(&receipt)))
+    }
+
+    async fn get_read_positions(&self, request: Request<GetReadPositionsRequest>) -> Result<Response<GetReadPositionsResponse>, Status> {
+        let principal = self.principal(request.metadata()).await?;
+        Ok(Response::new(read_positions::get(self.metadata.as_ref(), &principal, request.get_ref()).await?))
+    }
+
+    async fn put_read_position(&self, request: Request<PutReadPositionRequest>) -> Result<Response<PutReadPositionResponse>, Status> {
+        let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
+        let request = request.into_inner();
+        let names = request.namespaces.iter().cloned().collect();
+        let scope = caller.scope(Right::Write, Asked::Namespaces(&names)).await.map_err(status_of_auth)?;
+        if !names.iter().any(|name| scope.may_write(name)) {
+            return Err(Status::permission_denied(format!("keep a read position: {} may write to none of its namespaces", scope.principal())));
+        }
+        Ok(Response::new(read_positions::put(self.metadata.as_ref(), scope.principal(), request).await?))
+    }
+
+    async fn get_producer(&self, request: Request<GetProducerRequest>) -> Result<Response<GetProducerResponse>, Status> {
+        let principal = self.principal(request.metadata()).await?;
+        Ok(Response::new(read_positions::producer(&self.metadata.manifest(), &principal, &request.get_ref().producer)))
+    }
+}
+
+fn wire_part(part: &AcceptedPart) -> v1::AcceptedPart {
+    let AcceptedPart { namespace, entries, body_bytes, timestamps_observed } = part.clone();
+    v1::AcceptedPart { namespace, entries, body_bytes, timestamps_observed }
+}
+
+fn response_of(receipt: &Receipt) -> WriteResponse {
+    let refusals = receipt.refusals.iter().take(REFUSALS_MAX).map(|refusal| Refusal {
+        index: u32::try_from(refusal.index).unwrap_or(u32::MAX),
+        reason: refusal.reason.code().to_owned(),
+        message: refusal.reason.to_string(),
+    });
+    WriteResponse {
+        commit_token: receipt.token.map_or_else(String::new, |token| token.to_string()),
+        accepted: receipt.accepted,
+        duplicates: receipt.duplicates,
+        refused: receipt.refusals.len() as u64,
+        refusals: refusals.collect(),
+        accepted_parts: receipt.parts.iter().map(wire_part).collect(),
+    }
+}

@@ -1,0 +1,245 @@
+//! What callers reach: gRPC services with reflection and health, OTLP over gRPC and HTTP, and Loki's HTTP API.
+//!
+//! An [`Authenticator`] says who makes a call before anything else is looked at, and what the caller may do once the call's namespaces are known.
+//! What is deliberately not here: answering (`answer`), taking entries in (`ingest`).
+
+mod absent;
+mod admin;
+mod ask;
+mod caller;
+mod convert;
+mod costs;
+mod door;
+mod health;
+mod http1;
+mod ingest;
+mod loki;
+mod meter;
+mod models;
+mod otlp;
+mod read_positions;
+mod refused;
+mod retention;
+mod revoked;
+mod search;
+mod startup;
+mod status;
+
+pub use otlp::OtlpMapping;
+pub use siltstone_access::{AllowAllOnLoopback, AuthError, Authenticator, Either, StaticTokens};
+pub use startup::Startup;
+
+use absent::Absent;
+use admin::AdminService;
+use axum::Router;
+use axum::middleware::from_fn_with_state;
+use costs::CostsService;
+use door::{Door, Hello};
+use futures::future::BoxFuture;
+use ingest::IngestService;
+use loki::Loki;
+use meter::{Meter, measure};
+use otlp::{Otlp, OtlpService};
+use refused::Refused;
+use search::SearchService;
+use siltstone_core::{Clock, ErrorKind};
+use siltstone_indexer::Indexer;
+use siltstone_proto::v1::admin_server::AdminServer;
+use siltstone_proto::v1::costs_server::CostsServer;
+use siltstone_proto::v1::ingest_server::IngestServer;
+use siltstone_proto::v1::search_server::SearchServer;
+use siltstone_runtime::roles::Role;
+use siltstone_search::answer::Answers;
+use siltstone_search::logql::LogQlAnswers;
+use siltstone_tls::{Protocol, ServerTls};
+use startup::LateRoutes;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::TcpListener;
+use tokio::sync::{Semaphore, watch};
+use tonic::codec::CompressionEncoding;
+use tonic::service::Routes;
+use tonic::transport::Server;
+
+/// Calls that are under way when the server is told to stop may go on for so long.
+const DRAIN: Duration = Duration::from_secs(5);
+
+/// What every HTTP/2 connection begins with has so many bytes. Source: RFC 9113, section 3.4.
+const HTTP2_PREFACE_BYTES: usize = 24;
+
+/// A connection that has not said so much by then is closed.
+const HELLO_WAIT: Duration = Duration::from_secs(30);
+
+/// Makes further HTTP routes that call the gRPC services, which it is given. So their callers have the same rights, limits and metrics.
+pub type Gateway = fn(Router) -> Router;
+
+/// What is served, and to whom.
+pub struct ServeConfig {
+    /// Where gRPC listens.
+    pub grpc: TcpListener,
+    /// Where HTTP listens.
+    pub http: TcpListener,
+    /// The certificate that both show. Left out: both speak in the clear.
+    pub tls: Option<ServerTls>,
+    /// Who callers are.
+    pub authenticator: Arc<dyn Authenticator>,
+    /// How OTLP resources become tags.
+    pub mapping: OtlpMapping,
+    /// Connections at once, of both listeners together.
+    pub connections_max: usize,
+    /// What else the HTTP listener serves.
+    pub gateway: Option<Gateway>,
+}
+
+/// Why serving ended, or did not begin.
+#[derive(Debug, thiserror::Error)]
+pub enum ServeError {
+    /// An address can't be bound.
+    #[error("listen on {addr}: {source}; choose another with --listen, or stop what uses it")]
+    Bind {
+        /// The address.
+        addr: SocketAddr,
+        /// Why not.
+        source: std::io::Error,
+    },
+    /// The descriptors of our own services are broken: a bug.
+    #[error("set up server reflection: {0}")]
+    Reflection(String),
+    /// gRPC ended.
+    #[error("serve gRPC: {0}")]
+    Grpc(#[from] tonic::transport::Error),
+}
+
+impl ServeError {
+    /// What the caller should do about it.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Bind { .. } | Self::Grpc(_) => ErrorKind::Unavailable,
+            Self::Reflection(_) => ErrorKind::Internal,
+        }
+    }
+}
+
+/// Binds an address.
+///
+/// # Errors
+/// [`ServeError::Bind`] naming it.
+pub async fn bind(addr: SocketAddr) -> Result<TcpListener, ServeError> {
+    TcpListener::bind(addr).await.map_err(|source| ServeError::Bind { addr, source })
+}
+
+/// Serves until `stop` says true; calls under way are given a moment to end. It listens at once, and refuses calls until the indexer is there.
+///
+/// # Errors
+/// [`ServeError`]
+pub fn serve(
+    config: ServeConfig,
+    startup: Startup,
+    clock: Arc<dyn Clock>,
+    stop: watch::Receiver<bool>,
+) -> BoxFuture<'static, Result<(), ServeError>> {
+    // Boxed, so that it is compiled here once: an `async fn` is compiled anew in every crate that awaits it, and this one with all of its services.
+    Box::pin(serve_here(config, startup, clock, stop))
+}
+
+async fn serve_here(config: ServeConfig, startup: Startup, clock: Arc<dyn Clock>, mut stop: watch::Receiver<bool>) -> Result<(), ServeError> {
+    let ServeConfig { grpc, http, tls, authenticator, mapping, connections_max, gateway } = config;
+    let (health, health_service) = tonic_health::server::health_reporter();
+    health::begin(&health).await;
+    let reflection = || {
+        tonic_reflection::server::Builder::configure()
+            .register_encoded_file_descriptor_set(siltstone_proto::FILE_DESCRIPTOR_SET)
+            .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+    };
+    let wrong = |error: tonic_reflection::server::Error| ServeError::Reflection(error.to_string());
+    // Postman and Evans ask by the older name.
+    let (reflection, older) = (reflection().build_v1().map_err(wrong)?, reflection().build_v1alpha().map_err(wrong)?);
+    let told = stop.clone();
+    let (late_grpc, late_http) = (LateRoutes::new(startup.clone()), LateRoutes::new(startup.clone()));
+    let routes = Routes::from(late_grpc.clone().grpc()).add_service(reflection).add_service(older).add_service(health_service);
+    let router = Server::builder().http2_keepalive_interval(Some(Duration::from_secs(30))).add_routes(routes);
+    let places = Arc::new(Semaphore::new(connections_max));
+    let mut grpc_stop = stop.clone();
+    let grpc = Door::new(grpc, places.clone(), Hello { bytes: HTTP2_PREFACE_BYTES, wait: HELLO_WAIT }).with_tls(tls.as_ref(), Protocol::Http2);
+    let http = Door::new(http, places, Hello { bytes: 1, wait: HELLO_WAIT }).with_tls(tls.as_ref(), Protocol::Http1);
+    let guests = futures::stream::unfold(grpc, |mut door| async move {
+        let guest = door.accept().await;
+        Some((Ok::<_, std::io::Error>(guest), door))
+    });
+    let grpc = router.serve_with_incoming_shutdown(guests, async move { stopped(&mut grpc_stop).await });
+    let http = http1::serve(http, late_http.clone().http(), stop.clone());
+    let served = async { tokio::join!(grpc, http).0.map_err(ServeError::from) };
+    let opened = async {
+        let indexer = startup.indexer().await;
+        let (grpc, http) = services(&indexer, &authenticator, tls, mapping, clock, told);
+        let meter = Meter::new(indexer.call_metrics().clone(), indexer.requests().bytes_max);
+        let grpc = grpc.prepare().into_axum_router().layer(from_fn_with_state(meter.clone(), measure));
+        let gateway = gateway.map(|gateway| gateway(grpc.clone())).unwrap_or_default();
+        late_grpc.open(grpc);
+        late_http.open(http.layer(from_fn_with_state(meter, measure)).merge(gateway));
+        let (roles, ingest) = (indexer.roles(), indexer.ingest().ok().cloned());
+        drop(indexer);
+        health::open(&health, roles).await;
+        startup.opened();
+        health::follow(health, ingest).await
+    };
+    tokio::select! {
+        ended = served => ended,
+        never = opened => match never {},
+        () = async { stopped(&mut stop).await; tokio::time::sleep(DRAIN).await } => Ok(()),
+    }
+}
+
+/// What an indexer's roles answer, over gRPC and over HTTP.
+fn services(
+    indexer: &Indexer,
+    authenticator: &Arc<dyn Authenticator>,
+    tls: Option<ServerTls>,
+    mapping: OtlpMapping,
+    clock: Arc<dyn Clock>,
+    stop: watch::Receiver<bool>,
+) -> (Routes, Router) {
+    let refused = Refused::new(clock.clone());
+    let metadata = indexer.views().metadata().clone();
+    let answers = Answers::new(indexer.views().clone(), indexer.models().clone(), clock.clone())
+        .with_usage(indexer.usage().clone())
+        .with_gpu_pool(indexer.gpu_pool().clone());
+    let answers = answers.priced_as(indexer.costs().process());
+    let asks = indexer.roles().check(Role::Search).map(|()| Loki {
+        logql: LogQlAnswers::new(answers.clone()),
+        answers: answers.clone(),
+        metadata: metadata.clone(),
+        authenticator: authenticator.clone(),
+        clock,
+        stop: stop.clone(),
+    });
+    let search = SearchService { answers: answers.clone(), authenticator: authenticator.clone(), stop };
+    let admin = AdminService { indexer: indexer.clone(), answers, authenticator: authenticator.clone(), refused: refused.clone(), tls };
+    let costs = CostsService { costs: indexer.costs().clone(), metadata: metadata.clone(), authenticator: authenticator.clone() };
+    let routes = Routes::new(AdminServer::new(admin)).add_service(CostsServer::new(costs));
+    let routes = match indexer.roles().check(Role::Search) {
+        Ok(()) => routes.add_service(SearchServer::new(search)),
+        Err(reason) => routes.add_service(Absent::<SearchServer<SearchService>>::new(&reason)),
+    };
+    let bytes_max = indexer.requests().message_bytes_max;
+    match indexer.ingest().cloned() {
+        Ok(ingest) => {
+            let service = IngestService { ingest: ingest.clone(), metadata, authenticator: authenticator.clone(), refused: refused.clone() };
+            let service = IngestServer::new(service).max_decoding_message_size(bytes_max).accept_compressed(CompressionEncoding::Gzip);
+            let otlp = Otlp { ingest, authenticator: authenticator.clone(), mapping, refused, bytes_max };
+            let http = otlp::routes(otlp.clone()).merge(loki::routes(asks, Ok(otlp.clone())));
+            (routes.add_service(service).add_service(OtlpService(otlp)), http)
+        }
+        Err(reason) => {
+            let routes = routes.add_service(Absent::<IngestServer<IngestService>>::new(&reason)).add_service(Absent::<OtlpService>::new(&reason));
+            (routes, otlp::routes_without_ingest(&reason).merge(loki::routes(asks, Err(reason))))
+        }
+    }
+}
+
+async fn stopped(stop: &mut watch::Receiver<bool>) {
+    // A sender that is gone has no more to say: that is a stop too.
+    let _ = stop.wait_for(|stop| *stop).await;
+}

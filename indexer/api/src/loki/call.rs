@@ -1,0 +1,126 @@
+//! A request of whoever asks: who it is, what it says, and where it may look.
+
+use super::Loki;
+use super::error::LokiError;
+use super::params::{Params, is_categorized, tenants_of};
+use crate::caller::{Identified, credentials_of};
+use crate::otlp::read_body;
+use axum::body::Bytes;
+use axum::extract::{FromRequest, Request};
+use axum::http::{HeaderMap, Method};
+use siltstone_access::{Asked, Right};
+use siltstone_core::CallerScope;
+use siltstone_logql::{LogQuery, Query, Selector, StreamForm, TextTest, parse, parse_selector};
+use std::collections::BTreeSet;
+
+/// The label that names where an entry lives.
+pub(super) const NAMESPACE: &str = "namespace";
+
+/// A request.
+pub(super) struct Call {
+    pub(super) headers: HeaderMap,
+    caller: Identified,
+    pub(super) params: Params,
+}
+
+impl FromRequest<Loki> for Call {
+    type Rejection = LokiError;
+
+    async fn from_request(request: Request, loki: &Loki) -> Result<Self, LokiError> {
+        Self::new(request, loki).await
+    }
+}
+
+impl Call {
+    /// Reads a request of whoever is known.
+    pub(super) async fn new(request: Request, loki: &Loki) -> Result<Self, LokiError> {
+        let (headers, uri, method) = (request.headers().clone(), request.uri().clone(), request.method().clone());
+        // Nothing is read of whom nobody knows.
+        let caller = Identified::new(loki.authenticator.as_ref(), &credentials_of(&headers)).await?;
+        let form = if method == Method::POST { read_body(request).await.map_err(LokiError::Body)? } else { Bytes::new() };
+        Ok(Self { params: Params::new(uri.query().unwrap_or_default(), &form), headers, caller })
+    }
+
+    /// The namespaces that the request keeps to, if any.
+    pub(super) fn tenants(&self) -> Option<Vec<String>> {
+        tenants_of(&self.headers)
+    }
+
+    /// How lines are to be put together.
+    pub(super) fn form(&self) -> StreamForm {
+        if is_categorized(&self.headers) { StreamForm::Categorized } else { StreamForm::Merged }
+    }
+
+    /// The query, which names something.
+    pub(super) fn query(&self) -> Result<Query, LokiError> {
+        let text = self.params.get("query").ok_or(LokiError::Missing { name: "query", expected: "a query such as {namespace=\"shop\"}" })?;
+        let query = parse(text)?;
+        query.check_selectors()?;
+        Ok(query)
+    }
+
+    /// The query, which asks for lines.
+    pub(super) fn log_query(&self) -> Result<LogQuery, LokiError> {
+        match self.query()? {
+            Query::Log(query) => Ok(query),
+            Query::Metric(_) => Err(LokiError::NoLines),
+        }
+    }
+
+    /// The streams that are meant: all of them where nothing is said.
+    pub(super) fn selector(&self) -> Result<Selector, LokiError> {
+        Ok(parse_selector(self.params.get("query").unwrap_or_default())?)
+    }
+
+    /// What the caller may read of where these selectors look.
+    pub(super) async fn scope(&self, loki: &Loki, selectors: &[&Selector]) -> Result<CallerScope, LokiError> {
+        let names = loki.namespaces(selectors);
+        Ok(self.caller.scope(Right::Read, Asked::Namespaces(&names)).await?)
+    }
+}
+
+impl Loki {
+    /// The namespaces that selectors mean: known ones, and those that they name, which may come to exist.
+    pub(super) fn namespaces(&self, selectors: &[&Selector]) -> BTreeSet<String> {
+        let manifest = self.metadata.manifest();
+        let known = manifest.names.keys().map(AsRef::<str>::as_ref);
+        selected(known, selectors)
+    }
+}
+
+fn selected<'a>(known: impl Iterator<Item = &'a str>, selectors: &[&Selector]) -> BTreeSet<String> {
+    let is_meant = |name: &&str| selectors.iter().any(|selector| may_mean(selector, name));
+    let mut names: BTreeSet<String> = known.filter(is_meant).map(str::to_owned).collect();
+    for selector in selectors {
+        let named = selector.matchers.iter().filter(|matcher| matcher.name == NAMESPACE).filter_map(|matcher| match &matcher.test {
+            TextTest::Is(name) if !name.is_empty() => Some(name.clone()),
+            _ => None,
+        });
+        names.extend(named);
+    }
+    names
+}
+
+/// Whether a selector lets a namespace through.
+pub(super) fn may_mean(selector: &Selector, name: &str) -> bool {
+    selector.matchers.iter().filter(|matcher| matcher.name == NAMESPACE).all(|matcher| matcher.test.holds(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_selector_means_the_namespaces_that_it_lets_through_and_those_that_it_names() {
+        let selected = |texts: &[&str]| {
+            let selectors: Vec<Selector> = texts.iter().map(|text| parse_selector(text).expect("a selector")).collect();
+            let names = selected(["bank", "shop", "shop-test"].into_iter(), &selectors.iter().collect::<Vec<_>>());
+            names.into_iter().collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!(selected(&["{}"]), "bank shop shop-test");
+        assert_eq!(selected(&[r#"{namespace=~"shop.*", app="x"}"#]), "shop shop-test");
+        assert_eq!(selected(&[r#"{namespace="shop"}"#, r#"{namespace="new"}"#]), "new shop");
+        assert_eq!(selected(&[r#"{namespace!="shop"}"#]), "bank shop-test");
+        assert_eq!(selected(&[]), "");
+    }
+}

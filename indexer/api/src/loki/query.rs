@@ -1,0 +1,46 @@
+//! Queries: over a range of time, and at one time.
+
+use super::call::Call;
+use super::error::LokiError;
+use super::shape::{QueryData, Success, success};
+use super::{Answered, Loki};
+use axum::extract::State;
+use siltstone_logql::Query;
+use siltstone_search::logql::LogQlPlan;
+use std::time::Instant;
+
+/// `query_range`
+pub(super) async fn range(State(loki): State<Loki>, call: Call) -> Answered<Success<QueryData>> {
+    let begun = Instant::now();
+    let (query, params) = (call.query()?, &call.params);
+    // It would leave lines out.
+    params.refuse("interval")?;
+    let (start_ns, end_ns) = params.range_ns(loki.clock.now_ns())?;
+    let (step_ns, direction) = (params.step_ns((start_ns, end_ns))?, params.direction()?);
+    // Numbers have no limit, but clients send one with every query.
+    let limit = if matches!(query, Query::Log(_)) { params.lines()? } else { params.count("limit", 1)? };
+    let scope = call.scope(&loki, &query.selectors()).await?;
+    let answer = loki.logql.query_range(&scope, call.tenants(), &query, start_ns, end_ns, step_ns, limit, direction).await?;
+    Ok(success(QueryData::new(answer, call.form(), end_ns, begun.elapsed())))
+}
+
+/// `query`
+pub(super) async fn at(State(loki): State<Loki>, call: Call) -> Answered<Success<QueryData>> {
+    let begun = Instant::now();
+    let query = call.query()?;
+    if matches!(query, Query::Log(_)) {
+        return Err(LokiError::LinesAtOnce);
+    }
+    // Neither past nor future is refused: Grafana's health check asks for a year far ahead.
+    let time_ns = call.params.time_ns("time")?.unwrap_or_else(|| loki.clock.now_ns());
+    let scope = call.scope(&loki, &query.selectors()).await?;
+    let answer = loki.logql.query_at(&scope, call.tenants(), &query, time_ns).await?;
+    Ok(success(QueryData::new(answer, call.form(), time_ns, begun.elapsed())))
+}
+
+/// `explain`, which Loki does not have.
+pub(super) async fn explain(State(loki): State<Loki>, call: Call) -> Answered<Success<Vec<LogQlPlan>>> {
+    let query = call.query()?;
+    let scope = call.scope(&loki, &query.selectors()).await?;
+    Ok(success(loki.logql.explain(&scope, call.tenants(), &query).await?))
+}

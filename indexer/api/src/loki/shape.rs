@@ -1,0 +1,289 @@
+//! Answers in the shapes that clients read. Fields stand in a fixed order: Grafana reads `encodingFlags` before the lines that it is about.
+
+use axum::Json;
+use serde::ser::{Serialize, Serializer};
+use siltstone_logql::{Answer, Labels, StreamForm, StreamLine, streams, write_number};
+use siltstone_search::logql::{DetectedField, LogPattern, LogQlAnswer};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The form in which each line has its own labels, by where they come from.
+pub(super) const CATEGORIZE: &str = "categorize-labels";
+
+const NS_PER_MS: i64 = 1_000_000;
+const MS_PER_S: i64 = 1_000;
+
+/// What most answers are wrapped in.
+#[derive(serde::Serialize)]
+pub(super) struct Success<T> {
+    status: &'static str,
+    data: T,
+}
+
+/// An answer in its wrapping.
+pub(super) const fn success<T>(data: T) -> Json<Success<T>> {
+    Json(Success { status: "success", data })
+}
+
+/// An answer to a query.
+#[derive(serde::Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct QueryData {
+    result_type: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    encoding_flags: Option<[&'static str; 1]>,
+    result: Found,
+    stats: Stats,
+}
+
+#[derive(serde::Serialize)]
+#[serde(untagged)]
+enum Found {
+    Streams(Vec<StreamShape>),
+    Matrix(Vec<MatrixSeries>),
+    Vector(Vec<VectorSample>),
+    Number(Sample),
+}
+
+#[derive(serde::Serialize)]
+struct StreamShape {
+    stream: LabelMap,
+    values: Vec<LineShape>,
+}
+
+/// The time is text: a number of so many digits is not exact everywhere.
+#[derive(serde::Serialize)]
+#[serde(untagged)]
+enum LineShape {
+    Plain(String, String),
+    Categorized(String, String, LineLabels),
+}
+
+#[derive(serde::Serialize)]
+#[serde(rename_all = "camelCase")]
+struct LineLabels {
+    #[serde(skip_serializing_if = "LabelMap::is_empty")]
+    structured_metadata: LabelMap,
+    #[serde(skip_serializing_if = "LabelMap::is_empty")]
+    parsed: LabelMap,
+}
+
+#[derive(serde::Serialize)]
+struct MatrixSeries {
+    metric: LabelMap,
+    values: Vec<Sample>,
+}
+
+#[derive(serde::Serialize)]
+struct VectorSample {
+    metric: LabelMap,
+    value: Sample,
+}
+
+/// A number is text: JSON knows no infinity.
+#[derive(serde::Serialize)]
+struct Sample(Seconds, String);
+
+/// What is told of the work. Only what is known: Grafana shows each number that stands here.
+#[derive(serde::Serialize)]
+struct Stats {
+    summary: Summary,
+}
+
+#[derive(serde::Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Summary {
+    exec_time: f64,
+    total_entries_returned: usize,
+}
+
+/// Labels as an object.
+pub(super) struct LabelMap(pub(super) Arc<Labels>);
+
+impl LabelMap {
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+impl Serialize for LabelMap {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.0.iter())
+    }
+}
+
+/// Nanoseconds that are written as seconds, to the millisecond.
+struct Seconds(i64);
+
+impl Serialize for Seconds {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let ms = self.0.div_euclid(NS_PER_MS);
+        if ms % MS_PER_S == 0 { serializer.serialize_i64(ms / MS_PER_S) } else { serializer.serialize_f64(ms as f64 / MS_PER_S as f64) }
+    }
+}
+
+impl QueryData {
+    /// An answer to a query, whose instant is `time_ns` where it has one.
+    pub(super) fn new(answer: LogQlAnswer, form: StreamForm, time_ns: i64, took: Duration) -> Self {
+        let (result_type, result, lines) = match answer {
+            LogQlAnswer::Lines(lines) => {
+                let count = lines.len();
+                ("streams", Found::Streams(streams(lines, form).into_iter().map(|stream| stream_shape(stream, form)).collect()), count)
+            }
+            LogQlAnswer::Metric(Answer::Number(value)) => ("scalar", Found::Number(sample(time_ns, value)), 0),
+            LogQlAnswer::Metric(Answer::Vector(samples)) => {
+                let samples = samples.into_iter().map(|found| VectorSample { metric: LabelMap(found.labels), value: sample(time_ns, found.value) });
+                ("vector", Found::Vector(samples.collect()), 0)
+            }
+            LogQlAnswer::Metric(Answer::Matrix(series)) => {
+                let values = |samples: Vec<(i64, f64)>| samples.into_iter().map(|(time_ns, value)| sample(time_ns, value)).collect();
+                let series = series.into_iter().map(|series| MatrixSeries { metric: LabelMap(series.labels), values: values(series.samples) });
+                ("matrix", Found::Matrix(series.collect()), 0)
+            }
+        };
+        let encoding_flags = (form == StreamForm::Categorized && result_type == "streams").then_some([CATEGORIZE]);
+        let summary = Summary { exec_time: took.as_secs_f64(), total_entries_returned: lines };
+        Self { result_type, encoding_flags, result, stats: Stats { summary } }
+    }
+
+    /// Bytes of streams, at one time.
+    pub(super) fn of_volumes(volumes: Vec<(Labels, u64)>, time_ns: i64, took: Duration) -> Self {
+        let sample =
+            |(labels, bytes): (Labels, u64)| VectorSample { metric: LabelMap(Arc::new(labels)), value: Sample(Seconds(time_ns), bytes.to_string()) };
+        let summary = Summary { exec_time: took.as_secs_f64(), total_entries_returned: 0 };
+        let result = Found::Vector(volumes.into_iter().map(sample).collect());
+        Self { result_type: "vector", encoding_flags: None, result, stats: Stats { summary } }
+    }
+}
+
+fn sample(time_ns: i64, value: f64) -> Sample {
+    Sample(Seconds(time_ns), write_number(value))
+}
+
+fn stream_shape(stream: siltstone_logql::Stream, form: StreamForm) -> StreamShape {
+    let line = |line: StreamLine| {
+        let time = line.timestamp_ns.to_string();
+        match form {
+            StreamForm::Merged => LineShape::Plain(time, line.line),
+            StreamForm::Categorized => {
+                let labels = LineLabels { structured_metadata: LabelMap(Arc::new(line.metadata)), parsed: LabelMap(Arc::new(line.parsed)) };
+                LineShape::Categorized(time, line.line, labels)
+            }
+        }
+    };
+    StreamShape { stream: LabelMap(stream.labels), values: stream.lines.into_iter().map(line).collect() }
+}
+
+/// What a live tail sends.
+#[derive(serde::Serialize)]
+pub(super) struct TailShape {
+    streams: Vec<StreamShape>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    dropped_entries: Vec<DroppedShape>,
+}
+
+/// Entries that were left out. Which ones is not known, only how many.
+#[derive(serde::Serialize)]
+struct DroppedShape {
+    timestamp: String,
+    labels: LabelMap,
+}
+
+impl TailShape {
+    /// New lines, oldest first, and how many were dropped before them.
+    pub(super) fn new(lines: Vec<siltstone_logql::LogLine>, form: StreamForm, dropped: u64) -> Self {
+        let timestamp = lines.first().map_or(0, |line| line.timestamp_ns).to_string();
+        let labels = LabelMap(Arc::new(Labels::from_iter([("dropped", dropped.to_string())])));
+        let dropped_entries = if dropped > 0 { vec![DroppedShape { timestamp, labels }] } else { Vec::new() };
+        Self { streams: streams(lines, form).into_iter().map(|stream| stream_shape(stream, form)).collect(), dropped_entries }
+    }
+}
+
+/// A pattern over time.
+#[derive(serde::Serialize)]
+pub(super) struct PatternShape {
+    pattern: String,
+    level: String,
+    samples: Vec<(Seconds, u64)>,
+}
+
+impl From<LogPattern> for PatternShape {
+    fn from(LogPattern { pattern, level, samples }: LogPattern) -> Self {
+        Self { pattern, level, samples: samples.into_iter().map(|(time_ns, count)| (Seconds(time_ns), count)).collect() }
+    }
+}
+
+/// A field that lines have.
+#[derive(serde::Serialize)]
+pub(super) struct FieldShape {
+    label: String,
+    #[serde(rename = "type")]
+    kind: &'static str,
+    cardinality: u64,
+    /// `null` where it is structured metadata.
+    parsers: Option<[&'static str; 1]>,
+}
+
+impl From<DetectedField> for FieldShape {
+    fn from(field: DetectedField) -> Self {
+        let DetectedField { name, kind, cardinality, parser, .. } = field;
+        Self { label: name, kind, cardinality, parsers: parser.map(|parser| [parser]) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_logql::{LogLine, Sample as MetricSample, Series};
+
+    fn json(answer: LogQlAnswer, form: StreamForm) -> String {
+        let data = QueryData::new(answer, form, 1_500_000_000, Duration::ZERO);
+        serde_json::to_string(&success(data).0).expect("JSON")
+    }
+
+    fn labels(name: &str, value: &str) -> Labels {
+        Labels::from_iter([(name, value)])
+    }
+
+    #[test]
+    fn lines_have_times_as_text_and_labels_where_they_were_asked_for() {
+        let line = LogLine {
+            timestamp_ns: 1_766_574_000_000_000_001,
+            stream: Arc::new(labels("app", "shop")),
+            metadata: labels("detected_level", "error"),
+            parsed: Labels::new(),
+            line: "no \"money\"".to_owned(),
+        };
+        let merged = json(LogQlAnswer::Lines(vec![line.clone()]), StreamForm::Merged);
+        let expected = r#"{"status":"success","data":{"resultType":"streams","result":[{"stream":{"app":"shop","detected_level":"error"},"values":[["1766574000000000001","no \"money\""]]}],"stats":"#;
+        assert!(merged.starts_with(expected), "{merged}");
+        let apart = json(LogQlAnswer::Lines(vec![line.clone()]), StreamForm::Categorized);
+        let expected = r#"{"status":"success","data":{"resultType":"streams","encodingFlags":["categorize-labels"],"result":[{"stream":{"app":"shop"},"values":[["1766574000000000001","no \"money\"",{"structuredMetadata":{"detected_level":"error"}}]]}],"stats":"#;
+        assert!(apart.starts_with(expected), "{apart}");
+        let tail = serde_json::to_string(&TailShape::new(vec![line], StreamForm::Merged, 7)).expect("JSON");
+        assert!(tail.ends_with(r#""dropped_entries":[{"timestamp":"1766574000000000001","labels":{"dropped":"7"}}]}"#), "{tail}");
+        assert!(json(LogQlAnswer::Lines(Vec::new()), StreamForm::Merged).contains(r#""result":[]"#));
+    }
+
+    #[test]
+    fn numbers_are_text_and_their_times_seconds() {
+        let result = |answer| {
+            let json = json(LogQlAnswer::Metric(answer), StreamForm::Categorized);
+            let data = json.split_once(r#""data":{"resultType":"#).expect("data").1;
+            data.split_once(r#","stats""#).expect("stats").0.to_owned()
+        };
+        assert_eq!(result(Answer::Number(2.0)), r#""scalar","result":[1.5,"2"]"#);
+        let vector = vec![MetricSample { labels: Arc::default(), value: f64::INFINITY }];
+        assert_eq!(result(Answer::Vector(vector)), r#""vector","result":[{"metric":{},"value":[1.5,"+Inf"]}]"#);
+        let matrix = vec![Series { labels: Arc::new(labels("pod", "a")), samples: vec![(15_000_000_000, 0.5), (30_000_000_000, f64::NAN)] }];
+        assert_eq!(result(Answer::Matrix(matrix)), r#""matrix","result":[{"metric":{"pod":"a"},"values":[[15,"0.5"],[30,"NaN"]]}]"#);
+    }
+
+    #[test]
+    fn fields_of_structured_metadata_have_no_parser() {
+        let field = |parser| DetectedField { name: "took".to_owned(), kind: "duration", cardinality: 2, parser, values: Vec::new() };
+        let json = |parser| serde_json::to_string(&FieldShape::from(field(parser))).expect("JSON");
+        assert_eq!(json(None), r#"{"label":"took","type":"duration","cardinality":2,"parsers":null}"#);
+        assert!(json(Some("json")).ends_with(r#""parsers":["json"]}"#));
+    }
+}

@@ -1,0 +1,231 @@
+//! Why a request as a whole was not taken, as OTLP tells it: senders keep what they may send again, and drop the rest.
+//!
+//! What is not the sender's fault is `UNAVAILABLE` or 503, with the time after which to try again. A full disk and a wrong key are mended one day,
+//! and senders have room until then.
+//!
+//! Sources: OTLP specification 1.x, "Failures", "OTLP/gRPC Throttling" and "OTLP/HTTP Throttling"; googleapis, `google/rpc/status.proto` and
+//! `google/rpc/error_details.proto`.
+
+use crate::status::log_failure;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use prost::Message;
+use siltstone_access::AuthError;
+use siltstone_core::ErrorKind;
+use siltstone_ingest::IngestError;
+use tonic::{Code, Status};
+
+/// Seconds after which a sender that may try again should.
+const RETRY_AFTER_S: i64 = 1;
+
+/// How a message of OTLP over HTTP is written.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Encoding {
+    Protobuf,
+    Json,
+}
+
+/// Why none of a request's records was taken.
+#[derive(Debug)]
+pub(crate) struct Failure {
+    status: StatusCode,
+    code: Code,
+    message: String,
+}
+
+/// `google.rpc.Status`.
+#[derive(Clone, PartialEq, prost::Message, serde::Serialize)]
+struct RpcStatus {
+    #[prost(int32, tag = "1")]
+    code: i32,
+    #[prost(string, tag = "2")]
+    message: String,
+    /// In JSON a header says the same.
+    #[prost(message, repeated, tag = "3")]
+    #[serde(skip)]
+    details: Vec<Detail>,
+}
+
+/// `google.protobuf.Any`.
+#[derive(Clone, PartialEq, prost::Message)]
+struct Detail {
+    #[prost(string, tag = "1")]
+    type_url: String,
+    #[prost(bytes = "vec", tag = "2")]
+    value: Vec<u8>,
+}
+
+/// `google.rpc.RetryInfo`.
+#[derive(Clone, PartialEq, prost::Message)]
+struct RetryInfo {
+    #[prost(message, optional, tag = "1")]
+    retry_delay: Option<Delay>,
+}
+
+/// `google.protobuf.Duration`.
+#[derive(Clone, PartialEq, prost::Message)]
+struct Delay {
+    #[prost(int64, tag = "1")]
+    seconds: i64,
+}
+
+impl Failure {
+    /// The request can't be understood.
+    pub(crate) const fn malformed(message: String) -> Self {
+        Self { status: StatusCode::BAD_REQUEST, code: Code::InvalidArgument, message }
+    }
+
+    /// The request is written in a way that is not read here.
+    pub(crate) const fn unknown_encoding(message: String) -> Self {
+        Self { status: StatusCode::UNSUPPORTED_MEDIA_TYPE, code: Code::InvalidArgument, message }
+    }
+
+    /// The request is too large, today and tomorrow.
+    pub(crate) const fn too_large(message: String) -> Self {
+        Self { status: StatusCode::PAYLOAD_TOO_LARGE, code: Code::ResourceExhausted, message }
+    }
+
+    /// Nothing is wrong with the request.
+    pub(super) const fn unavailable(message: String) -> Self {
+        Self { status: StatusCode::SERVICE_UNAVAILABLE, code: Code::Unavailable, message }
+    }
+
+    pub(super) fn of_kind(kind: ErrorKind, message: String) -> Self {
+        match kind {
+            ErrorKind::InvalidInput => Self::malformed(message),
+            ErrorKind::Unsupported => Self { status: StatusCode::NOT_IMPLEMENTED, code: Code::Unimplemented, message },
+            kind => {
+                log_failure(kind, &message);
+                Self::unavailable(message)
+            }
+        }
+    }
+
+    /// A short name, where the same request can never be taken: then its sender drops it.
+    pub(crate) fn reason(&self) -> Option<&'static str> {
+        match self.status {
+            StatusCode::SERVICE_UNAVAILABLE => None,
+            StatusCode::PAYLOAD_TOO_LARGE => Some("request_too_large"),
+            StatusCode::UNAUTHORIZED => Some("request_unauthenticated"),
+            StatusCode::NOT_IMPLEMENTED | StatusCode::UNSUPPORTED_MEDIA_TYPE => Some("request_unsupported"),
+            _ => Some("request_malformed"),
+        }
+    }
+
+    /// For people.
+    pub(crate) fn message(&self) -> &str {
+        &self.message
+    }
+
+    fn rpc_status(&self) -> RpcStatus {
+        let retry = RetryInfo { retry_delay: Some(Delay { seconds: RETRY_AFTER_S }) };
+        let detail = Detail { type_url: "type.googleapis.com/google.rpc.RetryInfo".to_owned(), value: retry.encode_to_vec() };
+        let details = if self.reason().is_none() { vec![detail] } else { Vec::new() };
+        RpcStatus { code: self.code as i32, message: self.message.clone(), details }
+    }
+
+    /// The same for gRPC.
+    pub(super) fn into_status(self) -> Status {
+        let details = self.rpc_status().encode_to_vec();
+        Status::with_details(self.code, self.message, details.into())
+    }
+
+    /// The same for HTTP.
+    pub(super) fn into_response(self, encoding: Encoding) -> Response {
+        let status = self.rpc_status();
+        let response = match encoding {
+            Encoding::Protobuf => (self.status, [(header::CONTENT_TYPE, "application/x-protobuf")], status.encode_to_vec()).into_response(),
+            Encoding::Json => (self.status, axum::Json(status)).into_response(),
+        };
+        self.with_wait(response)
+    }
+
+    /// The same for senders that know no OTLP: the message alone.
+    pub(crate) fn into_text(self) -> Response {
+        let response = (self.status, format!("{}\n", self.message)).into_response();
+        self.with_wait(response)
+    }
+
+    /// Tells a sender that may try again when it should.
+    fn with_wait(&self, mut response: Response) -> Response {
+        if self.reason().is_none() {
+            response.headers_mut().insert(header::RETRY_AFTER, RETRY_AFTER_S.into());
+        }
+        response
+    }
+}
+
+impl From<AuthError> for Failure {
+    fn from(error: AuthError) -> Self {
+        match error {
+            AuthError::Unavailable { .. } => Self::unavailable(error.to_string()),
+            error => Self { status: StatusCode::UNAUTHORIZED, code: Code::Unauthenticated, message: error.to_string() },
+        }
+    }
+}
+
+impl From<IngestError> for Failure {
+    fn from(error: IngestError) -> Self {
+        match error {
+            IngestError::TooLarge { .. } | IngestError::TooManyNamespaces { .. } => Self::too_large(error.to_string()),
+            error => Self::of_kind(error.kind(), error.to_string()),
+        }
+    }
+}
+
+/// What the gRPC library says before a request reaches us, and after.
+impl From<Status> for Failure {
+    fn from(status: Status) -> Self {
+        let message = status.message().to_owned();
+        match status.code() {
+            // It says so of a message that is too large. In OTLP's terms that would be repeated for ever.
+            Code::OutOfRange | Code::ResourceExhausted => Self::too_large(message),
+            // It says so of what it can't read.
+            Code::InvalidArgument | Code::Internal => Self::malformed(message),
+            Code::Unimplemented => Self { status: StatusCode::NOT_IMPLEMENTED, code: Code::Unimplemented, message },
+            Code::Unauthenticated => Self { status: StatusCode::UNAUTHORIZED, code: Code::Unauthenticated, message },
+            _ => Self::unavailable(message),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether OTLP's senders send it again: over gRPC, and over HTTP.
+    fn is_repeated(failure: fn() -> Failure) -> (bool, bool) {
+        let status = failure().into_status();
+        let details = RpcStatus::decode(status.details()).expect("a status").details;
+        let by_code = match status.code() {
+            Code::Cancelled | Code::DeadlineExceeded | Code::Aborted | Code::OutOfRange | Code::Unavailable | Code::DataLoss => true,
+            Code::ResourceExhausted => !details.is_empty(),
+            _ => false,
+        };
+        let response = failure().into_response(Encoding::Protobuf);
+        assert_eq!(by_code, response.headers().contains_key(header::RETRY_AFTER));
+        assert_eq!(by_code, !details.is_empty(), "with the time after which to do so");
+        (by_code, matches!(response.status().as_u16(), 429 | 502 | 503 | 504))
+    }
+
+    #[test]
+    fn senders_keep_what_is_not_their_fault_and_drop_what_can_never_be_taken() {
+        let ours: [fn() -> Failure; 6] = [
+            || Failure::of_kind(ErrorKind::Exhausted, "no space left".to_owned()),
+            || Failure::of_kind(ErrorKind::PermissionDenied, "access denied by the store".to_owned()),
+            || Failure::of_kind(ErrorKind::Internal, "a bug".to_owned()),
+            || IngestError::Slow.into(),
+            || AuthError::Unavailable { reason: "the API server is away".to_owned() }.into(),
+            || Status::unavailable("no room").into(),
+        ];
+        assert!(ours.into_iter().all(|failure| is_repeated(failure) == (true, true)));
+        let theirs: [fn() -> Failure; 5] = [
+            || IngestError::TooLarge { bytes: 2, bytes_max: 1 }.into(),
+            || Status::out_of_range("decoded message length too large").into(),
+            || Status::internal("no protobuf").into(),
+            || AuthError::UnknownToken.into(),
+            || Failure::unknown_encoding("br".to_owned()),
+        ];
+        assert!(theirs.into_iter().all(|failure| is_repeated(failure) == (false, false)));
+    }
+}

@@ -1,0 +1,122 @@
+//! OTLP over HTTP: `POST /v1/logs`, protobuf or JSON, perhaps packed. Answers come in the encoding of the request; failures are a
+//! `google.rpc.Status`. Senders that know Loki find the same below `/otlp`.
+
+use super::failure::{Encoding, Failure};
+use super::unpack::unpacked;
+use super::{Otlp, json, protobuf};
+use crate::loki::tenant_of;
+use crate::meter::{NO_ROOM, is_no_room};
+use axum::Router;
+use axum::body::Bytes;
+use axum::extract::{DefaultBodyLimit, FromRequest, Request, State};
+use axum::http::{HeaderMap, StatusCode, Uri, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
+use prost::Message;
+use siltstone_core::ErrorKind;
+use siltstone_runtime::roles::RoleError;
+use std::time::Duration;
+
+/// A body that has not come by then is given up.
+const BODY_WAIT: Duration = Duration::from_secs(60);
+
+/// Where senders post that were set up for Loki. They name a tenant in a header.
+const LOKI_PATH: &str = "/otlp/v1/logs";
+
+/// The routes that take logs, and what probes ask.
+pub(crate) fn routes(otlp: Otlp) -> Router {
+    let takes = Router::new().route("/v1/logs", post(export)).route(LOKI_PATH, post(export));
+    let routes = takes.route("/ready", get(ready)).fallback(elsewhere);
+    routes.layer(DefaultBodyLimit::max(otlp.bytes_max)).with_state(otlp)
+}
+
+/// The same where no entries are taken in: whoever sends some is told why, and probes hear that all is well.
+pub(crate) fn routes_without_ingest(reason: &RoleError) -> Router {
+    let (kind, message) = (reason.kind(), reason.to_string());
+    let refuse = move |headers: HeaderMap| async move { refusal(&headers, kind, message) };
+    Router::new().route("/v1/logs", post(refuse.clone())).route(LOKI_PATH, post(refuse)).route("/ready", get("ready\n"))
+}
+
+/// Exporters are often given an address without the path, or send traces and metrics to it as well.
+async fn elsewhere(path: Uri) -> (StatusCode, String) {
+    (StatusCode::NOT_FOUND, format!("nothing is at {}: OpenTelemetry's logs are taken at /v1/logs, traces and metrics nowhere\n", path.path()))
+}
+
+/// Whether this node takes entries now.
+async fn ready(State(otlp): State<Otlp>) -> Response {
+    otlp.ingest.trouble().map_or_else(|| "ready\n".into_response(), |trouble| not_ready(&trouble.cause))
+}
+
+/// What probes hear where entries are not taken in.
+pub(crate) fn not_ready(reason: &str) -> Response {
+    (StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {reason}\n")).into_response()
+}
+
+/// A refusal before anything of a request but its headers was read.
+pub(crate) fn refusal(headers: &HeaderMap, kind: ErrorKind, reason: String) -> Response {
+    Failure::of_kind(kind, reason).into_response(encoding_of(headers).unwrap_or(Encoding::Json))
+}
+
+async fn export(State(otlp): State<Otlp>, request: Request) -> Response {
+    let headers = request.headers().clone();
+    let encoding = encoding_of(&headers);
+    let told = encoding.as_ref().copied().unwrap_or(Encoding::Json);
+    let answer = match encoding {
+        Ok(encoding) => take(&otlp, &headers, encoding, request).await,
+        Err(failure) => Err(failure),
+    };
+    match answer {
+        Ok(response) => response,
+        Err(failure) => {
+            otlp.note(&headers, &failure).await;
+            failure.into_response(told)
+        }
+    }
+}
+
+async fn take(otlp: &Otlp, headers: &HeaderMap, encoding: Encoding, request: Request) -> Result<Response, Failure> {
+    let caller = otlp.identify(headers).await?;
+    let tenant = if request.uri().path() == LOKI_PATH { tenant_of(headers)? } else { String::new() };
+    let body = unpacked(text(headers, header::CONTENT_ENCODING.as_str()), read(request).await?, otlp.bytes_max)?;
+    let answer = otlp.take(&caller, headers, &tenant, decoded(encoding, body)?).await?;
+    Ok(match encoding {
+        Encoding::Protobuf => ([(header::CONTENT_TYPE, "application/x-protobuf")], answer.encode_to_vec()).into_response(),
+        Encoding::Json => axum::Json(answer).into_response(),
+    })
+}
+
+/// The whole body, from whoever was allowed to send one.
+pub(crate) async fn read(request: Request) -> Result<Bytes, Failure> {
+    match tokio::time::timeout(BODY_WAIT, Bytes::from_request(request, &())).await {
+        Ok(Ok(body)) => Ok(body),
+        Ok(Err(rejection)) if is_no_room(&rejection) => Err(Failure::unavailable(NO_ROOM.to_owned())),
+        Ok(Err(rejection)) if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE => Err(Failure::too_large(rejection.body_text())),
+        // Part of it never came.
+        Ok(Err(rejection)) => Err(Failure::unavailable(rejection.body_text())),
+        // Perhaps since it was read slowly.
+        Err(_) => Err(Failure::unavailable(format!("read the body: it has not come within {} s; send it again", BODY_WAIT.as_secs()))),
+    }
+}
+
+/// The value of a header; empty where it has none that is text.
+pub(crate) fn text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
+    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}
+
+fn encoding_of(headers: &HeaderMap) -> Result<Encoding, Failure> {
+    let content_type = text(headers, header::CONTENT_TYPE.as_str());
+    match content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase().as_str() {
+        "application/x-protobuf" | "application/protobuf" => Ok(Encoding::Protobuf),
+        "application/json" => Ok(Encoding::Json),
+        _ => Err(Failure::unknown_encoding(format!("read content-type {content_type:?}: send application/x-protobuf or application/json"))),
+    }
+}
+
+fn decoded(encoding: Encoding, body: Bytes) -> Result<ExportLogsServiceRequest, Failure> {
+    let (name, decoded) = match encoding {
+        Encoding::Protobuf => ("protobuf", protobuf::request_of(body).map_err(|error| error.to_string())),
+        Encoding::Json => ("JSON", json::request_of(&body).map_err(|error| error.to_string())),
+    };
+    decoded.map_err(|error| Failure::malformed(format!("decode ExportLogsServiceRequest from {name}: {error}")))
+}

@@ -1,0 +1,175 @@
+//! `siltstone.v1.Search`: who calls, what the message asks in our own terms, and the answer as a message. What a search means is in `answer`.
+
+use super::ask::{STREAM_PART, ask_of, page_ask_of, search_ask_of};
+use super::caller::{identify, status_of_auth};
+use super::convert::{wire_changes, wire_frame, wire_info, wire_pattern, wire_row, wire_values};
+use super::revoked::while_allowed;
+use super::status::status_of_answer;
+use super::stopped;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use siltstone_access::{Asked, Authenticator, Right};
+use siltstone_core::CallerScope;
+use siltstone_proto::v1::{self, search_server};
+use siltstone_proto::v1::{
+    Bucket, CountRequest, CountResponse, ExplainRequest, ExplainResponse, HistogramRequest, HistogramResponse, NamespaceCount, PatternsRequest,
+    PatternsResponse, QuerySpec, SearchRequest, SearchResponse, TailRequest, TailResponse,
+};
+use siltstone_runtime::costs::CostEstimate;
+use siltstone_search::answer::{Answer, AnswerError, Answers, Ask, ChangesAsk, CountByAsk, HistogramAsk, Page, PatternsAsk, TailAsk, expand_globs};
+use std::collections::BTreeSet;
+use std::pin::Pin;
+use std::sync::Arc;
+use tokio::sync::watch;
+use tokio_stream::{Stream, StreamExt};
+use tonic::metadata::MetadataMap;
+use tonic::{Request, Response, Status, async_trait};
+
+/// The service.
+#[derive(Clone)]
+pub(super) struct SearchService {
+    pub(super) answers: Answers,
+    pub(super) authenticator: Arc<dyn Authenticator>,
+    /// Says true when the server ends.
+    pub(super) stop: watch::Receiver<bool>,
+}
+
+impl SearchService {
+    /// Who calls, and what every message of this service has in it.
+    async fn open<T, F>(&self, request: Request<T>, spec_of: F) -> Result<(CallerScope, Ask, T), Status>
+    where
+        F: FnOnce(&mut T) -> Option<QuerySpec>,
+    {
+        let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
+        let mut message = request.into_inner();
+        let mut spec = spec_of(&mut message).ok_or_else(|| Status::invalid_argument("ask a query: the request has no spec"))?;
+        let names = self.answers.candidates(&spec.namespaces);
+        let scope = caller.scope(Right::Read, Asked::Namespaces(&names)).await.map_err(status_of_auth)?;
+        spec.namespaces = expand_globs(spec.namespaces, &names, &scope).map_err(status_of_answer)?;
+        // Whoever may not read there is told that, whatever else is wrong.
+        let denied = scope.check_read(spec.namespaces.iter().map(String::as_str)).err();
+        let ask = ask_of(spec).map_err(|wrong| status_of_answer(denied.map_or(wrong, AnswerError::from)))?;
+        Ok((scope, ask, message))
+    }
+
+    /// Whether a caller may still read what it asked about: for answers that go on.
+    pub(super) fn check_of(&self, metadata: MetadataMap, ask: &Ask) -> impl Fn() -> BoxFuture<'static, Result<(), Status>> + Send + use<> {
+        let (service, names) = (self.clone(), ask.namespaces.iter().cloned().collect::<BTreeSet<_>>());
+        move || {
+            let (service, metadata, names) = (service.clone(), metadata.clone(), names.clone());
+            async move { service.check_reads(metadata, names).await }.boxed()
+        }
+    }
+
+    /// Whether a caller may still read all of these.
+    async fn check_reads(&self, metadata: MetadataMap, names: BTreeSet<String>) -> Result<(), Status> {
+        let caller = identify(self.authenticator.as_ref(), &metadata).await?;
+        let scope = caller.scope(Right::Read, Asked::Namespaces(&names)).await.map_err(status_of_auth)?;
+        scope.check_read(names.iter().map(String::as_str)).map_err(|denied| status_of_answer(denied.into()))
+    }
+}
+
+#[async_trait]
+impl search_server::Search for SearchService {
+    async fn search(&self, request: Request<SearchRequest>) -> Result<Response<SearchResponse>, Status> {
+        let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
+        let ask = search_ask_of(ask, &message);
+        let Answer { found, info } = match page_ask_of(&message).map_err(status_of_answer)? {
+            Some(page) => self.answers.search_page(&scope, ask, page).await,
+            None => self.answers.search(&scope, ask).await.map(|Answer { found, info }| Answer { found: Page { rows: found, next: None }, info }),
+        }
+        .map_err(status_of_answer)?;
+        let next_page = found.next.map_or_else(String::new, |next| next.to_string());
+        Ok(Response::new(SearchResponse { rows: found.rows.into_iter().map(wire_row).collect(), info: Some(wire_info(info)), next_page }))
+    }
+
+    type SearchStreamStream = Pin<Box<dyn Stream<Item = Result<SearchResponse, Status>> + Send>>;
+
+    async fn search_stream(&self, request: Request<SearchRequest>) -> Result<Response<Self::SearchStreamStream>, Status> {
+        let metadata = request.metadata().clone();
+        let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
+        let check = self.check_of(metadata, &ask);
+        let parts = self.answers.search_stream(&scope, search_ask_of(ask, &message), STREAM_PART).await.map_err(status_of_answer)?;
+        let parts = parts.map(|part| {
+            let (rows, info) = part.map_err(status_of_answer)?;
+            Ok(SearchResponse { rows: rows.into_iter().map(wire_row).collect(), info: info.map(wire_info), ..SearchResponse::default() })
+        });
+        Ok(Response::new(Box::pin(while_allowed(parts, check))))
+    }
+
+    async fn count(&self, request: Request<CountRequest>) -> Result<Response<CountResponse>, Status> {
+        let (scope, ask, _) = self.open(request, |message| message.spec.take()).await?;
+        let Answer { found, info } = self.answers.count(&scope, ask).await.map_err(status_of_answer)?;
+        Ok(Response::new(CountResponse {
+            count: found.total(),
+            by_namespace: found.by_namespace.into_iter().map(|(namespace, count)| NamespaceCount { namespace, count }).collect(),
+            info: Some(wire_info(info)),
+        }))
+    }
+
+    async fn histogram(&self, request: Request<HistogramRequest>) -> Result<Response<HistogramResponse>, Status> {
+        let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
+        let ask = HistogramAsk { ask, step_ns: message.step_ns };
+        let Answer { found, info } = self.answers.histogram(&scope, ask).await.map_err(status_of_answer)?;
+        Ok(Response::new(HistogramResponse {
+            step_ns: i64::try_from(found.step_ns).unwrap_or(i64::MAX),
+            buckets: found.buckets.into_iter().map(|(start_ns, count)| Bucket { start_ns, count }).collect(),
+            count: found.total,
+            info: Some(wire_info(info)),
+            sparse: found.is_sparse,
+        }))
+    }
+
+    async fn patterns(&self, request: Request<PatternsRequest>) -> Result<Response<PatternsResponse>, Status> {
+        let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
+        let ask = PatternsAsk { ask, limit: message.limit };
+        let Answer { found, info } = self.answers.patterns(&scope, ask).await.map_err(status_of_answer)?;
+        let count = found.rows_total;
+        Ok(Response::new(PatternsResponse {
+            patterns: found.patterns.into_iter().map(|pattern| wire_pattern(pattern, count)).collect(),
+            patterns_total: found.patterns_total,
+            count,
+            info: Some(wire_info(info)),
+        }))
+    }
+
+    async fn count_by(&self, request: Request<v1::CountByRequest>) -> Result<Response<v1::CountByResponse>, Status> {
+        let (scope, ask, v1::CountByRequest { field, limit, step_ns, .. }) = self.open(request, |message| message.spec.take()).await?;
+        let answer = self.answers.count_by(&scope, CountByAsk { ask, field, limit, step_ns }).await.map_err(status_of_answer)?;
+        Ok(Response::new(wire_values(answer)))
+    }
+
+    async fn fields(&self, request: Request<v1::FieldsRequest>) -> Result<Response<v1::FieldsResponse>, Status> {
+        let (scope, ask, _) = self.open(request, |message| message.spec.take()).await?;
+        let Answer { found, info } = self.answers.fields(&scope, ask).await.map_err(status_of_answer)?;
+        Ok(Response::new(v1::FieldsResponse { names: found.into_iter().collect(), info: Some(wire_info(info)) }))
+    }
+
+    async fn changes(&self, request: Request<v1::ChangesRequest>) -> Result<Response<v1::ChangesResponse>, Status> {
+        let (scope, ask, v1::ChangesRequest { new_since_ns, limit, all_patterns, .. }) = self.open(request, |message| message.spec.take()).await?;
+        let answer = self.answers.changes(&scope, ChangesAsk { ask, new_since_ns, limit, all_patterns }).await.map_err(status_of_answer)?;
+        Ok(Response::new(wire_changes(answer)))
+    }
+
+    type TailStream = Pin<Box<dyn Stream<Item = Result<TailResponse, Status>> + Send>>;
+
+    async fn tail(&self, request: Request<TailRequest>) -> Result<Response<Self::TailStream>, Status> {
+        let metadata = request.metadata().clone();
+        let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
+        let check = self.check_of(metadata, &ask);
+        let frames = self.answers.tail(&scope, TailAsk { ask, backlog: message.backlog }).map_err(status_of_answer)?;
+        let frames = frames.map(|frame| frame.map(wire_frame).map_err(status_of_answer));
+        // A call without an end would hold up the server's: meanwhile nobody can write.
+        let mut stop = self.stop.clone();
+        let frames = futures::StreamExt::take_until(frames, async move { stopped(&mut stop).await }.boxed());
+        Ok(Response::new(Box::pin(while_allowed(frames, check))))
+    }
+
+    async fn explain(&self, request: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
+        let (scope, ask, _) = self.open(request, |message| message.spec.take()).await?;
+        let Answer { found, info } = self.answers.explain(&scope, ask).await.map_err(status_of_answer)?;
+        let CostEstimate { cost, cpu_ns, get_requests, entries } = found.estimate;
+        let cost = v1::CostEstimate { cost_micros: cost.0, cpu_ns, get_requests, entries };
+        Ok(Response::new(ExplainResponse { canonical: found.canonical, plan: found.plan, info: Some(wire_info(info)), cost: Some(cost) }))
+    }
+}

@@ -1,0 +1,82 @@
+//! From our errors to gRPC statuses: a code that clients and proxies act on, and a message that says what to do.
+
+use siltstone_core::ErrorKind;
+use siltstone_runtime::repeats::Repeats;
+use siltstone_search::answer::AnswerError;
+use std::fmt::Display;
+use tonic::{Code, Status};
+
+/// The trailer with the code of an answer's error.
+const CODE_TRAILER: &str = "siltstone-code";
+
+/// The trailer with the fields of the message that are wrong, joined by commas.
+const FIELD_TRAILER: &str = "siltstone-field";
+
+/// The gRPC code of a kind of error.
+pub(super) const fn code_of(kind: ErrorKind) -> Code {
+    match kind {
+        ErrorKind::InvalidInput => Code::InvalidArgument,
+        ErrorKind::PermissionDenied => Code::PermissionDenied,
+        ErrorKind::NotFound => Code::NotFound,
+        ErrorKind::Conflict => Code::Aborted,
+        // Both tell a client to slow down; only Exhausted needs a human.
+        ErrorKind::Throttled => Code::ResourceExhausted,
+        // Not ResourceExhausted: a full disk is not throttling, and must not look like it.
+        ErrorKind::Exhausted => Code::FailedPrecondition,
+        ErrorKind::Unavailable | ErrorKind::Fenced => Code::Unavailable,
+        ErrorKind::Unknown => Code::Unavailable,
+        ErrorKind::Corrupt => Code::DataLoss,
+        ErrorKind::Unsupported => Code::Unimplemented,
+        ErrorKind::Internal => Code::Internal,
+    }
+}
+
+/// A status of an error and its kind.
+pub(super) fn status_of(kind: ErrorKind, error: &dyn Display) -> Status {
+    let mut message = error.to_string();
+    if kind == ErrorKind::Corrupt {
+        message.push_str("; what is stored there is damaged: restore that object from a backup of the object store");
+    }
+    log_failure(kind, &message);
+    Status::new(code_of(kind), message)
+}
+
+/// Tells those who run the server what only they can mend.
+pub(super) fn log_failure(kind: ErrorKind, message: &str) {
+    static FAILED: Repeats = Repeats::new();
+    if matches!(kind, ErrorKind::Corrupt | ErrorKind::Internal | ErrorKind::Exhausted)
+        && let Some(times) = FAILED.worth_a_line(message)
+    {
+        tracing::error!(kind = kind.as_str(), error = message, times, "a call failed");
+    }
+}
+
+/// A status of an error of the service that answers: its code and fields travel beside the message.
+#[allow(clippy::needless_pass_by_value, reason = "for map_err")]
+pub(super) fn status_of_answer(error: AnswerError) -> Status {
+    let mut status = status_of(error.kind(), &error);
+    let trailers = [(CODE_TRAILER, error.code().to_owned()), (FIELD_TRAILER, error.fields().join(","))];
+    for (name, value) in trailers.into_iter().filter(|(_, value)| !value.is_empty()) {
+        // Codes and fields are ASCII.
+        if let Ok(value) = value.parse() {
+            status.metadata_mut().insert(name, value);
+        }
+    }
+    status
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_wrong_with_a_request_travels_beside_the_message() {
+        let status = status_of_answer(AnswerError::Time);
+        let trailer = |status: &Status, name: &str| status.metadata().get(name).map(|value| value.to_str().expect("ASCII").to_owned());
+        assert_eq!(status.code(), Code::InvalidArgument);
+        assert_eq!(trailer(&status, CODE_TRAILER).as_deref(), Some("time_range"));
+        assert_eq!(trailer(&status, FIELD_TRAILER).as_deref(), Some("start_ns,end_ns"));
+        let status = status_of_answer(AnswerError::NoModel);
+        assert_eq!((status.code(), trailer(&status, FIELD_TRAILER)), (Code::Unavailable, None));
+    }
+}

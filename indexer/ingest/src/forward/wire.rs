@@ -1,0 +1,115 @@
+//! Forwarded entries as bytes. They were admitted where they arrived.
+
+use crate::admit::Admitted;
+use crate::append::ClientBatch;
+use crate::inbox::Delivery;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use siltstone_core::{Entry, EntryFlags, EntryVector, Epoch, NamespaceId, Severity, Value};
+use siltstone_format::command::ClientKey;
+use siltstone_runtime::cluster::{self, PeerError};
+use std::borrow::Cow;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+#[derive(Serialize, Deserialize)]
+struct ForwardRequest<'a> {
+    epoch: Option<Epoch>,
+    key: Option<ClientKey>,
+    is_urgent: bool,
+    /// Clocks of two machines can't be compared.
+    time_left_ms: Option<u32>,
+    batches: Vec<(NamespaceId, Vec<WireEntry<'a>>)>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct WireEntry<'a> {
+    /// Deployment, pod and container.
+    tags: [Cow<'a, str>; 3],
+    timestamp_ns: i64,
+    flags: EntryFlags,
+    severity: Severity,
+    body: Cow<'a, serde_bytes::Bytes>,
+    attributes: Cow<'a, [(String, Value)]>,
+    vectors: Vec<(Cow<'a, str>, Cow<'a, [f32]>)>,
+}
+
+impl<'a> WireEntry<'a> {
+    fn of(Admitted { entry, timestamp_ns, flags }: &'a Admitted) -> Self {
+        Self {
+            tags: [&entry.deployment, &entry.pod, &entry.container].map(Cow::from),
+            timestamp_ns: *timestamp_ns,
+            flags: *flags,
+            severity: entry.severity,
+            body: Cow::Borrowed(serde_bytes::Bytes::new(&entry.body)),
+            attributes: Cow::from(&entry.attributes),
+            vectors: entry.vectors.iter().map(|vector| (Cow::from(&vector.field), Cow::from(&vector.values))).collect(),
+        }
+    }
+
+    fn into_admitted(self) -> Admitted {
+        let Self { tags, timestamp_ns, flags, severity, body, attributes, vectors } = self;
+        let [deployment, pod, container] = tags.map(Cow::into_owned);
+        let (body, attributes) = (body.into_owned().into_vec(), attributes.into_owned());
+        let vectors = vectors.into_iter().map(|(field, values)| EntryVector { field: field.into_owned(), values: values.into_owned() }).collect();
+        let entry = Entry { deployment, pod, container, severity, body, attributes, vectors, ..Entry::default() };
+        Admitted { entry, timestamp_ns, flags }
+    }
+}
+
+/// A request for the writer whose epoch the sender knows as `epoch`.
+pub(super) fn encode(delivery: &Delivery, epoch: Option<Epoch>) -> Result<Bytes, PeerError> {
+    cluster::encode(&ForwardRequest {
+        epoch,
+        key: delivery.batches.iter().find_map(|batch| batch.key.clone()),
+        is_urgent: delivery.is_urgent,
+        time_left_ms: delivery.until.map(|until| u32::try_from(until.duration_since(Instant::now()).as_millis()).unwrap_or(u32::MAX)),
+        batches: delivery.batches.iter().map(|batch| (batch.namespace, batch.entries.iter().map(WireEntry::of).collect())).collect(),
+    })
+}
+
+pub(super) fn decode(bytes: &[u8]) -> Result<(Delivery, Option<Epoch>), PeerError> {
+    let ForwardRequest { epoch, key, is_urgent, time_left_ms, batches } = cluster::decode(bytes)?;
+    let batches = batches.into_iter().map(|(namespace, entries)| {
+        let entries = entries.into_iter().map(WireEntry::into_admitted).collect();
+        Arc::new(ClientBatch { namespace, key: key.clone(), entries })
+    });
+    let until = time_left_ms.map(|ms| Instant::now() + Duration::from_millis(u64::from(ms)));
+    Ok((Delivery { batches: batches.collect(), is_urgent, until }, epoch))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn delivery(body: Vec<u8>) -> Delivery {
+        let [deployment, pod, container] = ["web", "web-1", "nginx"].map(str::to_owned);
+        let attributes = vec![("status".to_owned(), Value::Int(503))];
+        let vectors = vec![EntryVector { field: "text".to_owned(), values: vec![0.5, -1.0] }];
+        let entry = Entry { deployment, pod, container, severity: Severity::TRACE, body, attributes, vectors, ..Entry::default() };
+        let entries = vec![Admitted { entry, timestamp_ns: -7, flags: EntryFlags(EntryFlags::TIMESTAMP_OBSERVED) }];
+        let key = Some(ClientKey { principal: "ann".to_owned(), producer: "till".to_owned(), sequence: 9 });
+        Delivery { batches: vec![Arc::new(ClientBatch { namespace: NamespaceId(4), key, entries })], is_urgent: true, until: None }
+    }
+
+    #[test]
+    fn entries_arrive_as_they_were_admitted() {
+        for sent in [delivery(b"not UTF-8: \xff".to_vec()), delivery(Vec::new())] {
+            let (received, epoch) = decode(&encode(&sent, Some(Epoch(3))).unwrap()).unwrap();
+            assert!(received.batches == sent.batches && received.is_urgent && epoch == Some(Epoch(3)));
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_damaged_request_never_panics_and_a_short_one_is_refused(at: prop::sample::Index, byte: u8) {
+            let mut bytes = encode(&delivery(b"order placed".to_vec()), None).unwrap().to_vec();
+            let at = at.index(bytes.len());
+            prop_assert!(decode(&bytes[..at]).is_err());
+            bytes[at] = byte;
+            drop(decode(&bytes));
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! Entries in: admitted one by one, routed to their namespace, appended to open chunks, flushed as batches, committed, acknowledged.
+//!
+//! The flow is `admit` → `router` (→ `forward`, to another member) → `inbox` → `append` → `flush` and `push`, the last three driven by `writer`.
+//! [`Ingest`] is what services call. What is deliberately not here: wire formats of clients (`serve`), sealing (`seal`).
+
+mod admit;
+mod append;
+mod error;
+mod fit;
+mod flush;
+mod forward;
+mod group;
+mod inbox;
+mod metrics;
+mod pace;
+mod placement;
+mod push;
+mod refusal;
+mod router;
+mod service;
+mod writer;
+
+pub use admit::{Admitted, Arrival, FUTURE_NS_MAX};
+pub use error::IngestError;
+pub use metrics::IngestMetrics;
+pub use placement::writer_of;
+pub use push::receive_slices;
+pub use refusal::{Reason, Refusal};
+pub use service::REQUEST_BYTES_MAX;
+pub use service::{AcceptedPart, Ingest, IngestConfig, Receipt, RequestKey};
+pub use writer::{WriterConfig, Written};

@@ -1,0 +1,80 @@
+//! Entries by what became of them, and the flushes that made them durable.
+
+use crate::error::IngestError;
+use crate::service::Receipt;
+use prometheus::core::Collector;
+use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, Opts};
+use siltstone_metrics::MetricFamily;
+use siltstone_runtime::metrics::{PREFIX, SECONDS};
+use std::time::Duration;
+
+/// What was taken in, and what was not.
+pub struct IngestMetrics {
+    accepted: IntCounter,
+    duplicates: IntCounter,
+    results: IntCounterVec,
+    body_bytes: IntCounter,
+    refusals: IntCounterVec,
+    forwards: IntCounterVec,
+    maybe_written: IntCounter,
+    flush_seconds: Histogram,
+    flush_failures: IntCounter,
+}
+
+impl Default for IngestMetrics {
+    fn default() -> Self {
+        let named = |name: &str, help: &str| Opts::new(format!("{PREFIX}_{name}"), help);
+        let counter = |name, help| IntCounter::with_opts(named(name, help)).expect("its name is a constant");
+        let counters = |name, help, label: &str| IntCounterVec::new(named(name, help), &[label]).expect("its name and label are constants");
+        let results = counters("entries_total", "Entries that came with requests that were answered, by what became of them.", "result");
+        let flush = HistogramOpts::new(format!("{PREFIX}_flush_seconds"), "From the beginning of a flush until its entries were committed.");
+        let forwards = counters("forwards_total", "Parts of requests that were sent to the writer of another member, by result.", "result");
+        // A family without a sample is not served.
+        forwards.with_label_values(&["written"]);
+        Self {
+            forwards,
+            maybe_written: counter("uncertain_writes_total", "Requests that failed though some of their entries may have been taken in."),
+            accepted: results.with_label_values(&["accepted"]),
+            duplicates: results.with_label_values(&["duplicate"]),
+            results,
+            body_bytes: counter("body_bytes_total", "Bytes of the bodies of accepted entries."),
+            refusals: counters("refused_entries_total", "Entries that were refused, by reason.", "reason"),
+            flush_seconds: Histogram::with_opts(flush.buckets(SECONDS.to_vec())).expect("its name is a constant"),
+            flush_failures: counter("flush_failures_total", "Flushes that failed: what they carried was not acknowledged."),
+        }
+    }
+}
+
+impl IngestMetrics {
+    /// A request was answered.
+    pub fn learn(&self, outcome: &Result<Receipt, IngestError>) {
+        self.maybe_written.inc_by(u64::from(matches!(outcome, Err(IngestError::MaybeWritten { .. } | IngestError::OutcomeUnknown { .. }))));
+        let Ok(receipt) = outcome else { return };
+        self.accepted.inc_by(receipt.accepted);
+        self.duplicates.inc_by(receipt.duplicates);
+        self.body_bytes.inc_by(receipt.parts.iter().map(|part| part.body_bytes).sum());
+        for refusal in &receipt.refusals {
+            self.refusals.with_label_values(&[refusal.reason.code()]).inc();
+        }
+        if !receipt.refusals.is_empty() {
+            self.results.with_label_values(&["refused"]).inc_by(receipt.refusals.len() as u64);
+        }
+    }
+
+    /// A forward has ended.
+    pub(crate) fn forwarded(&self, result: &str) {
+        self.forwards.with_label_values(&[result]).inc();
+    }
+
+    /// A flush has ended.
+    pub(crate) fn flushed(&self, took: Duration, is_committed: bool) {
+        self.flush_seconds.observe(took.as_secs_f64());
+        self.flush_failures.inc_by(u64::from(!is_committed));
+    }
+
+    pub fn collect(&self) -> Vec<MetricFamily> {
+        let counters = [&self.results, &self.refusals, &self.forwards].into_iter().flat_map(Collector::collect);
+        let more = [&self.body_bytes, &self.flush_failures, &self.maybe_written].into_iter().flat_map(Collector::collect);
+        counters.chain(more).chain(self.flush_seconds.collect()).collect()
+    }
+}

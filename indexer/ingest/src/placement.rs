@@ -1,0 +1,98 @@
+//! Which writers a namespace's entries meet at: one, so that its chunks fill, and more as its rate grows. Pure.
+
+use rustc_hash::{FxBuildHasher, FxHashMap};
+use siltstone_core::{Epoch, NamespaceId, WriterId};
+use siltstone_format::command::ClientKey;
+use siltstone_format::manifest::Manifest;
+use std::hash::BuildHasher;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A namespace gets one more writer for each so many bytes of bodies a second. At this rate a writer fills both of its batches a second, so that a
+/// further writer adds few puts.
+const WRITER_BYTES_PER_SECOND: f64 = (8 << 20) as f64;
+
+/// A rate is measured over so long at least.
+const RATE_WINDOW: Duration = Duration::from_secs(5);
+
+/// The writer id of a member. The low bits of an epoch count within a life of the group. The top bit keeps it apart from writer 1, which every
+/// process is that works alone or is of the first release.
+pub const fn writer_of(member: Epoch) -> WriterId {
+    WriterId(member.0 as u32 | 1 << 31)
+}
+
+/// How many writers namespaces need. Rates are read from the manifest, so that all members come to about the same without talking.
+#[derive(Default)]
+pub(super) struct WriterCounts {
+    samples: FxHashMap<NamespaceId, Sample>,
+}
+
+struct Sample {
+    at: Instant,
+    body_bytes: u64,
+    writers: usize,
+}
+
+impl WriterCounts {
+    pub(super) fn of(&mut self, manifest: &Manifest, namespace: NamespaceId, now: Instant) -> usize {
+        if self.samples.len() > manifest.namespaces.size() {
+            self.samples.retain(|namespace, _| manifest.namespaces.contains_key(namespace));
+        }
+        let Some(body_bytes) = manifest.namespace(namespace).map(|namespace| namespace.totals.body_bytes) else { return 1 };
+        let sample = self.samples.entry(namespace).or_insert(Sample { at: now, body_bytes, writers: 1 });
+        let elapsed = now.duration_since(sample.at);
+        if elapsed >= RATE_WINDOW {
+            // Where retention has removed more than came, the window tells nothing.
+            let rate = body_bytes.checked_sub(sample.body_bytes).map(|bytes| bytes as f64 / elapsed.as_secs_f64());
+            let writers = rate.map_or(sample.writers, |rate| 1 + (rate / WRITER_BYTES_PER_SECOND) as usize);
+            *sample = Sample { at: now, body_bytes, writers };
+        }
+        sample.writers
+    }
+}
+
+/// Which of a namespace's writers gets a request that came to `me`. A producer stays with one, whichever member it calls, so that its rows keep
+/// their order. Other entries stay where they are if they may.
+pub(super) fn choose(writers: &[Epoch], me: Epoch, key: Option<&ClientKey>) -> Epoch {
+    let hash = match key {
+        Some(key) => FxBuildHasher.hash_one(&key.producer),
+        None if writers.contains(&me) => return me,
+        None => FxBuildHasher.hash_one(me),
+    };
+    hash.checked_rem(writers.len() as u64).map_or(me, |place| writers[place as usize])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_format::manifest::NamespaceManifest;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn a_namespace_has_more_writers_while_its_rate_is_high() {
+        let (mut counts, begun) = (WriterCounts::default(), Instant::now());
+        let writers = [(0, 9_000), (5, 9_010), (7, 9_100), (10, 9_110), (15, 500), (20, 501)].map(|(seconds, mib): (u64, u64)| {
+            let mut namespace = NamespaceManifest::new(NamespaceId(1), "shop".into(), 0);
+            namespace.totals.body_bytes = mib << 20;
+            let mut manifest = Manifest::default();
+            manifest.namespaces.insert_mut(namespace.id, namespace.into());
+            counts.of(&manifest, NamespaceId(1), begun + Duration::from_secs(seconds))
+        });
+        assert_eq!(writers, [1, 1, 1, 3, 3, 1]);
+    }
+
+    #[test]
+    fn producers_are_spread_over_the_writers_and_each_stays_with_one() {
+        let writers = [Epoch(3), Epoch(11)];
+        let mut chosen = BTreeSet::new();
+        for number in 0..32 {
+            let key = |sequence| ClientKey { principal: String::new(), producer: format!("till-{number}"), sequence };
+            let writer = choose(&writers, Epoch(3), Some(&key(1)));
+            assert_eq!(choose(&writers, Epoch(19), Some(&key(2))), writer);
+            chosen.insert(writer);
+        }
+        assert_eq!(chosen, BTreeSet::from(writers));
+        assert_eq!(writers.map(|me| choose(&writers, me, None)), writers);
+        assert_eq!(choose(&[], Epoch(19), None), Epoch(19));
+    }
+}

@@ -1,0 +1,136 @@
+//! Splits a request among the writers of its namespaces, and tries others where one fails. The last resort is this process's own writer: any
+//! writer may take any namespace.
+//!
+//! What is deliberately not here: how many writers a namespace has (`placement`), and whether a failed forward may be repeated (`forward`).
+
+use super::append::ClientBatch;
+use super::error::IngestError;
+use super::forward::{FORWARD_BYTES_MAX, ForwardError, Forwarder};
+use super::inbox::{Delivery, Inbox};
+use super::placement::{WriterCounts, choose};
+use super::writer::Written;
+use crate::metrics::IngestMetrics;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use siltstone_core::{Epoch, ErrorKind};
+use siltstone_runtime::assignment::candidates;
+use siltstone_runtime::cluster::Member;
+use siltstone_runtime::roles::Role;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// After so many members have failed a request, the rest of it is written here.
+const FAILED_MEMBERS_MAX: usize = 2;
+
+/// Brings entries to writers.
+pub(super) struct Router {
+    inbox: Arc<Inbox>,
+    forwarder: Forwarder,
+    counters: Arc<IngestMetrics>,
+    writers: Mutex<WriterCounts>,
+}
+
+/// What became of one writer's part of a request.
+enum Attempt {
+    Written(Written),
+    /// This member did not take it, and another may.
+    Resend(Epoch, Delivery),
+    /// This process's writer did not take it, and may later.
+    Refused(IngestError, Delivery),
+    Failed(IngestError),
+}
+
+impl Router {
+    pub(super) fn new(inbox: Arc<Inbox>, forwarder: Forwarder, counters: Arc<IngestMetrics>) -> Self {
+        Self { inbox, forwarder, counters, writers: Mutex::default() }
+    }
+
+    pub(super) async fn write(&self, delivery: Delivery) -> Result<Written, IngestError> {
+        let Some(me) = self.forwarder.cluster.id() else { return self.inbox.write(delivery, None).await };
+        let until = delivery.until;
+        let mut written = Written::nothing(self.forwarder.metadata.manifest().token());
+        let (mut failed_members, mut refused, mut failure) = (Vec::new(), Vec::new(), None::<IngestError>);
+        let attempt = |(to, part)| self.attempt(to, part);
+        let mut attempts: FuturesUnordered<_> = self.split(me, delivery, &[]).into_iter().map(attempt).collect();
+        while let Some(outcome) = attempts.next().await {
+            match outcome {
+                Attempt::Written(part) => written.add(part),
+                Attempt::Resend(member, part) => {
+                    failed_members.push(member);
+                    attempts.extend(self.split(me, part, &failed_members).into_iter().map(attempt));
+                }
+                Attempt::Refused(error, part) => refused.push((error, part)),
+                // A doubt about one part is a doubt about the request.
+                Attempt::Failed(error) => failure = failure.filter(|first| first.kind() == ErrorKind::Unknown).or(Some(error)),
+            }
+        }
+        let (errors, parts): (Vec<_>, Vec<_>) = refused.into_iter().unzip();
+        // Only requests without a key have a deadline, and only they suffer from being taken in part.
+        let Some(until) = until.filter(|_| written.accepted > 0) else { return failure.or(errors.into_iter().next()).map_or(Ok(written), Err) };
+        let rest = match failure {
+            Some(error) => Err(error),
+            None if parts.is_empty() => return Ok(written),
+            None => self.write_rest(parts.into_iter().flat_map(|part| part.batches).collect(), until).await,
+        };
+        let accepted = written.accepted;
+        written.add(rest.map_err(|error| IngestError::MaybeWritten { cause: format!("{accepted} were, and for the others this failed: {error}") })?);
+        Ok(written)
+    }
+
+    /// A refusal would make the sender repeat the part that exists, so the rest is tried for twice the usual time.
+    async fn write_rest(&self, batches: Vec<Arc<ClientBatch>>, until: Instant) -> Result<Written, IngestError> {
+        let until = until + self.inbox.answer_max;
+        loop {
+            match self.inbox.write(Delivery { batches: batches.clone(), is_urgent: false, until: Some(until) }, None).await {
+                Err(error) if is_passing(&error) && Instant::now() < until => tokio::time::sleep(self.forwarder.patience.retry()).await,
+                outcome => return outcome,
+            }
+        }
+    }
+
+    /// The parts of a delivery and their members; `None` is this one.
+    fn split(&self, me: Epoch, delivery: Delivery, failed: &[Epoch]) -> Vec<(Option<Member>, Delivery)> {
+        if failed.len() >= FAILED_MEMBERS_MAX {
+            return vec![(None, delivery)];
+        }
+        let (manifest, now) = (self.forwarder.metadata.manifest(), Instant::now());
+        let Delivery { batches, is_urgent, until } = delivery;
+        let mut parts = BTreeMap::new();
+        for batch in batches {
+            let members = candidates(&self.forwarder.cluster, Role::Ingest, batch.namespace);
+            let count = self.writers.lock().of(&manifest, batch.namespace, now);
+            let writers: Vec<Epoch> = members.iter().map(|member| member.id).filter(|id| !failed.contains(id)).take(count).collect();
+            let chosen = choose(&writers, me, batch.key.as_ref());
+            let to = members.into_iter().find(|member| member.id == chosen && chosen != me);
+            parts.entry(chosen).or_insert_with(|| (to, Delivery { batches: Vec::new(), is_urgent, until })).1.batches.push(batch);
+        }
+        parts.into_values().map(|(to, part)| (to.filter(|_| part.bytes() <= FORWARD_BYTES_MAX), part)).collect()
+    }
+
+    async fn attempt(&self, to: Option<Member>, part: Delivery) -> Attempt {
+        let Some(to) = to else {
+            return match self.inbox.write(part.clone(), None).await {
+                Ok(written) => Attempt::Written(written),
+                Err(error) if is_passing(&error) => Attempt::Refused(error, part),
+                Err(error) => Attempt::Failed(error),
+            };
+        };
+        let (result, attempt) = match self.forwarder.forward(&to, &part).await {
+            Ok(written) => ("written", Attempt::Written(written)),
+            Err(ForwardError::Resend(cause)) => {
+                tracing::debug!(member = &*to.address, cause, "forwarded entries go to another writer");
+                ("resent", Attempt::Resend(to.id, part))
+            }
+            Err(ForwardError::Unknown(cause)) => ("unknown", Attempt::Failed(IngestError::MaybeWritten { cause })),
+        };
+        self.counters.forwarded(result);
+        attempt
+    }
+}
+
+/// Whether the writer has certainly not taken entries without a key, and may the next time.
+fn is_passing(error: &IngestError) -> bool {
+    error.kind() == ErrorKind::Unavailable && !matches!(error, IngestError::Stopping)
+}

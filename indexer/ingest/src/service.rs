@@ -1,0 +1,442 @@
+//! What services call: a request's entries in, a receipt out.
+
+use super::admit::{Admitted, Arrival, admit};
+use super::append::{ClientBatch, command_bytes};
+use super::error::IngestError;
+use super::flush::Flusher;
+use super::forward::{self, Forwarder};
+use super::group::GroupHealth;
+use super::inbox::{Delivery, Inbox};
+use super::pace::Pace;
+use super::placement::writer_of;
+use super::push::SlicePusher;
+use super::refusal::{Reason, Refusal};
+use super::router::Router;
+use super::writer::{COMMAND_BYTES, Writer, WriterConfig, WriterParts, Written};
+use crate::metrics::IngestMetrics;
+use rustc_hash::FxHashMap;
+use siltstone_core::{BatchId, CallerScope, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId};
+use siltstone_format::command::{ClientKey, NAME_LEN_MAX, Rejection};
+use siltstone_format::manifest::{Manifest, ProducerKey, Retention, SEQUENCE_WINDOW, is_namespace_name};
+use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
+use siltstone_runtime::Runtime;
+use siltstone_runtime::keys;
+use siltstone_runtime::storage::StorageTrouble;
+use siltstone_runtime::usage::{Usage, WorkKind};
+use siltstone_store::ObjectKey;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::Instant;
+
+/// How ingest works.
+#[derive(Clone, Copy, Debug)]
+pub struct IngestConfig {
+    /// The writer.
+    pub writer: WriterConfig,
+    /// Whether writing to a name that is unknown creates the namespace.
+    pub auto_create_namespaces: bool,
+    /// Bytes of requests that may be on their way at once. More wait, which slows their sender; those without a key only for some seconds.
+    pub memory_bytes_max: usize,
+    /// A request without a key is refused when its answer would take longer. The OpenTelemetry collector waits for 5 s, its SDKs for 10 s; then they
+    /// send the same again, and it would be there twice.
+    pub answer_ms_max: u64,
+}
+
+impl Default for IngestConfig {
+    fn default() -> Self {
+        Self { writer: WriterConfig::default(), auto_create_namespaces: false, memory_bytes_max: 128 << 20, answer_ms_max: 4_000 }
+    }
+}
+
+/// What a client says to have its request taken exactly once.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RequestKey {
+    /// The name of who produces.
+    pub producer: String,
+    /// Ascending from 1.
+    pub sequence: u64,
+    /// Whether the client promises that it never sent a sequence 64 or more ahead of one that was not acknowledged: then all that lies so far behind
+    /// the newest came once. Otherwise nothing is known of it, and it is an error.
+    pub is_in_order: bool,
+}
+
+/// What became of a request's entries.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Receipt {
+    /// Covers the accepted entries; `None` when there were none.
+    pub token: Option<CommitToken>,
+    /// Entries that exist now.
+    pub accepted: u64,
+    /// Entries that an earlier copy had brought.
+    pub duplicates: u64,
+    /// Entries that were not taken, in order.
+    pub refusals: Vec<Refusal>,
+    /// What the accepted entries are.
+    pub parts: Vec<AcceptedPart>,
+}
+
+/// What was accepted of one namespace.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct AcceptedPart {
+    /// Its name.
+    pub namespace: String,
+    /// Entries.
+    pub entries: u64,
+    /// Bytes of their bodies.
+    pub body_bytes: u64,
+    /// Those without a timestamp of their own.
+    pub timestamps_observed: u64,
+}
+
+/// The ingest role of an indexer.
+#[derive(Clone)]
+pub struct Ingest {
+    inner: Arc<Inner>,
+}
+
+/// What a request has for one namespace.
+struct Part {
+    namespace: NamespaceId,
+    /// What its receipt says of it, once it is accepted.
+    accepted: AcceptedPart,
+    /// Where its entries stand in the request.
+    positions: Vec<usize>,
+}
+
+/// Dimensions of vector fields that this request learnt.
+type Dimensions = FxHashMap<(NamespaceId, String), u16>;
+
+struct Inner {
+    config: IngestConfig,
+    metadata: Arc<dyn MetadataClient>,
+    clock: Arc<dyn Clock>,
+    inbox: Arc<Inbox>,
+    router: Router,
+    counters: Arc<IngestMetrics>,
+    usage: Usage,
+    /// The key of a batch that there never is.
+    spare_key: ObjectKey,
+}
+
+/// Requests that wait for the writer's thread at most; their bytes are bounded by memory, this bounds their number.
+const INBOX_LEN: usize = 1_024;
+
+/// Bytes of one request at most, a body counted twice, whatever memory there is: what is larger can be sent in parts.
+pub const REQUEST_BYTES_MAX: usize = 128 << 20;
+
+impl Ingest {
+    /// Registers a new life of the writer, whose lease the keeper renews, and starts its thread.
+    ///
+    /// # Errors
+    /// [`IngestError::Metadata`] when the group can't be reached.
+    pub async fn start(
+        mut config: IngestConfig,
+        retired_kept: Duration,
+        runtime: &Runtime,
+        counters: &Arc<IngestMetrics>,
+    ) -> Result<Self, IngestError> {
+        let Runtime { store, storage, metadata, keeper, readers, rivals, clock, cluster, usage, .. } = runtime;
+        config.writer.writer = cluster.id().map_or(config.writer.writer, writer_of);
+        let (store, metadata, keeper, live) = (store.clone(), metadata.clone(), keeper.clone(), readers.live.clone());
+        let (rivals, clock) = (rivals.clone(), clock.clone());
+        let patience = config.writer.patience;
+        let held = keeper.hold(patience.repeat(|| metadata.register_writer(config.writer.writer)).await?);
+        let epoch = held.epoch();
+        let spare = BatchId(patience.repeat(|| metadata.allocate_ids(epoch, 1)).await?);
+        let spare_key = keys::of_batch(&metadata.manifest(), epoch, spare);
+        let group = GroupHealth::new(patience.waited_out());
+        let pusher = SlicePusher::new(cluster.clone());
+        let flusher = Flusher { store, metadata: metadata.clone(), live, pusher, patience, storage: storage.clone(), group: group.clone() };
+        let (messages, inbox) = mpsc::channel(INBOX_LEN);
+        let parts = WriterParts {
+            flusher,
+            clock: clock.clone(),
+            keeper,
+            held,
+            rivals,
+            inbox,
+            runtime: tokio::runtime::Handle::current(),
+            counters: counters.clone(),
+        };
+        let (writer, context) = (Writer::new(config.writer, parts), usage.background(WorkKind::Ingest));
+        // A thread of its own: splitting a megabyte of bodies takes milliseconds, too long for a task among others.
+        std::thread::Builder::new()
+            .name("siltstone-writer".to_owned())
+            .spawn(move || {
+                let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
+                match runtime {
+                    Ok(runtime) => runtime.block_on(context.scope(writer.run())),
+                    Err(error) => tracing::error!(%error, "start the writer's runtime"),
+                }
+            })
+            .map_err(|_| IngestError::Stopping)?;
+        let inbox = Arc::new(Inbox {
+            messages,
+            memory: Arc::new(Semaphore::new(config.memory_bytes_max)),
+            memory_bytes_max: config.memory_bytes_max,
+            storage: storage.clone(),
+            group,
+            pace: Pace::default(),
+            answer_max: Duration::from_millis(config.answer_ms_max),
+        });
+        forward::serve(cluster, inbox.clone(), metadata.clone());
+        let forwarder = Forwarder { cluster: cluster.clone(), metadata: metadata.clone(), patience, retired_kept, named_batches: Default::default() };
+        let router = Router::new(inbox.clone(), forwarder, counters.clone());
+        Ok(Self { inner: Arc::new(Inner { config, metadata, clock, inbox, router, counters: counters.clone(), usage: usage.clone(), spare_key }) })
+    }
+
+    /// Takes a request's entries. Returns when those that were admitted are durable and visible.
+    ///
+    /// # Errors
+    /// [`IngestError`]: then none of the entries was acknowledged, and the whole request may be sent again.
+    pub async fn write<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I) -> Result<Receipt, IngestError>
+    where
+        I: IntoIterator<Item = Arrival>,
+    {
+        self.write_with(scope, key, arrivals, false).await
+    }
+
+    /// As [`write`](Self::write), for the last request of a source: it is made durable at once, without gathering more.
+    ///
+    /// # Errors
+    /// As [`write`](Self::write).
+    pub async fn write_and_flush<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I) -> Result<Receipt, IngestError>
+    where
+        I: IntoIterator<Item = Arrival>,
+    {
+        self.write_with(scope, key, arrivals, true).await
+    }
+
+    async fn write_with<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I, is_last: bool) -> Result<Receipt, IngestError>
+    where
+        I: IntoIterator<Item = Arrival>,
+    {
+        let context = self.inner.usage.begin(WorkKind::Ingest);
+        let outcome = context.scope(self.take(scope, key, arrivals, is_last)).await;
+        context.share_among(outcome.iter().flat_map(|receipt| &receipt.parts).map(|part| (&part.namespace, part.body_bytes)));
+        self.inner.counters.learn(&outcome);
+        outcome
+    }
+
+    async fn take<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I, is_last: bool) -> Result<Receipt, IngestError>
+    where
+        I: IntoIterator<Item = Arrival>,
+    {
+        if let Some(key) = &key {
+            check_key(key)?;
+        }
+        self.inner.inbox.check(key.is_some())?;
+        let until = key.is_none().then(|| Instant::now() + self.inner.inbox.answer_max);
+        let (admitted, mut refusals) = admit(scope, arrivals, self.inner.clock.now_ns());
+        let is_in_order = key.as_ref().is_none_or(|key| key.is_in_order);
+        let key = key.map(|key| ClientKey { principal: scope.principal().0.clone(), producer: key.producer, sequence: key.sequence });
+        let (batches, mut parts) = self.route(admitted, key.as_ref(), &mut refusals).await?;
+        let namespaces: Vec<_> = batches.iter().map(|batch| batch.namespace).collect();
+        let check_known = || match &key {
+            Some(key) if !is_in_order => self.check_known(key, &namespaces),
+            _ => Ok(()),
+        };
+        check_known()?;
+        let (batches, known) = self.without_known_duplicates(batches);
+        if batches.is_empty() {
+            refusals.sort_by_key(|refusal| refusal.index);
+            return Ok(Receipt {
+                token: known.as_ref().map(|known| known.token),
+                accepted: 0,
+                duplicates: known.map_or(0, |known| known.duplicates),
+                refusals,
+                parts: Vec::new(),
+            });
+        }
+        let written = self.hand_over(batches, is_last, until).await?;
+        if written.duplicates > 0 {
+            // The manifest may have been behind when it was asked before.
+            check_known()?;
+        }
+        let duplicates = written.duplicates + known.map_or(0, |known| known.duplicates);
+        for part in parts.iter().filter(|part| written.dropped.contains(&part.namespace)) {
+            let reason = Reason::NamespaceDropped(part.accepted.namespace.clone());
+            let namespace = &part.accepted.namespace;
+            let refusal = |index: &usize| Refusal { index: *index, reason: reason.clone(), namespace: namespace.clone(), deployment: String::new() };
+            refusals.extend(part.positions.iter().map(refusal));
+        }
+        refusals.sort_by_key(|refusal| refusal.index);
+        parts.retain(|part| written.namespaces.contains(&part.namespace));
+        let parts = parts.into_iter().map(|part| part.accepted).collect();
+        Ok(Receipt { token: Some(written.token), accepted: written.accepted, duplicates, refusals, parts })
+    }
+
+    /// A key that nothing is ever committed under, for asking the store whether it takes writes.
+    pub fn spare_key(&self) -> &ObjectKey {
+        &self.inner.spare_key
+    }
+
+    /// Why nothing is taken in at present, if nothing is: the object store or the metadata group.
+    #[must_use]
+    pub fn trouble(&self) -> Option<StorageTrouble> {
+        self.inner.inbox.trouble()
+    }
+
+    /// Closes every open chunk and waits until all that came before is committed.
+    ///
+    /// # Errors
+    /// [`IngestError`]
+    pub async fn close_all(&self) -> Result<CommitToken, IngestError> {
+        self.inner.inbox.close_all().await
+    }
+
+    /// Sorts entries by namespace. Names that are new are created, or their entries refused.
+    async fn route(
+        &self,
+        admitted: Vec<(usize, Admitted)>,
+        key: Option<&ClientKey>,
+        refusals: &mut Vec<Refusal>,
+    ) -> Result<(Vec<ClientBatch>, Vec<Part>), IngestError> {
+        let (manifest, now_ns) = (self.inner.metadata.manifest(), self.inner.clock.now_ns());
+        let mut batches: Vec<ClientBatch> = Vec::new();
+        // What would be removed at once is refused, so that its sender knows. By batch.
+        let mut kept: Vec<(Retention, i64)> = Vec::new();
+        let mut dimensions = Dimensions::default();
+        let mut parts: Vec<Part> = Vec::new();
+        let mut places: FxHashMap<String, Result<usize, Reason>> = FxHashMap::default();
+        for (index, admitted) in admitted {
+            let name = admitted.entry.namespace.as_str();
+            if !places.contains_key(name) {
+                let place = match self.namespace_id(&manifest, name).await? {
+                    Ok(namespace) => {
+                        batches.push(ClientBatch { namespace, key: key.cloned(), entries: Vec::new() });
+                        let retention = manifest.retention_of(name);
+                        kept.push((retention, retention.ns().map_or(i64::MIN, |ns| now_ns.saturating_sub(ns))));
+                        let accepted = AcceptedPart { namespace: name.to_owned(), ..AcceptedPart::default() };
+                        parts.push(Part { namespace, accepted, positions: Vec::new() });
+                        Ok(batches.len() - 1)
+                    }
+                    Err(reason) => Err(reason),
+                };
+                places.insert(name.to_owned(), place);
+            }
+            match &places[name] {
+                Ok(place) => {
+                    let batch = &mut batches[*place];
+                    let (retention, oldest_ns) = kept[*place];
+                    if admitted.timestamp_ns < oldest_ns {
+                        refusals.push(Refusal::new(index, &admitted.entry, Reason::OlderThanRetention(name.to_owned(), retention)));
+                        continue;
+                    }
+                    if let Some(reason) = self.reason_against_dimensions(&manifest, batch.namespace, &admitted.entry, &mut dimensions).await? {
+                        refusals.push(Refusal::new(index, &admitted.entry, reason));
+                        continue;
+                    }
+                    parts[*place].positions.push(index);
+                    let part = &mut parts[*place].accepted;
+                    part.entries += 1;
+                    part.body_bytes += admitted.entry.body.len() as u64;
+                    part.timestamps_observed += u64::from(admitted.flags.is_timestamp_observed());
+                    batch.entries.push(admitted);
+                }
+                Err(reason) => refusals.push(Refusal::new(index, &admitted.entry, reason.clone())),
+            }
+        }
+        // Of some namespaces every entry may have been refused.
+        batches.retain(|batch| !batch.entries.is_empty());
+        parts.retain(|part| part.accepted.entries > 0);
+        Ok((batches, parts))
+    }
+
+    /// All vectors of a field of a namespace have one dimension: that of the first that came. A field that is new is declared here.
+    async fn reason_against_dimensions(
+        &self,
+        manifest: &Manifest,
+        namespace: NamespaceId,
+        entry: &Entry,
+        dimensions: &mut Dimensions,
+    ) -> Result<Option<Reason>, IngestError> {
+        for EntryVector { field, values } in &entry.vectors {
+            let known = manifest.namespace(namespace).and_then(|namespace| namespace.vector_fields.get(field.as_str()));
+            let known = known.map(|record| record.dimension).or_else(|| dimensions.get(&(namespace, field.clone())).copied());
+            let dimension = match known {
+                Some(dimension) => dimension,
+                None => {
+                    let wanted = u16::try_from(values.len()).unwrap_or(u16::MAX);
+                    match self.inner.metadata.declare_vector_field(namespace, field, wanted).await {
+                        Ok(dimension) => _ = dimensions.insert((namespace, field.clone()), dimension),
+                        Err(error) if error.kind() == ErrorKind::InvalidInput => return Ok(Some(Reason::TooManyVectorFields(field.clone()))),
+                        Err(ClientError::Rejected(Rejection::UnknownNamespace { .. })) => {
+                            return Ok(Some(Reason::NamespaceDropped(entry.namespace.clone())));
+                        }
+                        Err(error) => return Err(error.into()),
+                    }
+                    dimensions[&(namespace, field.clone())]
+                }
+            };
+            if usize::from(dimension) != values.len() {
+                return Ok(Some(Reason::VectorDimension(field.clone(), values.len(), dimension)));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn namespace_id(&self, manifest: &Manifest, name: &str) -> Result<Result<NamespaceId, Reason>, IngestError> {
+        if let Some(namespace) = manifest.namespace_by_name(name) {
+            return Ok(Ok(namespace.id));
+        }
+        if !is_namespace_name(name) {
+            let why = "1 to 253 of a-z, 0-9, '-', '.', '_', a letter or digit at both ends, perhaps a cluster and '/' before it";
+            return Ok(Err(Reason::InvalidNamespace(name.chars().take(64).collect(), why.to_owned())));
+        }
+        if !self.inner.config.auto_create_namespaces {
+            return Ok(Err(Reason::UnknownNamespace(name.to_owned())));
+        }
+        Ok(Ok(self.inner.metadata.create_namespace(name).await?))
+    }
+
+    /// Whether it is known of a sequence, in each of these namespaces, if it came.
+    fn check_known(&self, key: &ClientKey, namespaces: &[NamespaceId]) -> Result<(), IngestError> {
+        let manifest = self.inner.metadata.manifest();
+        let producer = ProducerKey { principal: key.principal.clone(), producer: key.producer.clone() };
+        let states = namespaces.iter().filter_map(|id| manifest.namespace(*id)?.producers.get(&producer));
+        match states.map(|state| state.last).find(|last| last.saturating_sub(key.sequence) >= SEQUENCE_WINDOW) {
+            Some(newest) => Err(IngestError::TooFarBehind { sequence: key.sequence, newest }),
+            None => Ok(()),
+        }
+    }
+
+    /// What the manifest knows to have come before need not be written to be refused (AK-2). The manifest may be behind: then the commit decides.
+    fn without_known_duplicates(&self, batches: Vec<ClientBatch>) -> (Vec<ClientBatch>, Option<Written>) {
+        let Some(key) = batches.iter().find_map(|batch| batch.key.clone()) else {
+            return (batches, None);
+        };
+        let manifest = self.inner.metadata.manifest();
+        let producer = ProducerKey { principal: key.principal, producer: key.producer };
+        let is_known = |batch: &ClientBatch| {
+            let state = manifest.namespace(batch.namespace).and_then(|namespace| namespace.producers.get(&producer));
+            state.is_some_and(|state| state.is_duplicate(key.sequence))
+        };
+        let (known, new): (Vec<_>, Vec<_>) = batches.into_iter().partition(is_known);
+        let duplicates = known.iter().map(|batch| batch.entries.len() as u64).sum();
+        (new, (!known.is_empty()).then(|| Written { duplicates, ..Written::nothing(manifest.token()) }))
+    }
+
+    /// Gives entries to their writers, not later than `until`, and waits for what becomes of them.
+    async fn hand_over(&self, batches: Vec<ClientBatch>, is_last: bool, until: Option<Instant>) -> Result<Written, IngestError> {
+        if batches.iter().map(|batch| command_bytes(&batch.key)).sum::<usize>() > COMMAND_BYTES {
+            return Err(IngestError::TooManyNamespaces { namespaces: batches.len() });
+        }
+        let delivery = Delivery { batches: batches.into_iter().map(Arc::new).collect(), is_urgent: is_last, until };
+        match delivery.bytes() {
+            bytes if bytes > REQUEST_BYTES_MAX => Err(IngestError::TooLarge { bytes, bytes_max: REQUEST_BYTES_MAX }),
+            _ => self.inner.router.write(delivery).await,
+        }
+    }
+}
+
+fn check_key(key: &RequestKey) -> Result<(), IngestError> {
+    if key.producer.is_empty() || key.producer.len() > NAME_LEN_MAX {
+        return Err(IngestError::Key { reason: "a producer's name has 1 to 1,024 bytes" });
+    }
+    if key.sequence == 0 {
+        return Err(IngestError::Key { reason: "a producer's sequences begin at 1" });
+    }
+    Ok(())
+}

@@ -1,0 +1,456 @@
+//! The writer: one thread that appends, and a few flushes on their way.
+//!
+//! A flush begins at once after a pause, and [`WriterConfig::flush_interval_ms`] after the one before where entries trickle; sooner as bytes gather.
+//! An idle writer puts nothing. What is deliberately not here: admission (`admit`), addresses (`append`), the flush itself (`flush`),
+//! new lives (`restart`).
+
+mod restart;
+
+use super::append::{Appender, ClientBatch};
+use super::error::IngestError;
+use super::flush::{Flushed, Flusher, Progress, Turn};
+use super::group::GroupHealth;
+use super::inbox::passed;
+use crate::metrics::IngestMetrics;
+use restart::Doubted;
+use rustc_hash::FxHashSet;
+use serde::{Deserialize, Serialize};
+use siltstone_core::{BatchId, Clock, CommitToken, Epoch, ErrorKind, NamespaceId, WriterId};
+use siltstone_format::command::{ClientKey, Rejection};
+use siltstone_metadata_client::{ClientError, EpochKeeper, HeldEpoch, MetadataClientExt};
+use siltstone_runtime::patience::Patience;
+use siltstone_runtime::repeats::Repeats;
+use siltstone_runtime::rivals::Rivals;
+use siltstone_runtime::usage::{self, WorkContext};
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+/// How a writer works.
+#[derive(Clone, Copy, Debug)]
+pub struct WriterConfig {
+    /// Which writer this is where the process works alone: one life at a time (EP-1). A member of a cluster is named after its identity.
+    pub writer: WriterId,
+    /// The shortest time between the beginnings of two flushes that are not forced by bytes: at most so many puts are paid for.
+    pub flush_interval_ms: u64,
+    /// A flush begins before its time when so many bytes of bodies wait.
+    pub flush_bytes: usize,
+    /// A chunk is closed, though not full, when it was opened so long ago.
+    pub chunk_age_ms_max: u64,
+    /// How long it tries what does not succeed; then it begins a new life.
+    pub patience: Patience,
+}
+
+impl Default for WriterConfig {
+    fn default() -> Self {
+        Self { writer: WriterId(1), flush_interval_ms: 500, flush_bytes: 4 << 20, chunk_age_ms_max: 24 * 3_600_000, patience: Patience::default() }
+    }
+}
+
+/// Ids are fetched in blocks of this many: a round trip to the metadata group is rare, and what a dying writer loses is little.
+const ID_BLOCK: u32 = 256;
+
+/// Flushes that are encoded and put side by side; their commits wait for each other. Four hide the latency of a put and a sync behind the next batch.
+const FLUSHES_AT_ONCE: usize = 4;
+
+/// A flush begins, and no more is taken in before it, when the command that commits it has so many bytes. A log takes 4 MB; a request that comes
+/// last may add two times as much again, with entries of now and of the future in each namespace.
+pub(super) const COMMAND_BYTES: usize = 1 << 20;
+
+/// Chunks are not looked through for old ones more often than this.
+const AGE_CHECK_MIN: Duration = Duration::from_millis(50);
+
+/// What became of a request.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Written {
+    /// Covers every accepted entry, and those that an earlier copy brought.
+    pub token: CommitToken,
+    /// Entries that exist now.
+    pub accepted: u64,
+    /// Entries that an earlier copy of the request had brought (AK-2).
+    pub duplicates: u64,
+    /// Where the accepted entries are: a request is accepted or had before namespace by namespace.
+    pub namespaces: Vec<NamespaceId>,
+    /// Namespaces of the request that were dropped while it was on its way: its entries there are nowhere.
+    pub dropped: Vec<NamespaceId>,
+}
+
+impl Written {
+    pub(super) const fn nothing(token: CommitToken) -> Self {
+        Self { token, accepted: 0, duplicates: 0, namespaces: Vec::new(), dropped: Vec::new() }
+    }
+
+    /// Adds what became of other namespaces of the same request.
+    pub(super) fn add(&mut self, other: Self) {
+        self.token.index = self.token.index.max(other.token.index);
+        self.accepted = self.accepted.saturating_add(other.accepted);
+        self.duplicates = self.duplicates.saturating_add(other.duplicates);
+        self.namespaces.extend(other.namespaces);
+        self.dropped.extend(other.dropped);
+    }
+}
+
+/// Lets a member that has forwarded entries find in the manifest what became of them.
+pub(super) struct Tracking {
+    /// They are taken under this epoch alone, so that its fence ends them wherever they wait.
+    pub(super) epoch: Option<Epoch>,
+    /// Hears which batch they are in. Dropped where they are refused.
+    pub(super) appended: oneshot::Sender<BatchId>,
+}
+
+/// One request to the writer.
+pub(super) struct WriteJob {
+    /// By namespace; all with the same key, or none.
+    pub(super) batches: Vec<Arc<ClientBatch>>,
+    pub(super) reply: oneshot::Sender<Result<Written, IngestError>>,
+    /// Memory that the request may take until it is answered.
+    pub(super) permit: OwnedSemaphorePermit,
+    /// What was not begun by then is refused. `None` for those who wait.
+    pub(super) until: Option<Instant>,
+    pub(super) tracking: Option<Tracking>,
+}
+
+impl WriteJob {
+    /// The job, if its sender waits for it still. Others send it again: a copy that came in late would be there twice.
+    fn in_time(self) -> Option<Self> {
+        if self.until.is_some_and(|until| until < Instant::now()) {
+            let _ = self.reply.send(Err(IngestError::Slow));
+            return None;
+        }
+        let is_given_up = self.reply.is_closed() || self.tracking.as_ref().is_some_and(|tracking| tracking.appended.is_closed());
+        (!is_given_up).then_some(self)
+    }
+}
+
+pub(super) enum Message {
+    Write(WriteJob),
+    /// Nothing follows soon: the next flush need not wait.
+    Flush,
+    /// Flush what there is, closing every open chunk.
+    CloseAll(oneshot::Sender<Result<CommitToken, IngestError>>),
+}
+
+/// A request whose rows are appended and not yet committed.
+struct Waiting {
+    counts: Vec<(NamespaceId, u64)>,
+    key: Option<ClientKey>,
+    reply: oneshot::Sender<Result<Written, IngestError>>,
+    _permit: OwnedSemaphorePermit,
+}
+
+struct OnItsWay {
+    batch: BatchId,
+    task: JoinHandle<Result<Flushed, IngestError>>,
+    progress: watch::Receiver<Progress>,
+    waiting: Vec<Waiting>,
+    closers: Vec<oneshot::Sender<Result<CommitToken, IngestError>>>,
+}
+
+pub(super) struct Writer {
+    config: WriterConfig,
+    /// Closed once nobody can write any more.
+    inbox: mpsc::Receiver<Message>,
+    flusher: Flusher,
+    clock: Arc<dyn Clock>,
+    /// Where flushes run.
+    runtime: tokio::runtime::Handle,
+    keeper: Arc<EpochKeeper>,
+    held: HeldEpoch,
+    rivals: Rivals,
+    appender: Appender,
+    batch_ids: std::ops::Range<u64>,
+    waiting: Vec<Waiting>,
+    closers: Vec<oneshot::Sender<Result<CommitToken, IngestError>>>,
+    /// Keys of requests that are appended and not yet answered: a second copy waits for the outcome of the first.
+    keys: FxHashSet<ClientKey>,
+    parked: Vec<WriteJob>,
+    /// Flushes that are not committed yet, in the order of their commits.
+    on_its_way: VecDeque<OnItsWay>,
+    /// How far the newest of them is.
+    newest: Option<watch::Receiver<Progress>>,
+    last_flush: Option<Instant>,
+    /// Somebody said that nothing follows soon.
+    is_flush_wanted: bool,
+    /// When chunks are looked through for old ones. A time that stands: other work must not put it off.
+    age_check_at: Instant,
+    /// Why it began anew.
+    restarts: Repeats,
+    counters: Arc<IngestMetrics>,
+}
+
+/// Where a writer lives.
+pub(super) struct WriterParts {
+    pub(super) flusher: Flusher,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) keeper: Arc<EpochKeeper>,
+    pub(super) held: HeldEpoch,
+    pub(super) rivals: Rivals,
+    pub(super) inbox: mpsc::Receiver<Message>,
+    /// Where flushes run.
+    pub(super) runtime: tokio::runtime::Handle,
+    pub(super) counters: Arc<IngestMetrics>,
+}
+
+impl Writer {
+    pub(super) fn new(config: WriterConfig, parts: WriterParts) -> Self {
+        let WriterParts { flusher, clock, keeper, held, rivals, inbox, runtime, counters } = parts;
+        Self {
+            config,
+            inbox,
+            flusher,
+            clock,
+            runtime,
+            keeper,
+            held,
+            rivals,
+            appender: Appender::default(),
+            batch_ids: 0..0,
+            waiting: Vec::new(),
+            closers: Vec::new(),
+            keys: FxHashSet::default(),
+            parked: Vec::new(),
+            on_its_way: VecDeque::new(),
+            newest: None,
+            last_flush: None,
+            is_flush_wanted: false,
+            age_check_at: Instant::now(),
+            restarts: Repeats::new(),
+            counters,
+        }
+    }
+
+    /// Works until the channel is closed and all that came is answered.
+    pub(super) async fn run(mut self) {
+        let mut is_open = true;
+        while is_open || self.has_work() {
+            let flush_at = self.flush_at();
+            // Past this, appending would only move memory from the channel to here.
+            let has_room = self.appender.pending_bytes() < 2 * self.config.flush_bytes && self.appender.pending_command_bytes() < COMMAND_BYTES;
+            let may_take = is_open && has_room;
+            tokio::select! {
+                biased;
+                outcome = finished(&mut self.on_its_way) => self.settle(outcome).await,
+                () = passed(flush_at) => self.begin_flush().await,
+                // Before the messages, which may never pause.
+                () = tokio::time::sleep_until(self.age_check_at), if self.appender.open_chunks() > 0 => self.close_old_chunks(),
+                message = self.inbox.recv(), if may_take => match message {
+                    Some(message) => self.take(message).await,
+                    None => is_open = false,
+                },
+            }
+        }
+    }
+
+    fn has_work(&self) -> bool {
+        !self.on_its_way.is_empty() || self.appender.has_pending() || !self.waiting.is_empty() || !self.parked.is_empty() || !self.closers.is_empty()
+    }
+
+    /// When the next flush should begin; `None` while nothing waits, or as many as may be are on their way.
+    ///
+    /// The time between two flushes shrinks as bytes gather: trickles cost two puts a second at most, floods one put for each full batch.
+    fn flush_at(&self) -> Option<Instant> {
+        let has_something = self.appender.has_pending() || !self.closers.is_empty();
+        if self.on_its_way.len() >= FLUSHES_AT_ONCE || !has_something {
+            return None;
+        }
+        let Some(last) = self.last_flush.filter(|_| self.closers.is_empty() && !self.is_flush_wanted) else { return Some(Instant::now()) };
+        if self.appender.pending_command_bytes() >= COMMAND_BYTES {
+            return Some(Instant::now());
+        }
+        let missing = 1.0 - (self.appender.pending_bytes() as f64 / self.config.flush_bytes as f64).min(1.0);
+        Some(last + Duration::from_millis(self.config.flush_interval_ms).mul_f64(missing))
+    }
+
+    fn close_old_chunks(&mut self) {
+        let age_ns = i64::try_from(self.config.chunk_age_ms_max).unwrap_or(i64::MAX).saturating_mul(1_000_000);
+        self.appender.close_opened_before(self.clock.now_ns().saturating_sub(age_ns));
+        self.age_check_at = Instant::now() + Duration::from_millis(self.config.chunk_age_ms_max / 4).max(AGE_CHECK_MIN);
+    }
+
+    async fn take(&mut self, message: Message) {
+        match message {
+            Message::Write(job) => self.append(job).await,
+            Message::Flush => self.is_flush_wanted = true,
+            Message::CloseAll(reply) => {
+                self.renew_if_over().await;
+                self.appender.close_opened_before(i64::MAX);
+                self.closers.push(reply);
+            }
+        }
+    }
+
+    /// While nothing waits, nobody loses anything by a new life; what waits learns of the fence from its commit.
+    async fn renew_if_over(&mut self) {
+        let epoch = self.held.epoch();
+        if (self.held.is_over() || self.flusher.metadata.manifest().is_fenced(epoch)) && !self.has_work() {
+            self.restart(&IngestError::Metadata(ClientError::from(Rejection::FencedEpoch { epoch })), Vec::new()).await;
+        }
+    }
+
+    async fn append(&mut self, job: WriteJob) {
+        let Some(job) = job.in_time() else { return };
+        if let Err(away) = self.flusher.storage.check() {
+            let _ = job.reply.send(Err(away.into()));
+            return;
+        }
+        self.renew_if_over().await;
+        if job.tracking.as_ref().is_some_and(|tracking| tracking.epoch != Some(self.held.epoch())) {
+            let _ = job.reply.send(Err(IngestError::Restarted { cause: "a fence".to_owned(), kind: ErrorKind::Unavailable }));
+            return;
+        }
+        let key = job.batches.iter().find_map(|batch| batch.key.clone());
+        if key.as_ref().is_some_and(|key| self.keys.contains(key)) {
+            self.parked.push(job);
+            return;
+        }
+        let needed = job.batches.iter().map(|batch| Appender::chunk_ids_needed(batch)).sum();
+        let provided = match self.provide_chunk_ids(needed).await {
+            Ok(()) if job.tracking.is_some() => self.provide_batch_id().await,
+            provided => provided,
+        };
+        if let Err(error) = provided {
+            let _ = job.reply.send(Err(error.clone()));
+            return self.restart(&error, Vec::new()).await;
+        }
+        // The group may have kept it waiting.
+        let Some(job) = job.in_time() else { return };
+        let now_ns = self.clock.now_ns();
+        let manifest = self.flusher.metadata.manifest();
+        for batch in &job.batches {
+            usage::shared_step(&manifest, [(batch.namespace, 1)]).enter(|| self.appender.append(batch, now_ns));
+        }
+        if let Some(tracking) = job.tracking {
+            let _ = tracking.appended.send(BatchId(self.batch_ids.start));
+        }
+        self.keys.extend(key.clone());
+        let counts = job.batches.iter().map(|batch| (batch.namespace, batch.entries.len() as u64)).collect();
+        self.waiting.push(Waiting { counts, key, reply: job.reply, _permit: job.permit });
+    }
+
+    async fn provide_chunk_ids(&mut self, needed: usize) -> Result<(), IngestError> {
+        if self.appender.chunk_ids_left() < needed {
+            let count = ID_BLOCK.max(u32::try_from(needed).unwrap_or(u32::MAX));
+            let first =
+                retried(&self.config.patience, &self.flusher.group, || self.flusher.metadata.allocate_chunk_ids(self.held.epoch(), count)).await?;
+            self.appender.add_chunk_ids(first, count);
+        }
+        Ok(())
+    }
+
+    /// Makes sure that the next flush has an id.
+    async fn provide_batch_id(&mut self) -> Result<(), IngestError> {
+        if self.batch_ids.is_empty() {
+            let first =
+                retried(&self.config.patience, &self.flusher.group, || self.flusher.metadata.allocate_ids(self.held.epoch(), ID_BLOCK)).await?;
+            self.batch_ids = first..first + u64::from(ID_BLOCK);
+        }
+        Ok(())
+    }
+
+    async fn begin_flush(&mut self) {
+        if let Err(error) = self.provide_batch_id().await {
+            return self.restart(&error, Vec::new()).await;
+        }
+        let flush = self.appender.take_flush();
+        let (waiting, closers) = (std::mem::take(&mut self.waiting), std::mem::take(&mut self.closers));
+        self.last_flush = Some(Instant::now());
+        self.is_flush_wanted = false;
+        if flush.is_empty() {
+            let token = self.flusher.metadata.manifest().token();
+            closers.into_iter().for_each(|closer| drop(closer.send(Ok(token))));
+            return;
+        }
+        let batch = BatchId(self.batch_ids.next().expect("a block of ids was just made sure of"));
+        let (flusher, epoch) = (self.flusher.clone(), self.held.epoch());
+        let (turn, progress) = Turn::after(self.newest.take());
+        self.newest = Some(progress.clone());
+        let counters = self.counters.clone();
+        let task = self.runtime.spawn(WorkContext::current().step().scope(async move {
+            let begun = Instant::now();
+            let flushed = flusher.flush(flush, epoch, batch, turn).await;
+            counters.flushed(begun.elapsed(), flushed.is_ok());
+            flushed
+        }));
+        self.on_its_way.push_back(OnItsWay { batch, task, progress, waiting, closers });
+    }
+
+    async fn settle(&mut self, outcome: Result<Flushed, IngestError>) {
+        let OnItsWay { batch, waiting, closers, .. } = self.on_its_way.pop_front().expect("a flush that has ended was on its way");
+        match outcome {
+            Ok(flushed) => {
+                self.acknowledge(waiting, closers, &flushed);
+                for job in std::mem::take(&mut self.parked) {
+                    self.append(job).await;
+                }
+            }
+            Err(error) => {
+                self.closers.extend(closers);
+                if error.is_in_doubt() {
+                    return self.restart(&error, vec![Doubted { batch, waiting }]).await;
+                }
+                self.waiting.extend(waiting);
+                self.restart(&error, Vec::new()).await;
+            }
+        }
+    }
+
+    fn acknowledge(&mut self, waiting: Vec<Waiting>, closers: Vec<oneshot::Sender<Result<CommitToken, IngestError>>>, flushed: &Flushed) {
+        for Waiting { counts, key, reply, .. } in waiting {
+            if let Some(key) = &key {
+                self.keys.remove(key);
+            }
+            let _ = reply.send(Ok(written(&counts, key.as_ref(), flushed)));
+        }
+        closers.into_iter().for_each(|closer| drop(closer.send(Ok(flushed.token))));
+    }
+}
+
+fn written(counts: &[(NamespaceId, u64)], key: Option<&ClientKey>, flushed: &Flushed) -> Written {
+    let mut written = Written::nothing(flushed.token);
+    for (namespace, count) in counts {
+        if flushed.dropped.contains(namespace) {
+            written.dropped.push(*namespace);
+            continue;
+        }
+        let is_duplicate = key.is_some_and(|key| flushed.duplicates.iter().any(|(other, duplicate)| other == namespace && duplicate == key));
+        if is_duplicate {
+            written.duplicates += count;
+        } else {
+            written.accepted += count;
+            written.namespaces.push(*namespace);
+        }
+    }
+    written
+}
+
+/// Ids that an unknown outcome loses are never used: asking again is safe.
+async fn retried<T, F, Fut>(patience: &Patience, group: &GroupHealth, mut ask: F) -> Result<T, ClientError>
+where
+    F: FnMut() -> Fut,
+    Fut: Future<Output = Result<T, ClientError>>,
+{
+    const TRIES: u32 = 5;
+    for _ in 1..TRIES {
+        let outcome = ask().await;
+        group.learn(&outcome);
+        match outcome {
+            Err(error) if error.kind().is_retryable() && !error.is_final() => tokio::time::sleep(patience.retry()).await,
+            outcome => return outcome,
+        }
+    }
+    let outcome = ask().await;
+    // New requests are refused until a success is known, and then nobody else would ask.
+    group.learn(&outcome);
+    outcome
+}
+
+/// The end of the flush whose commit comes first.
+async fn finished(on_its_way: &mut VecDeque<OnItsWay>) -> Result<Flushed, IngestError> {
+    match on_its_way.front_mut() {
+        Some(on_its_way) => (&mut on_its_way.task).await.map_err(|error| IngestError::Task(error.into()))?,
+        None => std::future::pending().await,
+    }
+}

@@ -1,0 +1,96 @@
+//! The build role: what turns batches into packs, segments and indexes, keeps them few, and deletes what nobody can read any more.
+//!
+//! What is deliberately not here: how each of the jobs does that (`seal`, `merge`, `index`, `expire`, `gc`).
+
+use crate::expire::{ExpireConfig, Expirer};
+use crate::gc::{GarbageCollector, GcConfig};
+use crate::job::JobLife;
+use crate::merge::{MergeConfig, Merger, Rebuilder};
+use crate::metrics::JobMetrics;
+use crate::seal::{SealConfig, SealError, Sealer};
+use crate::vector_index::{IndexConfig, IndexError, VectorIndexer};
+use siltstone_core::ErrorKind;
+use siltstone_metadata_client::ClientError;
+use siltstone_runtime::Runtime;
+use siltstone_runtime::assignment::Assignment;
+use siltstone_runtime::roles::Role;
+use siltstone_runtime::usage::{Usage, WorkKind};
+use std::sync::Arc;
+use tokio::task::JoinSet;
+
+/// Settings of the build role's jobs.
+#[derive(Clone, Copy, Debug)]
+pub struct BuildConfig {
+    pub seal: SealConfig,
+    pub merge: MergeConfig,
+    pub index: IndexConfig,
+    pub expire: ExpireConfig,
+    pub gc: GcConfig,
+}
+
+/// A job of the build role failed.
+#[derive(Debug, thiserror::Error)]
+pub enum BuildError {
+    /// Sealing, merging or expiry failed.
+    #[error(transparent)]
+    Seal(#[from] SealError),
+    /// Building a vector index failed.
+    #[error(transparent)]
+    Index(#[from] IndexError),
+}
+
+impl BuildError {
+    /// How the caller should handle the error.
+    #[must_use]
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Seal(error) => error.kind(),
+            Self::Index(error) => error.kind(),
+        }
+    }
+}
+
+/// The jobs of the build role.
+pub struct Build {
+    sealer: Arc<Sealer>,
+    merger: Arc<Merger>,
+    rebuilder: Arc<Rebuilder>,
+    expirer: Arc<Expirer>,
+    vector_indexer: Arc<VectorIndexer>,
+    pub collector: Arc<GarbageCollector>,
+}
+
+impl Build {
+    /// Registers a new life of each job, and starts them.
+    pub async fn start(config: BuildConfig, runtime: &Runtime, metrics: &JobMetrics, tasks: &mut JoinSet<()>) -> Result<Self, ClientError> {
+        let job = |name| JobLife::begin(runtime, metrics, Role::Build, name);
+        let (seal_job, merge_job, gc_job) = (job("seal").await?, job("merge").await?, job("gc").await?);
+        let (index_job, expire_job) = (job("index").await?, job("expire").await?);
+        let Runtime { readers, store, problems, clock, usage, .. } = runtime;
+        let sealer = Arc::new(Sealer::new(config.seal, seal_job, store.clone(), readers.packs.clone(), readers.live.clone()));
+        let (packs, segments) = (readers.packs.clone(), readers.segments.clone());
+        let rebuilder = Arc::new(Rebuilder::new(config.merge.rebuild_chunks_max, merge_job.clone(), store.clone(), packs, segments));
+        let merger = Arc::new(Merger::new(config.merge, merge_job, store.clone(), readers.packs.clone(), readers.segments.clone()));
+        let expirer = Arc::new(Expirer::new(config.expire, expire_job, store.clone(), readers, merger.clone(), clock.clone()));
+        let (packs, indexes) = (readers.packs.clone(), readers.indexes.clone());
+        let vector_indexer = Arc::new(VectorIndexer::new(config.index, index_job, store.clone(), packs, indexes));
+        let collector = Arc::new(GarbageCollector::new(config.gc, gc_job, store.clone(), clock.clone()));
+        tasks.spawn(usage.background(WorkKind::Seal).scope(sealer.clone().run(problems.clone())));
+        tasks.spawn(usage.background(WorkKind::Merge).scope(merger.clone().run(problems.clone())));
+        tasks.spawn(usage.background(WorkKind::Merge).scope(rebuilder.clone().run(problems.clone())));
+        tasks.spawn(usage.background(WorkKind::Expire).scope(expirer.clone().run(problems.clone())));
+        tasks.spawn(usage.background(WorkKind::Index).scope(vector_indexer.clone().run(problems.clone())));
+        tasks.spawn(usage.background(WorkKind::Gc).scope(collector.clone().run(problems.clone())));
+        Ok(Self { sealer, merger, rebuilder, expirer, vector_indexer, collector })
+    }
+
+    /// Seals all that some namespaces have, removes what is too old of it, builds old segments anew, merges and indexes the rest.
+    pub async fn settle(&self, assignment: &Assignment, usage: &Usage) -> Result<(), BuildError> {
+        usage.background(WorkKind::Seal).scope(self.sealer.seal_all(assignment)).await?;
+        usage.background(WorkKind::Expire).scope(self.expirer.expire_all(assignment)).await?;
+        usage.background(WorkKind::Merge).scope(self.rebuilder.rebuild_all(assignment)).await?;
+        usage.background(WorkKind::Merge).scope(self.merger.merge_all(assignment)).await?;
+        usage.background(WorkKind::Index).scope(self.vector_indexer.index_all(assignment)).await?;
+        Ok(())
+    }
+}

@@ -1,0 +1,58 @@
+//! How far a model's vectors are in the whole cluster. Only the member that embeds a namespace knows which of its patterns wait.
+
+use super::EmbedJob;
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+use siltstone_core::{ModelId, NamespaceId};
+use siltstone_runtime::assignment::by_owner;
+use siltstone_runtime::cluster::{self, Cluster, Member, Method, PeerError};
+use siltstone_runtime::peer_handler::serve_with;
+use siltstone_runtime::roles::Role;
+use std::sync::Arc;
+
+/// How far a model's vectors are.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct EmbedProgress {
+    /// Patterns that are known to have no vector.
+    pub patterns_waiting: u64,
+    /// None is, and every one of the namespaces was looked at.
+    pub is_complete: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+struct ProgressRequest {
+    model: ModelId,
+    namespaces: Vec<NamespaceId>,
+}
+
+impl EmbedProgress {
+    /// Tells other members how far a job is.
+    pub fn serve(cluster: &Cluster, job: &Arc<EmbedJob>) {
+        serve_with(cluster, Method::EmbedProgress, job, |job, request| async move {
+            let ProgressRequest { model, namespaces } = cluster::decode(&request)?;
+            cluster::encode(&job.progress(&model, &namespaces))
+        });
+    }
+
+    /// Asks whoever embeds these namespaces. It is not complete while one of them does not answer.
+    pub async fn gather(cluster: &Cluster, local: Option<&EmbedJob>, model: &ModelId, namespaces: &[NamespaceId]) -> Self {
+        let here = |namespaces: &[NamespaceId]| local.map_or_else(Self::default, |job| job.progress(model, namespaces));
+        let owners = by_owner(cluster, Role::Embed, namespaces);
+        if owners.is_empty() {
+            return here(namespaces);
+        }
+        let parts = join_all(owners.into_iter().map(|(owner, namespaces)| async move {
+            match cluster.is_me(&owner) {
+                true => here(&namespaces),
+                false => ask(cluster, &owner, &ProgressRequest { model: model.clone(), namespaces }).await.unwrap_or_default(),
+            }
+        }));
+        let parts = parts.await;
+        let patterns_waiting = parts.iter().map(|part| part.patterns_waiting).fold(0, u64::saturating_add);
+        Self { patterns_waiting, is_complete: parts.iter().all(|part| part.is_complete) }
+    }
+}
+
+async fn ask(cluster: &Cluster, owner: &Member, request: &ProgressRequest) -> Result<EmbedProgress, PeerError> {
+    cluster::decode(&cluster.call(owner, Method::EmbedProgress, cluster::encode(request)?).await?)
+}

@@ -1,0 +1,82 @@
+//! Packs and segments of which only a part is too old become two, as merges of one: the same chunks in other places.
+
+use super::{Cutoff, ExpireConfig};
+use crate::commit::Committer;
+use crate::merge::{PlacedChunk, chunks_of, write_pack, write_segment};
+use crate::seal::SealError;
+use siltstone_core::{NamespaceId, PackId};
+use siltstone_format::command::MergePart;
+use siltstone_format::container::SectionKind;
+use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, SegmentRecord};
+use siltstone_runtime::read::{Packs, Segments};
+use std::sync::Arc;
+
+/// Splits what lies on both sides of a cutoff.
+pub(super) struct Splitter {
+    pub(super) config: ExpireConfig,
+    pub(super) committer: Committer,
+    pub(super) packs: Arc<Packs>,
+    pub(super) segments: Arc<Segments>,
+}
+
+impl Splitter {
+    /// Whether it is done; else what was to be split is gone.
+    pub(super) async fn split_pack(
+        &self,
+        manifest: &Manifest,
+        namespace: &NamespaceManifest,
+        pack: &Arc<PackRecord>,
+        cutoff: &Cutoff,
+    ) -> Result<bool, SealError> {
+        let mut object = self.committer.begin(2).await?;
+        let mut part = part_of(namespace.id);
+        part.packs_in.push(pack.id);
+        for chunks in sides(pack.chunks.iter().map(|chunk| (chunk, pack.clone())), cutoff) {
+            let ids = (object.id(), PackId(object.next_id()));
+            let (bytes, mut record) = write_pack(&self.packs, manifest, namespace.id, chunks, ids).await?;
+            record.place(object.add(SectionKind::Pack, &bytes));
+            part.packs_out.push(record.0);
+        }
+        let is_done = self.committer.commit(manifest, object, vec![part]).await?;
+        if is_done {
+            self.packs.forget(&[pack.id]);
+        }
+        Ok(is_done)
+    }
+
+    /// As [`split_pack`](Self::split_pack). Its parts are made from rows, in several segments each: they are merged as any others.
+    pub(super) async fn split_segment(
+        &self,
+        manifest: &Manifest,
+        namespace: &NamespaceManifest,
+        segment: &SegmentRecord,
+        cutoff: &Cutoff,
+    ) -> Result<bool, SealError> {
+        let sides = sides(chunks_of(namespace, [segment]).into_iter(), cutoff);
+        let units: Vec<&[PlacedChunk]> = sides.iter().flat_map(|chunks| chunks.chunks(self.config.unit_chunks_max.max(1))).collect();
+        let mut object = self.committer.begin(units.len()).await?;
+        let mut part = part_of(namespace.id);
+        part.segments_in.push(segment.id);
+        for chunks in units {
+            part.segments_out.push(write_segment(&self.packs, manifest, namespace.id, chunks, &mut object).await?);
+        }
+        let is_done = self.committer.commit(manifest, object, vec![part]).await?;
+        if is_done {
+            self.segments.forget(&[segment.id]);
+        }
+        Ok(is_done)
+    }
+}
+
+fn part_of(namespace: NamespaceId) -> MergePart {
+    MergePart { namespace, segments_in: Vec::new(), segments_out: Vec::new(), packs_in: Vec::new(), packs_out: Vec::new() }
+}
+
+/// The chunks that are too old, and the others; each by rising id.
+fn sides(chunks: impl Iterator<Item = PlacedChunk>, cutoff: &Cutoff) -> [Vec<PlacedChunk>; 2] {
+    let (mut old, mut young): (Vec<_>, Vec<_>) = chunks.partition(|(chunk, _)| chunk.timestamp_max_ns < cutoff.before_ns);
+    for side in [&mut old, &mut young] {
+        side.sort_unstable_by_key(|(chunk, _)| chunk.chunk);
+    }
+    [old, young]
+}

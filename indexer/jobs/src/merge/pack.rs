@@ -1,0 +1,41 @@
+//! Chunks of packs as a pack of their own: what merging and removing share.
+
+use crate::seal::{SealError, UnplacedPack};
+use siltstone_core::{NamespaceId, ObjectId, PackId};
+use siltstone_format::manifest::{ByteRange, Manifest, PackChunk, PackChunks, PackRecord};
+use siltstone_format::pack::PackWriter;
+use siltstone_runtime::read::{PackedChunk, Packs, ViewError};
+use siltstone_runtime::usage;
+use std::sync::Arc;
+
+/// A chunk and the pack that it lies in.
+pub(crate) type PlacedChunk = (PackChunk, Arc<PackRecord>);
+
+/// Writes chunks of one namespace, in any order, as one pack.
+pub(crate) async fn write_pack(
+    packs: &Packs,
+    manifest: &Manifest,
+    namespace: NamespaceId,
+    mut chunks: Vec<PlacedChunk>,
+    (object, id): (ObjectId, PackId),
+) -> Result<(Vec<u8>, UnplacedPack), SealError> {
+    chunks.sort_unstable_by_key(|(chunk, _)| chunk.chunk);
+    let mut writer = PackWriter::new(namespace);
+    // Chunk by chunk: decoded, those of a whole pack would be many times its size.
+    for (chunk, pack) in &chunks {
+        let id = chunk.chunk;
+        let rows = packs.chunk_rows_once(manifest, PackedChunk { namespace, pack, chunk: id }).await?;
+        let added = usage::spawn_blocking(move || writer.add_chunk(id, &rows.rows, &rows.offsets).map(|()| writer));
+        writer = added.await.map_err(ViewError::from)??;
+    }
+    let finished = usage::spawn_blocking(move || writer.finish()).await.map_err(ViewError::from)?;
+    let sealed: Vec<PackChunk> = chunks.into_iter().map(|(chunk, _)| chunk).collect();
+    let record = PackRecord {
+        id,
+        object,
+        range: ByteRange::default(),
+        footer: finished.footer,
+        chunks: PackChunks::new(&sealed).map_err(|error| SealError::Record(error.to_string()))?,
+    };
+    Ok((finished.bytes, UnplacedPack(record)))
+}

@@ -1,0 +1,193 @@
+//! Segments of an earlier version of the index are built anew, from packs. Until then a view scans their rows where words are asked for.
+//!
+//! It goes on beside sealing and merging, and rests as long as it works, so that half of a processor core is left even on the smallest machine. What
+//! is deliberately not here: merging, which leaves old segments alone.
+
+use super::segment::{chunks_of, write_segment};
+use crate::commit::Committer;
+use crate::job::JobLife;
+use crate::seal::{DEFAULT_DEFINITION_VERSION, SealError};
+use parking_lot::Mutex as SyncMutex;
+use rustc_hash::FxHashSet;
+use siltstone_core::SegmentId;
+use siltstone_format::command::MergePart;
+use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord};
+use siltstone_runtime::assignment::Assignment;
+use siltstone_runtime::problems::Problems;
+use siltstone_runtime::read::{Packs, Segments};
+use siltstone_runtime::usage;
+use siltstone_store::ObjectStore;
+use std::cmp::Reverse;
+use std::sync::Arc;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+/// Segments of one namespace that are built anew together.
+#[derive(Clone, Debug)]
+pub(super) struct RebuildPlan<'m> {
+    pub(super) namespace: &'m NamespaceManifest,
+    pub(super) segments: Vec<Arc<SegmentRecord>>,
+}
+
+impl<'m> RebuildPlan<'m> {
+    /// A segment of the oldest version, the newest first: most queries ask for what is new. With it go others of its namespace and version, as long
+    /// as all together have no more chunks than that. `None` where every segment is of today's version, or left out.
+    pub(super) fn of(manifest: &'m Manifest, assignment: &Assignment, chunks_max: usize, is_left_out: &dyn Fn(SegmentId) -> bool) -> Option<Self> {
+        let old = manifest.namespaces.values().flat_map(|namespace| old_segments(namespace).map(move |segment| (namespace, segment)));
+        let old = old.filter(|(namespace, segment)| assignment.contains(namespace.id) && !is_left_out(segment.id));
+        let (namespace, first) = old.min_by_key(|(_, segment)| (segment.definition_version, Reverse(segment.id)))?;
+        let mut plan = Self { namespace, segments: vec![first.clone()] };
+        let mut chunks = first.chunks.len();
+        let is_like = |segment: &&Arc<SegmentRecord>| segment.definition_version == first.definition_version && segment.id != first.id;
+        let mut others: Vec<_> = old_segments(namespace).filter(is_like).filter(|segment| !is_left_out(segment.id)).collect();
+        others.sort_unstable_by_key(|segment| Reverse(segment.id));
+        for segment in others {
+            chunks += segment.chunks.len();
+            if chunks > chunks_max {
+                break;
+            }
+            plan.segments.push(segment.clone());
+        }
+        Some(plan)
+    }
+}
+
+fn old_segments(namespace: &NamespaceManifest) -> impl Iterator<Item = &Arc<SegmentRecord>> {
+    namespace.segments.values().filter(|segment| segment.definition_version < DEFAULT_DEFINITION_VERSION)
+}
+
+/// Builds old segments anew.
+pub struct Rebuilder {
+    /// Chunks of one segment. None are built with 0.
+    chunks_max: usize,
+    job: Arc<JobLife>,
+    committer: Committer,
+    packs: Arc<Packs>,
+    segments: Arc<Segments>,
+    /// What can't be read holds up no other. It is tried again after a start.
+    given_up: SyncMutex<FxHashSet<SegmentId>>,
+    round: Mutex<()>,
+}
+
+impl Rebuilder {
+    /// A rebuilder under the life of the job that merges: each replaces only what is still there.
+    #[must_use]
+    pub fn new(chunks_max: usize, job: Arc<JobLife>, store: Arc<dyn ObjectStore>, packs: Arc<Packs>, segments: Arc<Segments>) -> Self {
+        let committer = Committer::new(job.clone(), store);
+        Self { chunks_max, job, committer, packs, segments, given_up: SyncMutex::default(), round: Mutex::new(()) }
+    }
+
+    /// Builds until every segment is of today's version, and again where old ones come, until the group stops.
+    pub async fn run(self: Arc<Self>, problems: Problems) {
+        let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
+        loop {
+            manifests.mark_unchanged();
+            let begun = Instant::now();
+            match self.rebuild_one(self.job.assignment()).await {
+                Ok(true) => {
+                    tokio::time::sleep(begun.elapsed()).await;
+                    continue;
+                }
+                Ok(false) => {}
+                Err(error) => {
+                    problems.note(&format_args!("index anew: {error}"));
+                    tokio::time::sleep(self.job.patience().failure()).await;
+                }
+            }
+            tokio::select! {
+                changed = manifests.changed() => if changed.is_err() { return },
+                () = reassignments.next() => {}
+            }
+        }
+    }
+
+    /// Builds until every segment is of today's version.
+    ///
+    /// # Errors
+    /// [`SealError`]
+    pub(crate) async fn rebuild_all(&self, assignment: &Assignment) -> Result<(), SealError> {
+        while self.rebuild_one(assignment).await? {}
+        Ok(())
+    }
+
+    /// Carries out one plan. Whether there was one.
+    async fn rebuild_one(&self, assignment: &Assignment) -> Result<bool, SealError> {
+        let _round = self.round.lock().await;
+        let manifest = &self.job.metadata().manifest();
+        if self.chunks_max == 0 {
+            return Ok(false);
+        }
+        let Some(plan) = RebuildPlan::of(manifest, assignment, self.chunks_max, &|segment| self.given_up.lock().contains(&segment)) else {
+            return Ok(false);
+        };
+        let outcome = usage::charge(&plan.namespace.name, self.rebuild(manifest, &plan)).await;
+        if outcome.as_ref().is_err_and(|error| !error.kind().is_retryable()) {
+            self.given_up.lock().extend(plan.segments.iter().map(|segment| segment.id));
+        }
+        outcome.map(|()| true)
+    }
+
+    async fn rebuild(&self, manifest: &Manifest, plan: &RebuildPlan<'_>) -> Result<(), SealError> {
+        let RebuildPlan { namespace, segments } = plan;
+        let chunks = chunks_of(namespace, segments.iter().map(Arc::as_ref));
+        let units: Vec<_> = chunks.chunks(self.chunks_max).collect();
+        let mut object = self.committer.begin(units.len()).await?;
+        let segments_in: Vec<SegmentId> = segments.iter().map(|segment| segment.id).collect();
+        let (segments_out, packs_in, packs_out) = (Vec::with_capacity(units.len()), Vec::new(), Vec::new());
+        let mut part = MergePart { namespace: namespace.id, segments_in: segments_in.clone(), segments_out, packs_in, packs_out };
+        for chunks in units {
+            part.segments_out.push(write_segment(&self.packs, manifest, namespace.id, chunks, &mut object).await?);
+        }
+        if self.committer.commit(manifest, object, vec![part]).await? {
+            self.segments.forget(&segments_in);
+            let left = old_segments(namespace).count() - segments.len();
+            tracing::info!(namespace = &*namespace.name, segments = segments.len(), left, "segments of an earlier version were built anew");
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_core::{ChunkId, NamespaceId, ObjectId};
+    use siltstone_format::manifest::{ByteRange, CheckedRange, ChunkList};
+
+    /// Segments of one namespace by rising id: the version and the number of chunks of each.
+    fn manifest(segments: &[(u32, u64)]) -> Manifest {
+        let mut namespace = NamespaceManifest::new(NamespaceId(1), "shop".into(), 0);
+        for (number, (definition_version, chunks)) in (0_u64..).zip(segments) {
+            let ids: Vec<ChunkId> = (0..*chunks).map(|chunk| ChunkId(number * 1_000 + chunk)).collect();
+            let record = SegmentRecord {
+                id: SegmentId(number),
+                object: ObjectId(8),
+                range: ByteRange::default(),
+                footer: CheckedRange::default(),
+                definition_version: *definition_version,
+                rows: 9 * chunks,
+                chunks: ChunkList::new(&ids).unwrap(),
+            };
+            namespace.segments.insert_mut(record.id, record.into());
+        }
+        let mut manifest = Manifest::default();
+        manifest.namespaces.insert_mut(namespace.id, namespace.into());
+        manifest
+    }
+
+    fn planned(segments: &[(u32, u64)], chunks_max: usize, left_out: &[u64]) -> Vec<u64> {
+        let manifest = manifest(segments);
+        let all = Assignment::Listed(manifest.namespaces.keys().copied().collect());
+        let plan = RebuildPlan::of(&manifest, &all, chunks_max, &|segment| left_out.contains(&segment.0));
+        plan.map_or_else(Vec::new, |plan| plan.segments.iter().map(|segment| segment.id.0).collect())
+    }
+
+    #[test]
+    fn the_newest_of_the_oldest_version_go_first_some_at_a_time() {
+        const NOW: u32 = DEFAULT_DEFINITION_VERSION;
+        assert_eq!(planned(&[(1, 2), (1, 2), (NOW, 2), (1, 2)], 4, &[]), [3, 1]);
+        assert_eq!(planned(&[(1, 2), (0, 2), (1, 2)], 100, &[]), [1], "versions do not mix");
+        assert_eq!(planned(&[(1, 50)], 4, &[]), [0], "a large one goes alone");
+        assert_eq!(planned(&[(1, 2), (1, 2)], 100, &[1]), [0], "what can't be read holds up no other");
+        assert_eq!(planned(&[(NOW, 2)], 4, &[]), [0; 0]);
+    }
+}

@@ -1,0 +1,196 @@
+//! Closed chunks become packs and segments: read, encode, put, commit as one compare-and-swap, and the batches are no longer needed.
+//!
+//! What is deliberately not here: which chunks are closed (the writer and the metadata group say that), merging.
+
+mod build;
+mod plan;
+
+pub use plan::{SealConfig, SealPlan, SealUnit};
+
+use crate::commit::{CommitError, Committer, NewObject};
+use crate::job::JobLife;
+use build::{Built, build_unit};
+pub(crate) use build::{DEFAULT_DEFINITION_VERSION, UnplacedPack};
+use futures::stream::{self, StreamExt, TryStreamExt};
+use siltstone_core::{ErrorKind, ObjectId, PackId, SegmentId};
+use siltstone_format::command::{ChunkEnd, SealPart};
+use siltstone_format::container::SectionKind;
+use siltstone_format::manifest::{Manifest, SliceRef};
+use siltstone_runtime::assignment::Assignment;
+use siltstone_runtime::problems::Problems;
+use siltstone_runtime::read::{LiveRows, Packs, ViewError};
+use siltstone_runtime::usage;
+use siltstone_segment::SegmentError;
+use siltstone_store::ObjectStore;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+/// Slices that are read at once. A member that takes over a namespace may have none of them in memory, and a slow chunk has hundreds.
+const SLICES_AT_ONCE: usize = 16;
+
+/// Why a round of sealing did nothing.
+#[derive(Debug, thiserror::Error)]
+pub enum SealError {
+    /// Rows can't be read.
+    #[error("seal: {0}")]
+    View(#[from] ViewError),
+    /// A segment can't be built.
+    #[error("seal: {0}")]
+    Segment(#[from] SegmentError),
+    /// Rows don't fit together: a bug.
+    #[error("seal: join the slices of a chunk: {0}")]
+    Rows(#[from] siltstone_format::RowsError),
+    /// A pack can't be built: a bug.
+    #[error("seal: {0}")]
+    Pack(#[from] siltstone_format::pack::PackError),
+    /// The records of what was built contradict themselves: a bug.
+    #[error("seal: {0}")]
+    Record(String),
+    /// The object is not committed.
+    #[error("seal: {0}")]
+    Commit(#[from] CommitError),
+}
+
+impl SealError {
+    /// What the caller should do about it.
+    #[must_use]
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::View(error) => error.kind(),
+            Self::Segment(error) => error.kind(),
+            Self::Rows(_) | Self::Pack(_) | Self::Record(_) => ErrorKind::Internal,
+            Self::Commit(error) => error.kind(),
+        }
+    }
+}
+
+/// Seals what is closed.
+pub struct Sealer {
+    config: SealConfig,
+    job: Arc<JobLife>,
+    committer: Committer,
+    packs: Arc<Packs>,
+    live: Arc<LiveRows>,
+    threads: usize,
+    round: Mutex<()>,
+}
+
+impl Sealer {
+    /// A sealer.
+    #[must_use]
+    pub fn new(config: SealConfig, job: Arc<JobLife>, store: Arc<dyn ObjectStore>, packs: Arc<Packs>, live: Arc<LiveRows>) -> Self {
+        let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+        let committer = Committer::new(job.clone(), store);
+        Self { config, job, committer, packs, live, threads, round: Mutex::new(()) }
+    }
+
+    /// Seals as chunks are closed, until the group stops.
+    pub async fn run(self: Arc<Self>, problems: Problems) {
+        let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
+        let mut waiting_since: Option<Instant> = None;
+        loop {
+            let manifest = manifests.borrow_and_update().clone();
+            let plan = SealPlan::of(&manifest, &self.config, &|namespace| self.job.assignment().contains(namespace));
+            waiting_since = (!plan.is_empty()).then(|| waiting_since.unwrap_or_else(Instant::now));
+            let due = waiting_since.map(|since| since + Duration::from_millis(self.config.wait_ms_max));
+            if plan.is_full || plan.body_bytes >= self.config.body_bytes_min || due.is_some_and(|due| due <= Instant::now()) {
+                waiting_since = None;
+                if let Err(error) = self.seal_round(self.job.assignment()).await {
+                    problems.note(&error);
+                    tokio::time::sleep(self.job.patience().failure()).await;
+                }
+                continue;
+            }
+            tokio::select! {
+                changed = manifests.changed() => if changed.is_err() { return },
+                () = reassignments.next() => {}
+                () = until(due) => {}
+            }
+        }
+    }
+
+    /// Seals everything that is closed now.
+    ///
+    /// # Errors
+    /// [`SealError`]
+    pub(crate) async fn seal_all(&self, assignment: &Assignment) -> Result<(), SealError> {
+        while self.seal_round(assignment).await? {}
+        Ok(())
+    }
+
+    /// One object's worth of what is closed now. Whether there was any. One round at a time: two would build the same chunks, and one in vain.
+    async fn seal_round(&self, assignment: &Assignment) -> Result<bool, SealError> {
+        let _round = self.round.lock().await;
+        let manifest = self.job.metadata().manifest();
+        let plan = SealPlan::of(&manifest, &self.config, &|namespace| assignment.contains(namespace));
+        if plan.is_empty() {
+            return Ok(false);
+        }
+        let bytes_of = |unit: &SealUnit| (unit.namespace, unit.chunks.iter().map(|(_, chunk)| chunk.body_bytes).sum());
+        usage::shared_step(&manifest, plan.units.iter().map(bytes_of)).scope(self.seal(&manifest, plan)).await?;
+        Ok(true)
+    }
+
+    /// Seals what a plan says: one object, one commit. A commit that loses its compare-and-swap is no error: somebody else was first.
+    async fn seal(&self, manifest: &Manifest, plan: SealPlan) -> Result<(), SealError> {
+        let mut object = self.committer.begin(2 * plan.units.len()).await?;
+        let id = object.id();
+        let units: Vec<_> = plan.units.iter().map(|unit| (unit, PackId(object.next_id()), SegmentId(object.next_id()))).collect();
+        let build = |(unit, pack, segment)| async move { self.build(manifest, unit, id, pack, segment).await };
+        let builds: Vec<_> = units.into_iter().map(build).collect();
+        let built: Vec<Built> = stream::iter(builds).buffered(self.threads).try_collect().await?;
+        let parts = place(&mut object, &plan, built);
+        if self.committer.commit(manifest, object, parts).await? {
+            self.forget_live(&plan);
+        }
+        Ok(())
+    }
+
+    async fn build(&self, manifest: &Manifest, unit: &SealUnit, object: ObjectId, pack: PackId, segment: SegmentId) -> Result<Built, SealError> {
+        let mut chunks = Vec::with_capacity(unit.chunks.len());
+        for (id, record) in &unit.chunks {
+            let read = |slice: SliceRef| async move {
+                self.packs.slice_rows(manifest, unit.namespace, &self.live, &slice).await.map(|rows| (slice.first_offset, rows))
+            };
+            let reads: Vec<_> = record.slices.iter().copied().map(read).collect();
+            let slices: Vec<_> = stream::iter(reads).buffered(SLICES_AT_ONCE).try_collect().await?;
+            chunks.push((*id, record.clone(), slices));
+        }
+        let namespace = unit.namespace;
+        usage::spawn_blocking(move || build_unit(namespace, chunks, object, pack, segment)).await.map_err(ViewError::from)?
+    }
+
+    fn forget_live(&self, plan: &SealPlan) {
+        for slice in plan.units.iter().flat_map(|unit| &unit.chunks).flat_map(|(_, record)| record.slices.iter()) {
+            self.live.remove(slice.batch, slice.range.offset);
+        }
+    }
+}
+
+/// Puts what was built into the object, and says what that changes in each namespace.
+fn place(object: &mut NewObject, plan: &SealPlan, built: Vec<Built>) -> Vec<SealPart> {
+    let mut parts: BTreeMap<_, SealPart> = BTreeMap::new();
+    let part_of = |namespace| SealPart { namespace, inputs: Vec::new(), packs: Vec::new(), segments: Vec::new() };
+    for (unit, mut built) in plan.units.iter().zip(built) {
+        let part = parts.entry(unit.namespace).or_insert_with(|| part_of(unit.namespace));
+        part.inputs.extend(unit.chunks.iter().map(|(chunk, record)| ChunkEnd { chunk: *chunk, end_offset: record.next_offset }));
+        let at = object.add(SectionKind::Pack, &built.pack_bytes);
+        built.pack.place(at);
+        part.packs.push(built.pack.0);
+        let at = object.add(SectionKind::Segment, &built.segment_bytes);
+        built.segment.range = at.range();
+        built.segment.footer = at;
+        part.segments.push(built.segment);
+    }
+    parts.into_values().collect()
+}
+
+async fn until(at: Option<Instant>) {
+    match at {
+        Some(at) => tokio::time::sleep_until(at).await,
+        None => std::future::pending().await,
+    }
+}

@@ -1,0 +1,23 @@
+//! Services that every indexer role uses: cluster membership, object store access, cached readers and usage accounting.
+//!
+//! The roles (`siltstone-ingest`, `siltstone-jobs`, `siltstone-search`) depend on this crate and not on each other.
+
+pub mod assignment;
+pub mod cluster;
+pub mod costs;
+pub mod keys;
+pub mod metrics;
+pub mod models;
+pub mod patience;
+pub mod peer_handler;
+pub mod problems;
+pub mod read;
+pub mod repeats;
+pub mod rivals;
+pub mod roles;
+mod runtime;
+pub mod storage;
+pub mod task;
+pub mod usage;
+
+pub use runtime::Runtime;

@@ -1,0 +1,22 @@
+//! What roles need to answer calls of other members.
+
+use crate::cluster::{Cluster, Method, PeerError};
+use bytes::Bytes;
+use siltstone_core::ErrorKind;
+use std::fmt::Display;
+
+/// Answers a method by an async function that gets a clone of `state` with each request.
+pub fn serve_with<T, F, R>(cluster: &Cluster, method: Method, state: &T, handler: F)
+where
+    T: Clone + Send + Sync + 'static,
+    F: Fn(T, Bytes) -> R + Send + Sync + 'static,
+    R: Future<Output = Result<Bytes, PeerError>> + Send + 'static,
+{
+    let state = state.clone();
+    cluster.serve(method, move |request| Box::pin(handler(state.clone(), request)));
+}
+
+/// An error as the calling member hears it.
+pub fn refused(kind: ErrorKind, error: &dyn Display) -> PeerError {
+    PeerError::Refused { kind, message: error.to_string() }
+}

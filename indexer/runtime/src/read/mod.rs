@@ -1,0 +1,44 @@
+//! Cached readers for stored data: packs, segments, vector sets, vector indexes and live rows. Queries and background jobs share them.
+
+mod damage;
+mod error;
+mod live;
+mod packs;
+mod pattern_vectors;
+mod read_ahead;
+mod segments;
+mod vector_indexes;
+
+pub use damage::DamagedIndexes;
+pub use error::ViewError;
+pub use live::LiveRows;
+pub use packs::{ChunkVectors, PackedChunk, Packs};
+pub use pattern_vectors::{VectorSet, VectorSets};
+pub use segments::Segments;
+pub use vector_indexes::{OpenedIndex, VectorIndexes};
+
+use std::sync::Arc;
+
+/// One reader per kind of stored data. Clones share the caches.
+#[derive(Clone)]
+pub struct Readers {
+    pub live: Arc<LiveRows>,
+    pub packs: Arc<Packs>,
+    pub segments: Arc<Segments>,
+    pub vector_sets: Arc<VectorSets>,
+    pub indexes: Arc<VectorIndexes>,
+}
+
+/// The current and maximum memory use of a cache.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Held {
+    pub bytes: u64,
+    pub bytes_max: u64,
+}
+
+impl Held {
+    #[must_use]
+    pub const fn of(bytes: u64, bytes_max: u64) -> Self {
+        Self { bytes, bytes_max }
+    }
+}

@@ -1,0 +1,351 @@
+//! Chunks of packs and slices of batches, read by range and kept decoded for a while.
+//!
+//! What is deliberately not here: where a chunk lies (the manifest), and blocking (`chunks`).
+
+use super::read_ahead::ReadAhead;
+use super::{Held, LiveRows, ViewError};
+use crate::keys;
+use crate::storage::DiskCache;
+use quick_cache::{Weighter, sync::Cache};
+use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId, PackId};
+use siltstone_format::batch::decode_slice;
+use siltstone_format::manifest::{ByteRange, CheckedRange, Manifest, NamespaceManifest, PackRecord, SliceRef};
+use siltstone_format::pack::{ChunkEntry, Column, PackPatterns, PackReader};
+use siltstone_format::{DecodeError, Rows, VectorColumn};
+use siltstone_segment::{ChunkField, ChunkRows, FieldColumn};
+use siltstone_store::{ObjectKey, ObjectStore};
+use std::ops::Range;
+use std::sync::Arc;
+
+/// A pack whose footer was read, with the patterns that its chunks share.
+struct OpenedPack {
+    key: ObjectKey,
+    reader: PackReader,
+    patterns: PackPatterns,
+    bytes: u64,
+}
+
+#[derive(Clone)]
+struct Weights;
+
+impl Weighter<PackId, Arc<OpenedPack>> for Weights {
+    fn weight(&self, _: &PackId, opened: &Arc<OpenedPack>) -> u64 {
+        opened.bytes
+    }
+}
+
+/// A chunk of a pack, and the namespace that the manifest names them for.
+#[derive(Clone, Copy)]
+pub struct PackedChunk<'a> {
+    pub namespace: NamespaceId,
+    pub pack: &'a PackRecord,
+    pub chunk: ChunkId,
+}
+
+/// A chunk's place: repacking moves chunks, and both places are right. With the namespace, so that what is kept was checked for it (NS-1).
+type ChunkPlace = (NamespaceId, PackId, ChunkId);
+
+impl PackedChunk<'_> {
+    const fn place(&self) -> ChunkPlace {
+        (self.namespace, self.pack.id, self.chunk)
+    }
+}
+
+impl Weighter<ChunkPlace, ChunkRows> for Weights {
+    fn weight(&self, _: &ChunkPlace, chunk: &ChunkRows) -> u64 {
+        chunk.rows.memory_bytes() as u64 + 2 * chunk.offsets.len() as u64 + 64
+    }
+}
+
+impl Weighter<ChunkPlace, Arc<[i64]>> for Weights {
+    fn weight(&self, _: &ChunkPlace, times: &Arc<[i64]>) -> u64 {
+        8 * times.len() as u64 + 64
+    }
+}
+
+/// A field of the body, by name, in a chunk.
+type FieldPlace = (ChunkPlace, Arc<str>);
+
+impl Weighter<FieldPlace, Arc<FieldColumn>> for Weights {
+    fn weight(&self, _: &FieldPlace, column: &Arc<FieldColumn>) -> u64 {
+        column.memory_bytes() as u64 + 64
+    }
+}
+
+/// The vectors of a chunk, by field; rows are those of the pack, which [`Packs::chunk_offsets`] gives the offsets of.
+pub type ChunkVectors = Arc<[VectorColumn]>;
+
+impl Weighter<ChunkPlace, ChunkVectors> for Weights {
+    fn weight(&self, _: &ChunkPlace, vectors: &ChunkVectors) -> u64 {
+        64 + vectors.iter().map(|column| 64 + 4 * (column.rows.len() + column.values.len()) as u64).sum::<u64>()
+    }
+}
+
+/// Reads packs and batches.
+pub struct Packs {
+    store: Arc<dyn ObjectStore>,
+    disk_cache: Option<DiskCache>,
+    read_ahead: ReadAhead,
+    packs: Cache<PackId, Arc<OpenedPack>, Weights>,
+    rows: Cache<ChunkPlace, ChunkRows, Weights>,
+    times: Cache<ChunkPlace, Arc<[i64]>, Weights>,
+    fields: Cache<FieldPlace, Arc<FieldColumn>, Weights>,
+    vectors: Cache<ChunkPlace, ChunkVectors, Weights>,
+}
+
+/// Chunks that the caches' tables are made for: some 0.5 MB a decoded chunk.
+const CHUNKS_EXPECTED: usize = 2_048;
+
+/// Footers and shared patterns that are kept, as a part of the memory for chunks.
+const PACK_SHARE: u64 = 4;
+
+/// Timestamps that are kept: 16 KB a chunk, so many chunks in a small part of the memory.
+const TIMES_SHARE: u64 = 4;
+
+/// Fields of bodies that are kept: some 20 KB a field and chunk.
+const FIELDS_SHARE: u64 = 4;
+
+impl Packs {
+    pub fn new(store: Arc<dyn ObjectStore>, disk_cache: Option<DiskCache>, bytes_max: u64) -> Self {
+        Self {
+            store,
+            disk_cache,
+            read_ahead: ReadAhead::new(),
+            packs: Cache::with_weighter(CHUNKS_EXPECTED, bytes_max / PACK_SHARE, Weights),
+            rows: Cache::with_weighter(CHUNKS_EXPECTED, bytes_max, Weights),
+            vectors: Cache::with_weighter(CHUNKS_EXPECTED, bytes_max, Weights),
+            times: Cache::with_weighter(CHUNKS_EXPECTED * 8, bytes_max / TIMES_SHARE, Weights),
+            fields: Cache::with_weighter(CHUNKS_EXPECTED * 8, bytes_max / FIELDS_SHARE, Weights),
+        }
+    }
+
+    /// What is kept now, of all kinds together.
+    pub fn held(&self) -> Held {
+        let Self { packs, rows, times, fields, vectors, .. } = self;
+        let bytes = packs.weight() + rows.weight() + times.weight() + fields.weight() + vectors.weight();
+        Held::of(bytes, packs.capacity() + rows.capacity() + times.capacity() + fields.capacity() + vectors.capacity())
+    }
+
+    pub const fn disk_cache(&self) -> Option<&DiskCache> {
+        self.disk_cache.as_ref()
+    }
+
+    /// Begins to read a namespace's newest packs into the disk cache.
+    pub fn read_ahead(&self, manifest: &Manifest, namespace: &NamespaceManifest) {
+        if let Some(cache) = &self.disk_cache {
+            self.read_ahead.begin(cache, manifest, namespace);
+        }
+    }
+
+    /// Whether [`prefetch`](Self::prefetch) could be of use.
+    pub fn is_worth_prefetching(&self, at: PackedChunk<'_>) -> bool {
+        self.disk_cache.is_some() && !self.rows.contains_key(&at.place())
+    }
+
+    /// Begins to read a chunk into the disk cache. It is not decoded: the chunks of a long answer would push each other out of memory.
+    pub async fn prefetch(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<(), ViewError> {
+        let Some(cache) = &self.disk_cache else { return Ok(()) };
+        let opened = self.open(manifest, at).await?;
+        let (pack, chunk) = (at.pack.range, entry_of(&opened, at.chunk)?.range_without_vectors());
+        cache.prefetch(&opened.key, &(pack.offset..pack.end()), &(chunk.offset..chunk.end()));
+        Ok(())
+    }
+
+    /// Drops an object from the disk cache if an error tells of damage in it.
+    pub fn forget_damaged(&self, error: &ViewError) {
+        if let Some(cache) = &self.disk_cache
+            && let ViewError::Corrupt { key, .. } | ViewError::Segment { key, .. } | ViewError::VectorSet { key, .. } = error
+        {
+            cache.forget(key);
+        }
+    }
+
+    /// All rows of a chunk of a pack; of their vectors the fields alone.
+    pub async fn chunk_rows(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ViewError> {
+        self.rows.get_or_insert_async(&at.place(), self.read_chunk_rows(manifest, at, false)).await
+    }
+
+    /// As [`chunk_rows`](Self::chunk_rows) with vectors, for one use: what queries keep is used, and nothing pushes it out.
+    pub async fn chunk_rows_once(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ViewError> {
+        match self.rows.get(&at.place()) {
+            Some(rows) if rows.rows.vectors.is_empty() => Ok(rows),
+            _ => self.read_chunk_rows(manifest, at, true).await,
+        }
+    }
+
+    /// As [`chunk_rows`](Self::chunk_rows), for one use.
+    pub async fn chunk_texts_once(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ViewError> {
+        match self.rows.get(&at.place()) {
+            Some(rows) => Ok(rows),
+            None => self.read_chunk_rows(manifest, at, false).await,
+        }
+    }
+
+    async fn read_chunk_rows(&self, manifest: &Manifest, at: PackedChunk<'_>, with_vectors: bool) -> Result<ChunkRows, ViewError> {
+        let opened = self.open(manifest, at).await?;
+        let entry = entry_of(&opened, at.chunk)?;
+        let range = if with_vectors { entry.range_of_all() } else { entry.range_without_vectors() };
+        let bytes = self.read(&opened.key, at.pack.range, || format!("chunk {}", at.chunk), range.offset..range.end()).await?;
+        let rows = match with_vectors {
+            true => opened.reader.decode_rows(entry, &opened.patterns, &bytes),
+            false => opened.reader.decode_rows_without_vectors(entry, &opened.patterns, &bytes),
+        };
+        let rows = rows.map_err(self.corrupt(&opened.key, || format!("chunk {}", at.chunk)))?;
+        Ok(ChunkRows { offsets: offsets_of(entry, rows.len()), rows: Arc::new(rows) })
+    }
+
+    /// The vectors of a chunk of a pack.
+    pub async fn chunk_vectors(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkVectors, ViewError> {
+        self.vectors.get_or_insert_async(&at.place(), self.read_chunk_vectors(manifest, at)).await
+    }
+
+    /// As [`chunk_vectors`](Self::chunk_vectors), for one use.
+    pub async fn chunk_vectors_once(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkVectors, ViewError> {
+        match self.vectors.get(&at.place()) {
+            Some(vectors) => Ok(vectors),
+            None => self.read_chunk_vectors(manifest, at).await,
+        }
+    }
+
+    async fn read_chunk_vectors(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkVectors, ViewError> {
+        let opened = self.open(manifest, at).await?;
+        let entry = entry_of(&opened, at.chunk)?;
+        if !entry.has_vectors() {
+            return Ok(Arc::new([]));
+        }
+        let what = || format!("vectors of chunk {}", at.chunk);
+        let range = entry.range_of_vectors();
+        let bytes = self.read(&opened.key, at.pack.range, what, range.offset..range.end()).await?;
+        Ok(opened.reader.decode_vectors(entry, &bytes).map_err(self.corrupt(&opened.key, what))?.into())
+    }
+
+    /// The offsets of the rows of a chunk of a pack, row by row.
+    pub async fn chunk_offsets(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<Arc<[u16]>, ViewError> {
+        let opened = self.open(manifest, at).await?;
+        let entry = entry_of(&opened, at.chunk)?;
+        Ok(offsets_of(entry, entry.rows as usize))
+    }
+
+    /// Drops what is kept of packs that were replaced.
+    pub fn forget(&self, replaced: &[PackId]) {
+        self.packs.retain(|pack, _| !replaced.contains(pack));
+        self.rows.retain(|(_, pack, _), _| !replaced.contains(pack));
+        self.times.retain(|(_, pack, _), _| !replaced.contains(pack));
+        self.fields.retain(|((_, pack, _), _), _| !replaced.contains(pack));
+        self.vectors.retain(|(_, pack, _), _| !replaced.contains(pack));
+    }
+
+    /// The timestamps of a chunk of a pack, row by row.
+    pub async fn chunk_timestamps(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<Arc<[i64]>, ViewError> {
+        let read = async {
+            let opened = self.open(manifest, at).await?;
+            let entry = entry_of(&opened, at.chunk)?;
+            let what = || format!("timestamps of chunk {}", at.chunk);
+            let range = entry.range(Column::Meta);
+            let bytes = self.read(&opened.key, at.pack.range, what, bytes_of(range)).await?;
+            let times = opened.reader.decode_timestamps(entry, &bytes).map_err(self.corrupt(&opened.key, what))?;
+            Ok(times.into())
+        };
+        self.times.get_or_insert_async(&at.place(), read).await
+    }
+
+    /// A field of the body in a chunk of a pack: of its bodies, the slots alone that have it.
+    pub async fn chunk_field(&self, manifest: &Manifest, at: PackedChunk<'_>, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, ViewError> {
+        let read = async {
+            let opened = self.open(manifest, at).await?;
+            let entry = entry_of(&opened, at.chunk)?;
+            let what = || format!("bodies of chunk {}", at.chunk);
+            let range = entry.range(Column::Body);
+            let bytes = self.read(&opened.key, at.pack.range, what, bytes_of(range)).await?;
+            let variables = opened.reader.decode_slots(entry, &opened.patterns, &bytes, &field.slots()).map_err(self.corrupt(&opened.key, what))?;
+            Ok(Arc::new(field.column(&variables)))
+        };
+        self.fields.get_or_insert_async(&(at.place(), Arc::clone(field.name())), read).await
+    }
+
+    /// The rows of a slice of a namespace: from the live tier, else from its batch.
+    pub async fn slice_rows(&self, manifest: &Manifest, namespace: NamespaceId, live: &LiveRows, slice: &SliceRef) -> Result<Arc<Rows>, ViewError> {
+        let key = || {
+            let epoch = manifest.batches.get(&slice.batch).ok_or(ViewError::UnknownBatch { batch: slice.batch })?.record.epoch;
+            Ok::<_, ViewError>(keys::of_batch(manifest, epoch, slice.batch))
+        };
+        let what = || format!("a slice of batch {}", slice.batch);
+        let read = async {
+            let key = key()?;
+            let bytes = self.read(&key, slice.range.range(), what, bytes_of(slice.range)).await?;
+            Ok::<_, ViewError>(Arc::new(decode_slice(&bytes, &slice.range).map_err(self.corrupt(&key, what))?))
+        };
+        let rows = live.get_or_read(slice.batch, slice.range.offset, read).await?;
+        let (first_offset, found) = (slice.first_offset, rows.len());
+        if rows.namespace != namespace {
+            return Err(other_namespace(&key()?, what(), namespace, rows.namespace));
+        }
+        if found != usize::from(slice.rows) || usize::from(first_offset) + found > CHUNK_ROWS_MAX {
+            return Err(ViewError::OtherRows { what: what(), key: key()?.to_string(), first_offset, rows: slice.rows, found });
+        }
+        Ok(rows)
+    }
+
+    async fn open(&self, manifest: &Manifest, PackedChunk { namespace, pack, .. }: PackedChunk<'_>) -> Result<Arc<OpenedPack>, ViewError> {
+        let opened = self.packs.get_or_insert_async(&pack.id, self.read_pack(manifest, pack)).await?;
+        match opened.reader.namespace() {
+            found if found == namespace => Ok(opened),
+            found => Err(other_namespace(&opened.key, format!("pack {}", pack.id), namespace, found)),
+        }
+    }
+
+    async fn read_pack(&self, manifest: &Manifest, pack: &PackRecord) -> Result<Arc<OpenedPack>, ViewError> {
+        let object = manifest.objects.get(&pack.object).ok_or(ViewError::UnknownObject { pack: pack.id })?;
+        let key = keys::of_object(manifest, object.record.epoch, pack.object);
+        let what = || format!("the footer of pack {}", pack.id);
+        let bytes = self.read(&key, pack.range, what, bytes_of(pack.footer)).await?;
+        let reader = PackReader::open(&bytes, &pack.footer, &pack.range).map_err(self.corrupt(&key, what))?;
+        let what = || format!("the patterns of pack {}", pack.id);
+        let at = reader.patterns_range();
+        let patterns = self.read(&key, pack.range, what, bytes_of(at)).await?;
+        let patterns = reader.decode_patterns(&patterns).map_err(self.corrupt(&key, what))?;
+        // Patterns are kept decoded: a few times what they are compressed.
+        let bytes = bytes.len() as u64 * 4 + u64::from(at.len) * 8 + 256;
+        Ok(Arc::new(OpenedPack { key, reader, patterns, bytes }))
+    }
+
+    /// Reads a range of `part`, which is a pack or a slice.
+    async fn read<F>(&self, key: &ObjectKey, part: ByteRange, what: F, range: Range<u64>) -> Result<bytes::Bytes, ViewError>
+    where
+        F: FnOnce() -> String,
+    {
+        let bytes = match &self.disk_cache {
+            Some(cache) => cache.read(key, &(part.offset..part.end()), range).await,
+            None => self.store.get_range(key, range).await,
+        };
+        bytes.map_err(|source| ViewError::Store { what: what(), source })
+    }
+
+    fn corrupt<F>(&self, key: &ObjectKey, what: F) -> impl FnOnce(DecodeError) -> ViewError
+    where
+        F: FnOnce() -> String,
+    {
+        move |source| {
+            let error = ViewError::Corrupt { what: what(), key: key.to_string(), source };
+            self.forget_damaged(&error);
+            error
+        }
+    }
+}
+
+/// NS-1 at the door: whatever reads rows, for queries or for jobs, reads those of the namespace that the manifest names them for.
+pub(crate) fn other_namespace(key: &ObjectKey, what: String, namespace: NamespaceId, found: NamespaceId) -> ViewError {
+    ViewError::OtherNamespace { what, key: key.to_string(), namespace, found }
+}
+
+fn bytes_of(range: CheckedRange) -> Range<u64> {
+    range.offset..range.range().end()
+}
+
+fn entry_of(opened: &OpenedPack, chunk: ChunkId) -> Result<&ChunkEntry, ViewError> {
+    opened.reader.chunk(chunk).ok_or(ViewError::NoChunk { chunk })
+}
+
+fn offsets_of(entry: &ChunkEntry, rows: usize) -> Arc<[u16]> {
+    (0..rows).filter_map(|row| entry.offset_of(row)).filter_map(|offset| u16::try_from(offset).ok()).collect()
+}

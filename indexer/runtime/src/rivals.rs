@@ -1,0 +1,80 @@
+//! Notices that another process does the work of this one. Both would go on for ever, and each new life of one fences the other's (EP-1).
+//! Only processes that work alone can meet so: members of a cluster have names of their own.
+//!
+//! What is deliberately not here: who gives way. Whoever registers last works; a rollout ends such a time by itself.
+
+use crate::problems::Problems;
+use parking_lot::Mutex;
+use siltstone_core::Epoch;
+use siltstone_format::manifest::{EpochOwner, Manifest};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A process that has not taken over for so long is gone; the next one is another.
+const GONE_AFTER: Duration = Duration::from_secs(600);
+
+/// Tells of processes that take over the work of this one. Cheap to clone; clones share it.
+#[derive(Clone, Default)]
+pub struct Rivals {
+    problems: Problems,
+    /// State time of the first takeover, and when the last was seen.
+    met: Arc<Mutex<Option<(i64, Instant)>>>,
+}
+
+impl Rivals {
+    pub fn new(problems: Problems) -> Self {
+        Self { problems, met: Arc::default() }
+    }
+
+    /// Looks why an epoch of this process is over: its lease may have run out, or somebody else registered for the same work.
+    pub fn look(&self, manifest: &Manifest, owner: &EpochOwner, held: Epoch) {
+        let newest = match owner {
+            EpochOwner::Writer(writer) => manifest.writers.get(writer),
+            EpochOwner::Job(name) => manifest.jobs.get(name.as_str()),
+        };
+        let Some(record) = newest.filter(|newest| **newest > held).and_then(|newest| manifest.epochs.get(newest)) else { return };
+        let mut met = self.met.lock();
+        let since_ms = met.filter(|(_, last)| last.elapsed() < GONE_AFTER).map_or(record.registered_at_ms, |(since_ms, _)| since_ms);
+        *met = Some((since_ms, Instant::now()));
+        self.problems.note(&message(since_ms));
+    }
+}
+
+/// The same for all work of a process, so that it is one problem.
+fn message(since_ms: i64) -> String {
+    let since = jiff::Timestamp::from_millisecond(since_ms).map_or_else(|_| format!("{since_ms} ms"), |since| since.to_string());
+    format!(
+        "another process has taken over the work of this one since {since}: both write under the same metadata group, and each refuses what the other \
+         began. During a rollout this passes; otherwise stop one of the two"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_core::{Incarnation, ManualClock, WriterId};
+    use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
+    use siltstone_metadata_local::LocalMetadata;
+
+    #[tokio::test]
+    async fn a_takeover_is_told_with_its_beginning_and_a_lease_that_ran_out_is_none() {
+        let clock = Arc::new(ManualClock::at_ns(1_700_000_000_000_000_000));
+        let group = LocalMetadata::new(Incarnation(7), clock.clone());
+        let (writer, problems) = (WriterId(1), Problems::default());
+        let (rivals, owner) = (Rivals::new(problems.clone()), EpochOwner::Writer(writer));
+        let ours = group.register_writer(writer).await.expect("an epoch");
+        group.fence_epoch(ours).await.expect("its end");
+        rivals.look(&group.manifest(), &owner, ours);
+        assert_eq!(problems.latest(), Vec::<String>::new());
+        let ours = group.register_writer(writer).await.expect("an epoch");
+        group.register_writer(writer).await.expect("another's");
+        rivals.look(&group.manifest(), &owner, ours);
+        clock.advance_ns(5_000_000_000);
+        let ours = group.register_writer(writer).await.expect("an epoch");
+        group.register_writer(writer).await.expect("another's");
+        rivals.look(&group.manifest(), &owner, ours);
+        let latest = problems.latest();
+        assert!(latest.len() == 1 && latest[0].contains("since 2023-11-14T22:13:20Z") && latest[0].contains("2 times"), "{latest:?}");
+    }
+}

@@ -1,0 +1,28 @@
+//! The process-wide services that roles are started with.
+
+use crate::cluster::Cluster;
+use crate::patience::Patience;
+use crate::problems::Problems;
+use crate::read::Readers;
+use crate::rivals::Rivals;
+use crate::storage::StorageHealth;
+use crate::usage::Usage;
+use siltstone_core::Clock;
+use siltstone_metadata_client::{EpochKeeper, MetadataClient};
+use siltstone_store::ObjectStore;
+use std::sync::Arc;
+
+/// Services shared by all roles of a process. It holds no role, so a role cannot reach another through it.
+pub struct Runtime {
+    pub store: Arc<dyn ObjectStore>,
+    pub storage: StorageHealth,
+    pub readers: Readers,
+    pub metadata: Arc<dyn MetadataClient>,
+    pub keeper: Arc<EpochKeeper>,
+    pub cluster: Cluster,
+    pub problems: Problems,
+    pub rivals: Rivals,
+    pub usage: Usage,
+    pub patience: Patience,
+    pub clock: Arc<dyn Clock>,
+}

@@ -1,0 +1,70 @@
+//! Removes blocks that the manifest no longer names: expired, dropped, sealed or merged, by whichever process.
+
+use super::DiskCache;
+use super::block::Block;
+use rustc_hash::FxHashMap;
+use siltstone_core::{BatchId, ObjectId};
+use siltstone_format::manifest::{ByteRange, Manifest, NamespaceManifest};
+use siltstone_metadata_client::MetadataClient;
+use siltstone_store::paths::ObjectPath;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// What a part lies in.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Container {
+    Batch(BatchId),
+    Object(ObjectId),
+}
+
+impl DiskCache {
+    /// Sweeps for ever, with a pause before each time.
+    pub async fn sweep(self, metadata: Arc<dyn MetadataClient>, pause: Duration) {
+        loop {
+            tokio::time::sleep(pause).await;
+            let metadata = metadata.clone();
+            let sweep = self.on_disk(move |files| {
+                files.remove_unused();
+                // Listed before the manifest is taken, so that no block is newer than that.
+                let blocks = files.blocks();
+                unnamed(blocks, &metadata.manifest()).iter().for_each(|block| files.remove(block));
+            });
+            sweep.await;
+        }
+    }
+}
+
+/// The blocks that lie in no part of a manifest.
+fn unnamed(mut blocks: Vec<Block>, manifest: &Manifest) -> Vec<Block> {
+    if blocks.is_empty() {
+        return blocks;
+    }
+    // The ends of parts by their starts.
+    let mut named: FxHashMap<Container, BTreeMap<u64, u64>> = blocks.iter().filter_map(container_of).map(|of| (of, BTreeMap::new())).collect();
+    for (container, range) in manifest.namespaces.values().flat_map(|namespace| parts_of(namespace)) {
+        if let Some(parts) = named.get_mut(&container) {
+            parts.insert(range.offset, range.end());
+        }
+    }
+    let end_of_part = |block: &Block| Some(*named.get(&container_of(block)?)?.range(..=block.range.start).next_back()?.1);
+    blocks.retain(|block| end_of_part(block).is_none_or(|end| end < block.range.end));
+    blocks
+}
+
+fn container_of(block: &Block) -> Option<Container> {
+    match ObjectPath::parse(&block.key).ok()? {
+        ObjectPath::Batch { batch, .. } => Some(Container::Batch(batch)),
+        ObjectPath::Object { object, .. } => Some(Container::Object(object)),
+        _ => None,
+    }
+}
+
+fn parts_of(namespace: &NamespaceManifest) -> impl Iterator<Item = (Container, ByteRange)> {
+    let slices = namespace.chunks.values().flat_map(|chunk| chunk.slices.iter()).map(|slice| (Container::Batch(slice.batch), slice.range.range()));
+    let packs = namespace.packs.values().map(|pack| (pack.object, pack.range));
+    let segments = namespace.segments.values().map(|segment| (segment.object, segment.range));
+    let sets = namespace.vectors.values().map(|set| (set.object, set.byte_range()));
+    let indexes = namespace.vector_indexes.values().flat_map(|index| [(index.object, index.range), (index.object, index.addresses.range())]);
+    slices.chain(packs.chain(segments).chain(sets).chain(indexes).map(|(object, range)| (Container::Object(object), range)))
+}

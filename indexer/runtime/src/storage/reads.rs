@@ -1,0 +1,94 @@
+//! Reads that end when the store is away: whoever waits hears it instead of nothing.
+//!
+//! What is deliberately not here: how long a store that is there may take for an answer (`siltstone-store`).
+
+use super::StorageHealth;
+use async_trait::async_trait;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use siltstone_store::{Fault, ListPage, ObjectKey, ObjectStore, Operation, StoreError};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A store that is away for longer than this answers no read: whoever waits is told. Shorter absences are waited out.
+const READS_WAIT: Duration = Duration::from_secs(3);
+
+/// Each read is given so long even then: a store that takes no writes may answer reads.
+const READ_WAIT_MIN: Duration = Duration::from_millis(700);
+
+/// A store for reading: what waits for it does not wait longer than for the store to come back.
+pub struct ReadStore {
+    store: Arc<dyn ObjectStore>,
+    health: StorageHealth,
+    /// When a read last succeeded. A store that still answers some is busy: reads that were given up would only come again, and keep it so.
+    answered: Mutex<Instant>,
+}
+
+impl ReadStore {
+    pub fn new(store: Arc<dyn ObjectStore>, health: StorageHealth) -> Self {
+        Self { store, health, answered: Mutex::new(Instant::now()) }
+    }
+
+    async fn bounded<T, R>(&self, operation: Operation, key: &(dyn std::fmt::Display + Sync), read: R) -> Result<T, StoreError>
+    where
+        R: Future<Output = Result<T, StoreError>> + Send,
+    {
+        let begun = Instant::now();
+        let away = async {
+            loop {
+                let away = self.health.gone().await;
+                let answered = *self.answered.lock();
+                tokio::time::sleep_until((away.since.max(answered) + READS_WAIT).max(begun + READ_WAIT_MIN)).await;
+                // It may have been back, and be away anew.
+                if let Err(still) = self.health.check()
+                    && still.since == away.since
+                    && *self.answered.lock() == answered
+                {
+                    return still;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            read = read => read.inspect(|_| *self.answered.lock() = Instant::now()),
+            away = away => Err(Fault::Unreachable { place: self.store.place(), detail: away.to_string() }.at(operation, &key)),
+        }
+    }
+}
+
+#[async_trait]
+impl ObjectStore for ReadStore {
+    async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
+        self.store.put(key, bytes).await
+    }
+
+    async fn put_if_absent(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
+        self.store.put_if_absent(key, bytes).await
+    }
+
+    async fn get(&self, key: &ObjectKey) -> Result<Bytes, StoreError> {
+        self.bounded(Operation::Get, key, self.store.get(key)).await
+    }
+
+    async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
+        self.bounded(Operation::GetRange, key, self.store.get_range(key, range)).await
+    }
+
+    async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
+        self.bounded(Operation::Head, key, self.store.head(key)).await
+    }
+
+    async fn list(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, StoreError> {
+        self.bounded(Operation::List, &prefix, self.store.list(prefix, after)).await
+    }
+
+    async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
+        self.store.delete(key).await
+    }
+
+    fn place(&self) -> String {
+        self.store.place()
+    }
+}

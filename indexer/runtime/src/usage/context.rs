@@ -1,0 +1,251 @@
+//! The context of one piece of work: whether it is to go on, and what it has cost.
+
+use super::queue::Turn;
+use super::{Cost, LimitError, Resource, Usage, WorkKind};
+use parking_lot::Mutex;
+use siltstone_core::NamespaceId;
+use siltstone_format::manifest::Manifest;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+/// The context of a query, a write or a step of a job. Cheap to clone; its cost is booked when the last clone is dropped.
+///
+/// The default one has no limits and counts nowhere.
+#[derive(Clone, Default)]
+pub struct WorkContext(Option<Arc<Work>>);
+
+struct Work {
+    usage: Usage,
+    kind: WorkKind,
+    span: Span,
+    stopped: OnceLock<LimitError>,
+    on_stop: Notify,
+    cost: [AtomicU64; Resource::ALL.len()],
+    shares: Mutex<Vec<(String, u64)>>,
+    is_parallel: AtomicBool,
+    /// In each queue that it has passed.
+    turns: Mutex<Vec<Turn>>,
+}
+
+#[derive(Clone, Copy)]
+enum Span {
+    /// Under the limits of queries. There is no deadline where it lies too far ahead to be told.
+    Query {
+        deadline: Option<Instant>,
+    },
+    Step,
+    /// It never ends, so its cost is booked as it comes.
+    Background,
+}
+
+impl Usage {
+    /// The context of some work without limits.
+    #[must_use]
+    pub fn begin(&self, kind: WorkKind) -> WorkContext {
+        WorkContext::new(self, kind, Span::Step)
+    }
+
+    /// The context of a task that never ends. What it does not [`charge`](super::charge) to a namespace belongs to none.
+    #[must_use]
+    pub fn background(&self, kind: WorkKind) -> WorkContext {
+        WorkContext::new(self, kind, Span::Background)
+    }
+}
+
+impl WorkContext {
+    fn new(usage: &Usage, kind: WorkKind, span: Span) -> Self {
+        let (stopped, on_stop, cost, shares, is_parallel, turns) = Default::default();
+        Self(Some(Arc::new(Work { usage: usage.clone(), kind, span, stopped, on_stop, cost, shares, is_parallel, turns })))
+    }
+
+    pub(super) fn of_query(usage: &Usage, time_left: Option<Duration>) -> Self {
+        let deadline = Instant::now().checked_add(time_left.unwrap_or(usage.0.config.limits.timeout));
+        Self::new(usage, WorkKind::Query, Span::Query { deadline })
+    }
+
+    /// A new context for a step of the same kind of work.
+    #[must_use]
+    pub fn step(&self) -> Self {
+        self.0.as_ref().map_or_else(Self::default, |work| work.usage.begin(work.kind))
+    }
+
+    /// The context of work that this one begins and does not wait for, such as reading ahead: the same namespaces pay, and no limit or turn is held.
+    #[must_use]
+    pub fn detached(&self) -> Self {
+        let detached = self.step();
+        if let Some(work) = &self.0 {
+            detached.share_among(work.shares.lock().clone());
+        }
+        detached
+    }
+
+    /// Whether the work is to go on.
+    ///
+    /// # Errors
+    /// [`LimitError`]: the first reason that there was.
+    pub fn check(&self) -> Result<(), LimitError> {
+        let Some(work) = &self.0 else { return Ok(()) };
+        match work.stopped.get() {
+            Some(reason) => Err(reason.clone()),
+            None if self.time_left().is_some_and(|left| left.is_zero()) => {
+                Err(work.stop(LimitError::Time { timeout: work.usage.0.config.limits.timeout }))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Waits until the work is not to go on.
+    pub async fn cancelled(&self) -> LimitError {
+        let Some(work) = &self.0 else { return std::future::pending().await };
+        loop {
+            // Before the look: a stop after it wakes us.
+            let stopped = work.on_stop.notified();
+            if let Err(reason) = self.check() {
+                return reason;
+            }
+            let _ = tokio::time::timeout(self.time_left().unwrap_or(Duration::MAX), stopped).await;
+        }
+    }
+
+    /// How long it may still take, where there is a limit.
+    #[must_use]
+    pub fn time_left(&self) -> Option<Duration> {
+        let Span::Query { deadline } = self.0.as_ref()?.span else { return None };
+        Some(deadline?.saturating_duration_since(Instant::now()))
+    }
+
+    /// What it has cost so far.
+    #[must_use]
+    pub fn cost(&self) -> Cost {
+        self.0.as_deref().map_or_else(Cost::default, Work::cost)
+    }
+
+    /// Runs a future under this context until it ends or is stopped. Dropping it before that cancels the context, for all its tasks and threads.
+    ///
+    /// # Errors
+    /// [`LimitError`], in place of whatever error the stopped work made of it.
+    pub fn run<F: Future>(&self, future: F) -> impl Future<Output = Result<F::Output, LimitError>> + use<F> {
+        let (context, future) = (self.clone(), self.scope(future));
+        async move {
+            let mut unfinished = CancelOnDrop(context.0.clone());
+            let output = tokio::select! {
+                biased;
+                reason = context.cancelled() => return Err(reason),
+                output = future => output,
+            };
+            unfinished.0.take().and_then(|work| work.stopped.get().cloned()).map_or(Ok(output), Err)
+        }
+    }
+
+    /// Names who pays, each with a weight.
+    pub fn share_among<N: Into<String>>(&self, shares: impl IntoIterator<Item = (N, u64)>) {
+        if let Some(work) = &self.0 {
+            *work.shares.lock() = shares.into_iter().map(|(name, weight)| (name.into(), weight)).collect();
+        }
+    }
+
+    /// The same by ids.
+    pub fn share_by_id(&self, manifest: &Manifest, shares: impl IntoIterator<Item = (NamespaceId, u64)>) {
+        self.share_among(shares.into_iter().filter_map(|(id, weight)| Some((&*manifest.namespace(id)?.name, weight))));
+    }
+
+    /// Has the namespaces of a query pay by their rows. Names that do not exist get no account: anybody can make them up.
+    pub fn share_by_rows(&self, manifest: &Manifest, names: &[String]) {
+        self.share_among(names.iter().filter_map(|name| Some((name, manifest.namespace_by_name(name)?.totals.rows))));
+    }
+
+    /// Says, before its turn, that a query will work on several threads.
+    pub fn mark_parallel(&self) {
+        if let Some(work) = self.query() {
+            work.is_parallel.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Waits in the queue of the namespace that pays most. A query that is stopped keeps its turn until its threads have ended.
+    pub async fn wait_for_turn(&self) -> Result<(), LimitError> {
+        let Some(work) = self.query() else { return Ok(()) };
+        self.end_turn();
+        let namespace = work.shares.lock().iter().max_by_key(|(_, weight)| *weight).map(|(name, _)| name.clone()).unwrap_or_default();
+        let mut turns = Vec::new();
+        let first = work.is_parallel.load(Ordering::Relaxed).then_some(&work.usage.0.parallel_queue);
+        for queue in first.into_iter().chain([&work.usage.0.queue]) {
+            turns.push(queue.turn(&namespace).await.map_err(|reason| work.stop(reason))?);
+        }
+        *work.turns.lock() = turns;
+        Ok(())
+    }
+
+    /// Lets the next query run.
+    pub fn end_turn(&self) {
+        drop(self.query().map(|work| std::mem::take(&mut *work.turns.lock())));
+    }
+
+    /// Counts rows that a query reads, and says whether it is to go on.
+    pub fn read_rows(&self, rows: u64) -> Result<(), LimitError> {
+        let Some(work) = self.query() else { return Ok(()) };
+        let rows_max = work.usage.0.config.limits.rows_max;
+        if work.cost[Resource::Rows as usize].fetch_add(rows, Ordering::Relaxed).saturating_add(rows) > rows_max {
+            work.stop(LimitError::Rows { rows_max });
+        }
+        self.check()
+    }
+
+    /// Says whether a query may hold so many bytes in all.
+    pub fn check_memory(&self, bytes: u64) -> Result<(), LimitError> {
+        let Some(work) = self.query() else { return Ok(()) };
+        let bytes_max = work.usage.0.config.limits.memory_bytes_max;
+        if bytes > bytes_max { Err(work.stop(LimitError::Memory { bytes, bytes_max })) } else { Ok(()) }
+    }
+
+    fn query(&self) -> Option<&Work> {
+        self.0.as_deref().filter(|work| matches!(work.span, Span::Query { .. }))
+    }
+
+    pub(super) const fn is_counted(&self) -> bool {
+        self.0.is_some()
+    }
+
+    pub(super) fn add(&self, resource: Resource, amount: u64) {
+        let Some(work) = &self.0 else { return };
+        if matches!(work.span, Span::Background) {
+            work.usage.book(work.kind, &[], Cost::of(resource, amount));
+        } else {
+            work.cost[resource as usize].fetch_add(amount, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Work {
+    fn cost(&self) -> Cost {
+        Cost(self.cost.each_ref().map(|amount| amount.load(Ordering::Relaxed)))
+    }
+
+    /// Gives the first reason that there was.
+    fn stop(&self, reason: LimitError) -> LimitError {
+        let first = self.stopped.get_or_init(|| {
+            *self.usage.0.ledger.lock().stopped.entry(reason.code()).or_default() += 1;
+            reason
+        });
+        self.on_stop.notify_waiters();
+        first.clone()
+    }
+}
+
+impl Drop for Work {
+    fn drop(&mut self) {
+        self.usage.book(self.kind, &self.shares.lock(), self.cost());
+    }
+}
+
+struct CancelOnDrop(Option<Arc<Work>>);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        if let Some(work) = &self.0 {
+            work.stop(LimitError::Cancelled);
+        }
+    }
+}

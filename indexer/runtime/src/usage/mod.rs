@@ -1,0 +1,133 @@
+//! What a query may take, and what all work costs.
+//!
+//! Every query, write and step of a job runs under a [`WorkContext`], which the running task or thread carries (`current`). It stops a query at its
+//! `limits`, holds its turn in the `queue`, and sums up its [`Cost`], which goes to the `ledger` when the work has ended. What is deliberately not
+//! here: prices, and the memory that queries hold together (`view`).
+
+mod context;
+mod cost;
+mod current;
+mod ledger;
+mod limits;
+mod metrics;
+mod parallel;
+mod queue;
+mod store;
+
+pub use context::WorkContext;
+pub use cost::{Cost, Resource, WorkKind};
+pub use current::{charge, check, shared_step, spawn, spawn_blocking};
+pub use ledger::{NamespaceUsage, UsageReport};
+pub use limits::{LimitError, QueryLimits};
+pub use parallel::join;
+
+use ledger::Ledger;
+use parking_lot::Mutex;
+use queue::FairQueue;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// One running query in so many may work on several threads. More of them would take more memory and end no sooner.
+const PARALLEL_SHARE: usize = 8;
+
+/// How work is limited and counted.
+#[derive(Clone, Copy, Debug)]
+pub struct UsageConfig {
+    /// What a query may take.
+    pub limits: QueryLimits,
+    /// The pool of processes that this one belongs to.
+    pub pool: &'static str,
+    /// So many namespaces have metrics of their own.
+    pub metric_namespaces_max: usize,
+}
+
+impl Default for UsageConfig {
+    fn default() -> Self {
+        Self { limits: QueryLimits::default(), pool: "default", metric_namespaces_max: 100 }
+    }
+}
+
+/// The limits and the accounts of one process. Cheap to clone.
+#[derive(Clone)]
+pub struct Usage(Arc<Shared>);
+
+struct Shared {
+    config: UsageConfig,
+    queue: Arc<FairQueue>,
+    /// Queries that work on several threads pass this one first.
+    parallel_queue: Arc<FairQueue>,
+    ledger: Mutex<Ledger>,
+}
+
+impl Default for Usage {
+    fn default() -> Self {
+        Self::new(UsageConfig::default())
+    }
+}
+
+impl Usage {
+    /// Nothing is counted yet.
+    #[must_use]
+    pub fn new(config: UsageConfig) -> Self {
+        let queue = FairQueue::new(config.limits.running_max, config.limits.waiting_max);
+        let parallel_queue = FairQueue::new(config.limits.running_max / PARALLEL_SHARE, config.limits.waiting_max);
+        Self(Arc::new(Shared { config, queue, parallel_queue, ledger: Mutex::new(Ledger::new(Instant::now())) }))
+    }
+
+    /// The context of a query whose time begins now.
+    #[must_use]
+    pub fn query(&self) -> WorkContext {
+        WorkContext::of_query(self, None)
+    }
+
+    /// Runs a part of a peer's query. It is not queued: the query has its turn at the peer, and two full queues would wait for each other.
+    ///
+    /// # Errors
+    /// [`LimitError`]
+    pub async fn run_part<F: Future>(&self, namespace: &str, time_left: Option<Duration>, part: F) -> Result<F::Output, LimitError> {
+        let context = WorkContext::of_query(self, time_left);
+        context.share_among([(namespace, 1)]);
+        context.run(part).await
+    }
+
+    /// What the work that has ended has cost since the process started.
+    #[must_use]
+    pub fn report(&self) -> UsageReport {
+        self.0.ledger.lock().report(self.0.config.pool, Instant::now())
+    }
+
+    /// Counts time that a worker of the GPU pool spent on a query of this process.
+    pub fn book_gpu(&self, namespace: &str, busy_ns: u64) {
+        self.book(WorkKind::Query, &[(namespace.to_owned(), 1)], Cost::of(Resource::GpuNs, busy_ns));
+    }
+
+    pub fn pool(&self) -> &'static str {
+        self.0.config.pool
+    }
+
+    /// What was booked since the last call, by namespace. The empty name stands for none.
+    pub(crate) fn take_unbilled(&self) -> Vec<(String, WorkKind, Cost)> {
+        self.0.ledger.lock().take_unbilled()
+    }
+
+    /// Queries that run or wait for their turn.
+    pub fn queries_under_way(&self) -> usize {
+        let (running, waiting) = self.load();
+        running + waiting
+    }
+
+    /// How many queries run, and how many wait in either queue.
+    fn load(&self) -> (usize, usize) {
+        let (running, waiting) = self.0.queue.load();
+        (running, waiting + self.0.parallel_queue.load().1)
+    }
+
+    fn book(&self, kind: WorkKind, shares: &[(String, u64)], cost: Cost) {
+        self.0.ledger.lock().book(kind, shares, cost, Instant::now());
+    }
+}
+
+#[cfg(test)]
+#[path = "usage_test.rs"]
+mod tests;

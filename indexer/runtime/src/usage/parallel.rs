@@ -1,0 +1,17 @@
+//! Parts of one query on several threads, under its limits and at its cost.
+
+use super::WorkContext;
+use std::panic::resume_unwind;
+use tokio::runtime::Handle;
+
+/// Runs both at once, and gives both results. Where no thread is to be had, they run one after the other.
+pub fn join<A, B: Send>(here: impl FnOnce() -> A, beside: impl Fn() -> B + Sync) -> (A, B) {
+    let (context, runtime) = (WorkContext::current(), Handle::try_current().ok());
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().spawn_scoped(scope, || {
+            let _runtime = runtime.as_ref().map(Handle::enter);
+            context.enter(&beside)
+        });
+        (here(), thread.map_or_else(|_| beside(), |thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))))
+    })
+}

@@ -1,0 +1,233 @@
+//! The service: each kind of question, from a request to its answer. Rows are in `rows`.
+
+use super::asked::Asked;
+use super::pages::KeptViews;
+use super::reading::Reading;
+use super::request::{LIMIT_DEFAULT, limit_of};
+use super::{Answer, AnswerError, Ask, Explanation, HistogramAsk, PatternsAsk};
+use crate::gpu::GpuPool;
+use crate::query::{self, Counts, Histogram, Patterns, QueryError, RowFilter};
+use crate::view::{NamespaceView, View, Views};
+use siltstone_core::{CallerScope, Clock, CommitToken};
+use siltstone_cost::PodGroup;
+use siltstone_runtime::costs::CostEstimate;
+use siltstone_runtime::models::Models;
+use siltstone_runtime::usage::{self, Usage, WorkContext};
+use std::sync::Arc;
+
+/// Answers whoever asks. Cheap to clone.
+#[derive(Clone)]
+pub struct Answers {
+    pub(super) views: Views,
+    pub(super) models: Arc<Models>,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) pages: Arc<KeptViews>,
+    usage: Usage,
+    pub(super) gpu_pool: GpuPool,
+    /// By which estimates are priced.
+    process: Arc<PodGroup>,
+}
+
+impl Answers {
+    /// Answers from views, with these models.
+    #[must_use]
+    pub fn new(views: Views, models: Arc<Models>, clock: Arc<dyn Clock>) -> Self {
+        Self { views, models, clock, pages: Arc::default(), usage: Usage::default(), gpu_pool: GpuPool::default(), process: Arc::default() }
+    }
+
+    /// The same under the limits of a process, and counted there.
+    #[must_use]
+    pub fn with_usage(self, usage: Usage) -> Self {
+        Self { usage, ..self }
+    }
+
+    pub fn priced_as(self, process: &PodGroup) -> Self {
+        Self { process: Arc::new(process.clone()), ..self }
+    }
+
+    fn estimate(&self, asked: &Asked) -> CostEstimate {
+        let (manifest, wording) = (self.views.metadata().manifest(), &asked.wording);
+        CostEstimate::new(&manifest, &self.process, &asked.names, &wording.query.expr, wording.range, asked.entry_vectors.is_some())
+    }
+
+    pub(super) fn check_cost(&self, asked: &Asked) -> Result<(), AnswerError> {
+        match asked.max_cost.map(|max| (self.estimate(asked).cost, max)) {
+            Some((estimate, max)) if estimate > max => Err(AnswerError::MaxCost { estimate, max }),
+            _ => Ok(()),
+        }
+    }
+
+    /// The same with a pool for hard searches.
+    #[must_use]
+    pub fn with_gpu_pool(self, gpu_pool: GpuPool) -> Self {
+        Self { gpu_pool, ..self }
+    }
+
+    pub const fn usage(&self) -> &Usage {
+        &self.usage
+    }
+
+    /// How many rows match: as many as a search without a limit finds (CT-1).
+    ///
+    /// # Errors
+    /// [`AnswerError`]
+    pub async fn count(&self, scope: &CallerScope, ask: Ask) -> Result<Answer<Counts>, AnswerError> {
+        self.as_query(async {
+            let asked = self.asked(scope, ask, false)?;
+            asked.refuse_near("count")?;
+            let entry_vectors = asked.entry_vectors.clone();
+            let count = move |views: &[_], filter: &_| match &entry_vectors {
+                Some(ask) => query::count_entry_vectors(views, filter, ask),
+                None => query::count(views, filter),
+            };
+            Ok(self.ask(&asked, count, |counts: &Counts| counts.total() == 0).await?.0)
+        })
+        .await
+    }
+
+    /// How many rows match in each step of time.
+    ///
+    /// # Errors
+    /// [`AnswerError`]
+    pub async fn histogram(&self, scope: &CallerScope, ask: HistogramAsk) -> Result<Answer<Histogram>, AnswerError> {
+        self.as_query(async {
+            let HistogramAsk { ask, step_ns } = ask;
+            let asked = self.asked(scope, ask, false)?;
+            asked.refuse_near("draw a histogram")?;
+            asked.refuse_entry_vectors("draw a histogram")?;
+            let step_ns = u64::try_from(step_ns).map_err(|_| AnswerError::Step)?;
+            let ask = move |views: &[_], filter: &_| query::histogram(views, filter, step_ns);
+            let mut answer = self.ask(&asked, ask, |found: &Histogram| found.total == 0).await?.0;
+            if step_ns != 0 && answer.found.step_ns > step_ns {
+                answer.info.hints.push("a step as short as that gives too many bars: these are longer".to_owned());
+            }
+            Ok(answer)
+        })
+        .await
+    }
+
+    /// The patterns of matching rows: the most frequent ones, or those that are most like what is asked.
+    ///
+    /// # Errors
+    /// [`AnswerError`]
+    pub async fn patterns(&self, scope: &CallerScope, ask: PatternsAsk) -> Result<Answer<Patterns>, AnswerError> {
+        self.as_query(async {
+            let PatternsAsk { ask, limit } = ask;
+            let asked = self.asked(scope, ask, false)?;
+            asked.refuse_entry_vectors("show patterns")?;
+            let limit = limit_of(limit)?;
+            let (mut answer, _) = match &asked.meaning {
+                Some(meaning) => {
+                    let ask = move |views: &[_], filter: &_, near: &_| query::patterns(views, filter, Some(near), limit);
+                    self.ask_near(&asked, meaning, false, ask, |found: &Patterns| found.patterns_waiting).await?
+                }
+                None => {
+                    let ask = move |views: &[_], filter: &_| query::patterns(views, filter, None, limit);
+                    self.ask(&asked, ask, |found: &Patterns| found.rows_total == 0).await?
+                }
+            };
+            for pattern in &mut answer.found.patterns {
+                asked.let_out(std::slice::from_mut(&mut pattern.example), false)?;
+            }
+            Ok(answer)
+        })
+        .await
+    }
+
+    /// How a query is understood and would be answered.
+    ///
+    /// # Errors
+    /// [`AnswerError`]
+    pub async fn explain(&self, scope: &CallerScope, ask: Ask) -> Result<Answer<Explanation>, AnswerError> {
+        self.as_query(async {
+            let asked = self.asked(scope, Ask { max_cost: None, ..ask }, true)?;
+            let view = self.view(&asked).await?;
+            let (wording, entry_vectors) = (asked.wording.clone(), asked.entry_vectors.clone());
+            let pool = self.gpu_pool.clone();
+            let explained = on_query_thread(move || {
+                let reading = wording.read(&view.namespaces)?;
+                let mut plan = query::explain(&view.namespaces, &reading.filter)?;
+                if let Some(ask) = entry_vectors {
+                    plan =
+                        format!("{}\n{plan}", query::explain_entry_vectors(&view.namespaces, &reading.filter, &ask, LIMIT_DEFAULT as usize, &pool)?);
+                }
+                Ok((reading, plan, view))
+            });
+            let (Reading { filter, hints }, mut plan, view) = explained.await?;
+            let mut canonical = filter.expr.to_string();
+            if let Some(meaning) = &asked.meaning {
+                canonical = format!("near:{:?} {canonical}", meaning.text);
+                plan = format!("{}\n{plan}", meaning.describe(&filter.expr, &view.manifest, asked.model.as_ref()));
+            }
+            Ok(Answer { found: Explanation { canonical, plan, estimate: self.estimate(&asked) }, info: asked.info(&view, hints) })
+        })
+        .await
+    }
+
+    pub(super) fn asked(&self, scope: &CallerScope, ask: Ask, may_be_question: bool) -> Result<Asked, AnswerError> {
+        Asked::new(scope, ask, may_be_question, self.clock.now_ns())
+    }
+
+    /// Runs work as one query: within the limits, and cancelled when this is dropped.
+    pub(super) async fn as_query<T>(&self, work: impl Future<Output = Result<T, AnswerError>>) -> Result<T, AnswerError> {
+        let context = self.usage.query();
+        let answer = context.run(work).await?;
+        context.end_turn();
+        answer
+    }
+
+    /// The same for one step of a stream. The time that its caller takes between two steps is not the query's.
+    pub(super) async fn as_step<T>(&self, names: &[String], work: impl Future<Output = Result<T, AnswerError>>) -> Result<T, AnswerError> {
+        let context = self.usage.query();
+        context.share_by_rows(&self.views.metadata().manifest(), names);
+        context.run(work).await?
+    }
+
+    /// Waits for a commit, and only then for the query's turn: waiting takes nobody's place.
+    pub(super) async fn admit(&self, names: &[String], min_commit: Option<CommitToken>) -> Result<(), AnswerError> {
+        let context = WorkContext::current();
+        context.share_by_rows(&self.views.manifest(min_commit).await?, names);
+        Ok(context.wait_for_turn().await?)
+    }
+
+    /// The view that an answer goes on from, as long as it is remembered, else the newest.
+    pub(super) async fn view(&self, asked: &Asked) -> Result<View, AnswerError> {
+        self.admit(&asked.names, asked.at_view.or(asked.min_commit)).await?;
+        self.check_cost(asked)?;
+        if let Some(manifest) = asked.at_view.and_then(|view| self.pages.get(view)) {
+            return Ok(self.views.open_at(&manifest, &asked.names).await?);
+        }
+        Ok(self.views.open(&asked.names, asked.at_view.or(asked.min_commit)).await?)
+    }
+
+    /// Asks a view what a query means on it, and gives the view back. Where an answer `is_nothing`, it says what else could be asked.
+    pub(super) async fn ask<T, F, N>(&self, asked: &Asked, ask: F, is_nothing: N) -> Result<(Answer<T>, View), AnswerError>
+    where
+        T: Send + 'static,
+        F: FnOnce(&[NamespaceView], &RowFilter) -> Result<T, QueryError> + Send + 'static,
+        N: FnOnce(&T) -> bool + Send + 'static,
+    {
+        let view = self.view(asked).await?;
+        let (wording, may_rank) = (asked.wording.clone(), asked.may_rank && view.manifest.serving_model().is_some());
+        let answer = on_query_thread(move || {
+            let Reading { filter, mut hints } = wording.read(&view.namespaces)?;
+            let found = ask(&view.namespaces, &filter)?;
+            if hints.is_empty() && is_nothing(&found) {
+                hints.extend(wording.hint_for_nothing(&view.namespaces, &filter, may_rank)?);
+            }
+            Ok((found, view, hints))
+        });
+        let (found, view, hints) = answer.await?;
+        let info = asked.info(&view, hints);
+        Ok((Answer { found, info }, view))
+    }
+}
+
+/// Asks on a thread where fetchers may block.
+pub(super) async fn on_query_thread<T, F>(work: F) -> Result<T, AnswerError>
+where
+    T: Send + 'static,
+    F: FnOnce() -> Result<T, QueryError> + Send + 'static,
+{
+    Ok(usage::spawn_blocking(work).await.map_err(|_| AnswerError::Thread { what: "answer a query" })??)
+}

@@ -1,0 +1,71 @@
+//! The thread that owns a worker's backend. Searches of one index that arrived while it was busy share the next pass; none waits for company.
+
+use super::message::ScanResponse;
+use siltstone_core::VectorIndexId;
+use siltstone_gpu::{Backend, BackendKind, GpuError};
+use siltstone_runtime::read::OpenedIndex;
+use siltstone_vector::Shortlist;
+use std::collections::BTreeMap;
+use std::sync::{Arc, mpsc};
+use std::time::Instant;
+use tokio::sync::oneshot;
+
+const ENDED: GpuError = GpuError::Batch("the backend's thread has ended");
+
+/// The way to the thread, which ends with the last clone.
+#[derive(Clone)]
+pub struct Batcher(mpsc::Sender<Job>);
+
+struct Job {
+    index: Arc<OpenedIndex>,
+    /// None just has the backend load the index.
+    search: Option<(Shortlist, oneshot::Sender<Result<ScanResponse, GpuError>>)>,
+}
+
+impl Batcher {
+    pub async fn start(kind: BackendKind) -> Result<Self, GpuError> {
+        let ((jobs, queue), (tell, opened)) = (mpsc::channel(), oneshot::channel());
+        std::thread::spawn(move || match kind.open() {
+            Ok(mut backend) => {
+                drop(tell.send(Ok(Self(jobs))));
+                serve(backend.as_mut(), &queue);
+            }
+            Err(error) => drop(tell.send(Err(error))),
+        });
+        opened.await.unwrap_or(Err(ENDED))
+    }
+
+    pub(super) fn load(&self, index: Arc<OpenedIndex>) {
+        // If the thread has ended, searches say so.
+        let _ = self.0.send(Job { index, search: None });
+    }
+
+    pub(super) async fn search(&self, index: Arc<OpenedIndex>, query: Shortlist) -> Result<ScanResponse, GpuError> {
+        let (reply, answer) = oneshot::channel();
+        self.0.send(Job { index, search: Some((query, reply)) }).map_err(|_| ENDED)?;
+        answer.await.unwrap_or(Err(ENDED))
+    }
+}
+
+fn serve(backend: &mut dyn Backend, queue: &mpsc::Receiver<Job>) {
+    while let Ok(first) = queue.recv() {
+        let mut batches: BTreeMap<VectorIndexId, Vec<Job>> = BTreeMap::new();
+        for job in std::iter::once(first).chain(queue.try_iter()) {
+            batches.entry(job.index.record.id).or_default().push(job);
+        }
+        batches.into_values().for_each(|jobs| search(backend, jobs));
+    }
+}
+
+fn search(backend: &mut dyn Backend, jobs: Vec<Job>) {
+    let Some(opened) = jobs.first().map(|job| job.index.clone()) else { return };
+    let (mut queries, replies): (Vec<_>, Vec<_>) = jobs.into_iter().filter_map(|job| job.search).filter(|(_, reply)| !reply.is_closed()).unzip();
+    let begun = Instant::now();
+    let table = opened.index.code_table().ok_or(GpuError::Batch("the codes of the index are not in memory"));
+    let outcome = table.and_then(|table| backend.search(opened.record.id.0, table, &mut queries));
+    let busy = begun.elapsed() / queries.len().max(1) as u32;
+    for (query, reply) in queries.into_iter().zip(replies) {
+        // The caller may have given up meanwhile.
+        let _ = reply.send(outcome.clone().map(|()| ScanResponse { rows: query.finish(), busy }));
+    }
+}

@@ -1,0 +1,181 @@
+//! The GPU pool as an indexer uses it: whether a hard search may go there, the calls of workers, and what they are charged.
+
+use super::funds::Funds;
+use super::message::{Scan, ScanRequest, ScanResponse};
+use futures::future::join_all;
+use siltstone_budget::{Hold, Policy};
+use siltstone_metrics::Families;
+use siltstone_runtime::Runtime;
+use siltstone_runtime::cluster::{Cluster, Method, PeerError, decode, encode};
+use siltstone_runtime::roles::Role;
+use siltstone_runtime::usage::{Usage, WorkContext};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+use tokio::runtime::Handle;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+/// How often the wallet is looked at.
+const EXCHANGE_PAUSE: Duration = Duration::from_millis(200);
+/// The first block is taken so long before a peak.
+const AHEAD_MS: i64 = 10_000;
+/// A worker that takes longer is still loading, or overrun.
+const SCAN_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a process that ends tries to give its blocks back.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The pool. Cheap to clone. The default is that of a process which has none.
+#[derive(Clone, Default)]
+pub struct GpuPool(Option<Arc<Pool>>);
+
+struct Pool {
+    cluster: Cluster,
+    funds: Funds,
+    usage: Usage,
+    runtime: Handle,
+    cores: usize,
+    is_closed: AtomicBool,
+    hard_on_gpu: AtomicU64,
+    hard_on_cpu: AtomicU64,
+    charged_ns: AtomicU64,
+}
+
+/// The right to one search on the pool. What it used is charged when it is dropped.
+pub(crate) struct Ticket<'a> {
+    pool: &'a Pool,
+    hold: Option<Hold>,
+    used: Duration,
+}
+
+impl GpuPool {
+    pub fn start(runtime: &Runtime, tasks: &mut JoinSet<()>) -> Self {
+        let (is_closed, hard_on_gpu, hard_on_cpu, charged_ns) = Default::default();
+        let pool = Arc::new(Pool {
+            cluster: runtime.cluster.clone(),
+            funds: Funds::new(runtime.metadata.clone(), runtime.clock.clone()),
+            usage: runtime.usage.clone(),
+            runtime: Handle::current(),
+            cores: std::thread::available_parallelism().map_or(1, usize::from),
+            is_closed,
+            hard_on_gpu,
+            hard_on_cpu,
+            charged_ns,
+        });
+        tasks.spawn(pool.clone().keep_funded());
+        Self(Some(pool))
+    }
+
+    /// Its schedule, price and caps; `None` where there is no pool.
+    #[must_use]
+    pub fn policy(&self) -> Option<Policy> {
+        self.0.as_ref()?.policy()
+    }
+
+    /// How many queries of this process, running or waiting, each core has to serve.
+    pub(crate) fn queries_per_core(&self) -> f64 {
+        self.0.as_ref().map_or(0.0, |pool| pool.usage.queries_under_way() as f64 / pool.cores as f64)
+    }
+
+    /// Admits a hard search that is charged so much worker time at most, or says why the CPU has to answer.
+    pub(crate) fn admit(&self, time_max: Duration) -> Result<Ticket<'_>, String> {
+        let pool = self.0.as_deref().ok_or("there is no GPU pool")?;
+        let hold = pool.hold(time_max).inspect_err(|_| pool.count(false))?;
+        Ok(Ticket { pool, hold: Some(hold), used: Duration::ZERO })
+    }
+
+    /// Gives all blocks back, so that a restart costs no budget.
+    pub async fn close(&self) {
+        let Some(pool) = &self.0 else { return };
+        pool.is_closed.store(true, Relaxed);
+        let returned = async {
+            while !pool.funds.exchange(false).await {
+                sleep(EXCHANGE_PAUSE).await;
+            }
+        };
+        // Otherwise they expire.
+        let _ = timeout(CLOSE_TIMEOUT, returned).await;
+    }
+
+    pub fn add_metrics(&self, families: &mut Families) {
+        let counters = self.0.as_ref().map(|pool| [&pool.hard_on_gpu, &pool.hard_on_cpu, &pool.charged_ns].map(|count| count.load(Relaxed) as f64));
+        let [on_gpu, on_cpu, charged_ns] = counters.unwrap_or_default();
+        families.counters("hard_searches_total", "Hard searches of a namespace, by where they ran.", "ran_on", [("gpu", on_gpu), ("cpu", on_cpu)]);
+        families.counter("gpu_charged_seconds_total", "Time of GPU workers that queries were charged.", charged_ns / 1e9);
+    }
+}
+
+impl Pool {
+    fn policy(&self) -> Option<Policy> {
+        self.funds.budget()?.0.policy.clone()
+    }
+
+    fn has_workers(&self) -> bool {
+        !self.cluster.members(Role::Gpu).is_empty()
+    }
+
+    fn count(&self, is_on_gpu: bool) {
+        let counter = if is_on_gpu { &self.hard_on_gpu } else { &self.hard_on_cpu };
+        counter.fetch_add(1, Relaxed);
+    }
+
+    async fn keep_funded(self: Arc<Self>) {
+        while !self.is_closed.load(Relaxed) {
+            let now_ms = self.funds.clock.now_ms();
+            let is_peak = |policy: Policy| policy.schedule.peak_ms(now_ms).start <= now_ms + AHEAD_MS;
+            self.funds.exchange(self.has_workers() && self.policy().is_some_and(is_peak)).await;
+            sleep(EXCHANGE_PAUSE).await;
+        }
+    }
+
+    fn hold(&self, time: Duration) -> Result<Hold, String> {
+        let (budget, _) = self.funds.budget().unwrap_or_default();
+        let schedule = &budget.policy.as_ref().ok_or("the GPU pool was turned off")?.schedule;
+        let now_ms = self.funds.clock.now_ms();
+        let peak = schedule.peak_ms(now_ms);
+        if now_ms < peak.start {
+            return Err(format!("the GPU pool is off until {}", schedule.format(peak.start)));
+        }
+        if !self.has_workers() {
+            return Err(budget.uptime_shortage(now_ms).unwrap_or_else(|| "no worker of the GPU pool is up".to_owned()));
+        }
+        self.funds.hold(&budget, time)
+    }
+
+    /// An index is placed on one worker, so that workers' memories add up and its searches meet in one batch.
+    async fn scan(&self, scan: Scan, work: &WorkContext) -> Result<ScanResponse, PeerError> {
+        let gone = || PeerError::NotSent { address: "the pool".to_owned(), reason: "its last worker has left".to_owned() };
+        let worker = self.cluster.ranked(Role::Gpu, scan.index.0).into_iter().next().ok_or_else(gone)?;
+        let request = encode(&ScanRequest { version: self.funds.metadata.manifest().version, scan })?;
+        let unanswered = |reason: String| Err(PeerError::NoAnswer { address: worker.address.to_string(), reason });
+        // Half of the query's time is kept for the CPU.
+        let patience = work.time_left().map_or(SCAN_TIMEOUT, |left| SCAN_TIMEOUT.min(left / 2));
+        tokio::select! {
+            answer = self.cluster.call(&worker, Method::Scan, request) => decode(&answer?),
+            reason = work.cancelled() => unanswered(reason.to_string()),
+            () = sleep(patience) => unanswered(format!("it took more than {patience:.1?}")),
+        }
+    }
+}
+
+impl Ticket<'_> {
+    /// Sends all scans at once and blocks. Returns of each the rows to be scored, or why the CPU has to do it.
+    pub(crate) fn search(mut self, namespace: &str, scans: Vec<Scan>) -> Vec<Result<Vec<u32>, PeerError>> {
+        let (pool, work) = (self.pool, WorkContext::current());
+        let answers = pool.runtime.block_on(join_all(scans.into_iter().map(|scan| pool.scan(scan, &work))));
+        let busy = answers.iter().flatten().map(|answer| answer.busy).fold(Duration::ZERO, Duration::saturating_add);
+        // A worker that does not answer may have worked all the same.
+        self.used = if answers.iter().any(|answer| matches!(answer, Err(PeerError::NoAnswer { .. }))) { Duration::MAX } else { busy };
+        pool.usage.book_gpu(namespace, u64::try_from(busy.as_nanos()).unwrap_or(u64::MAX));
+        pool.count(answers.iter().any(Result::is_ok));
+        answers.into_iter().map(|answer| Ok(answer?.rows)).collect()
+    }
+}
+
+impl Drop for Ticket<'_> {
+    fn drop(&mut self) {
+        if let Some(hold) = self.hold.take() {
+            self.pool.charged_ns.fetch_add(self.pool.funds.charge(hold, self.used).as_nanos() as u64, Relaxed);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! The role `gpu`: reads the codes of vector indexes from the object store, and answers other members' searches of them.
+
+use super::Batcher;
+use super::message::ScanRequest;
+use bytes::Bytes;
+use siltstone_core::ErrorKind;
+use siltstone_metadata_client::MetadataClient;
+use siltstone_runtime::Runtime;
+use siltstone_runtime::cluster::{Cluster, Method, PeerError, decode, encode};
+use siltstone_runtime::peer_handler::{refused, serve_with};
+use siltstone_runtime::read::VectorIndexes;
+use siltstone_runtime::roles::Role;
+use siltstone_vector::Shortlist;
+use std::sync::Arc;
+use tokio::task::JoinSet;
+
+#[derive(Clone)]
+pub struct Worker {
+    metadata: Arc<dyn MetadataClient>,
+    indexes: Arc<VectorIndexes>,
+    batcher: Batcher,
+}
+
+impl Worker {
+    pub fn start(batcher: Batcher, runtime: &Runtime, tasks: &mut JoinSet<()>) {
+        let worker = Self { metadata: runtime.metadata.clone(), indexes: runtime.readers.indexes.clone(), batcher };
+        serve_with(&runtime.cluster, Method::Scan, &worker, Self::scan);
+        tasks.spawn(worker.warm_up(runtime.cluster.clone()));
+    }
+
+    async fn scan(self, request: Bytes) -> Result<Bytes, PeerError> {
+        let ScanRequest { version, scan } = decode(&request)?;
+        let manifest = self.metadata.wait_for(version).await.map_err(|error| refused(error.kind(), &error))?;
+        let record = manifest.namespaces.get(&scan.namespace).and_then(|namespace| namespace.vector_indexes.get(&scan.index)).cloned();
+        let record = record.ok_or_else(|| refused(ErrorKind::NotFound, &format!("vector index {} has been replaced", scan.index)))?;
+        // A task, so that an index which takes longer to read than a query waits is there for a later one.
+        let indexes = self.indexes;
+        let reading = tokio::spawn(async move { indexes.open_codes(&manifest, &record).await });
+        let opened = reading.await.map_err(|error| refused(ErrorKind::Internal, &error))?.map_err(|error| refused(error.kind(), &error))?;
+        let query = Shortlist::new(opened.index.space(), &scan.vector, scan.limit, scan.within, scan.filter);
+        let query = query.map_err(|error| refused(ErrorKind::InvalidInput, &error))?;
+        encode(&self.batcher.search(opened, query).await.map_err(|error| refused(error.kind(), &error))?)
+    }
+
+    /// Loads the indexes that are placed here, the largest first, until half of the memory is taken. Others are loaded when they are asked for.
+    async fn warm_up(self, cluster: Cluster) {
+        let manifest = self.metadata.manifest();
+        let mut records: Vec<_> = manifest.namespaces.values().flat_map(|namespace| namespace.vector_indexes.values()).collect();
+        records.sort_by_key(|record| std::cmp::Reverse(record.range.len));
+        for record in records {
+            let held = self.indexes.held();
+            if held.bytes < held.bytes_max / 2 && cluster.is_first(Role::Gpu, record.id.0) {
+                match self.indexes.open_codes(&manifest, record).await {
+                    Ok(opened) => self.batcher.load(opened),
+                    Err(error) => tracing::warn!(%error, "a vector index is not loaded ahead of its searches"),
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! What changed: counts patterns by deployment, level and time, has `siltstone-changes` judge them, and finds an example of each change.
+
+use super::groups::{count_groups, severity_of};
+use super::search::first_in;
+use super::{FoundRow, Hit, QueryError, RowFilter, field_names, pattern_bytes, prefetch};
+use crate::view::NamespaceView;
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use siltstone_changes::{BASELINE_PARTS, ChangeKind, PARTS, Periods, Series, Template, Verdict, compare, group_variants, traffic_factor};
+use siltstone_core::pattern::PatternHash;
+use siltstone_core::{Entry, Severity};
+use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
+use siltstone_runtime::usage;
+use siltstone_segment::{Column, GroupValues, MemoryBudget, TimeOrder};
+use siltstone_vector::fusion::Outcome;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Series of one namespace at most.
+const SERIES_MAX: usize = 100_000;
+
+/// What a pattern takes beside its text and its counts, while variants are joined.
+const PATTERN_BYTES: usize = 512;
+
+/// A query names so many patterns by their ids, and more by so many phrases of such a length: it must fit into a link.
+const IDS_MAX: usize = 6;
+const PHRASES_MAX: usize = 5;
+const PHRASE_BYTES_MAX: usize = 120;
+
+/// A status is a variable of its pattern, so an access log that turns from 200 to 502 keeps its patterns. These are counted by themselves.
+const SERVER_ERRORS: [&str; 4] = ["500", "502", "503", "504"];
+const SERVER_ERRORS_TEXT: &str = "HTTP status 500, 502, 503 or 504";
+const STATUS_FIELDS: [&str; 7] =
+    ["status", "status_code", "statusCode", "res.statusCode", "response_code", "http.status_code", "http.response.status_code"];
+
+/// Patterns of one deployment and level that differ by names only, and what became of them.
+#[derive(Clone, PartialEq, Debug)]
+pub struct FoundChange {
+    /// What became of them.
+    pub verdict: Verdict,
+    /// What they share.
+    pub template: Template,
+    /// How many they are; 0 for server errors.
+    pub variants: usize,
+    /// Their rows over time.
+    pub series: Series,
+    /// When they changed.
+    pub at_ns: i64,
+    /// Finds their rows.
+    pub query: String,
+    /// One of these.
+    pub example: FoundRow,
+}
+
+/// The first changes.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Changes {
+    /// The most surprising first, or the most frequent.
+    pub changes: Vec<FoundChange>,
+    /// Those past the limit included.
+    pub changes_total: u64,
+    /// Rows that match in the window.
+    pub rows_total: u64,
+}
+
+/// Patterns that are shown as one, or the server errors of a deployment.
+struct Group {
+    namespace: usize,
+    deployment: Option<Arc<str>>,
+    /// What it is ranked as.
+    severity: Severity,
+    /// By rising hash; none for server errors.
+    patterns: Vec<(PatternHash, Arc<[u8]>)>,
+    /// What its rows have beside their deployment.
+    condition: Expr,
+    series: Series,
+}
+
+/// A group behind what it is ranked by.
+type Ranked = (f64, Verdict, Group);
+
+/// Finds the `limit` most surprising changes; with `all_patterns`, the most frequent patterns of the window, changed or not.
+///
+/// # Errors
+/// [`QueryError`]
+pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &Periods, all_patterns: bool, limit: usize) -> Result<Changes, QueryError> {
+    let filter = RowFilter { expr: expr.clone(), range: TimeRange { start_ns: periods.baseline_ns, end_ns: periods.end_ns } };
+    // Two threads take the namespaces, the largest first, so that they end at about the same time.
+    let mut waiting: Vec<_> = views.iter().enumerate().collect();
+    waiting.sort_by_cached_key(|(_, view)| view.sources().iter().map(|source| source.row_count()).sum::<u64>());
+    let (waiting, ranking) = (Mutex::new(waiting), Mutex::new((Changes::default(), Vec::new())));
+    let work = || {
+        std::iter::from_fn(|| waiting.lock().pop()).try_for_each(|(namespace, view)| {
+            let ranked = rank_namespace(namespace, view, &filter.for_namespace(view.name()), periods, all_patterns);
+            let (rows, ranked) = ranked.inspect_err(|_| waiting.lock().clear())?;
+            let (found, best) = &mut *ranking.lock();
+            found.rows_total += rows;
+            found.changes_total += ranked.len() as u64;
+            best.extend(ranked);
+            best.sort_by(|left: &Ranked, right| right.0.total_cmp(&left.0).then(left.2.namespace.cmp(&right.2.namespace)));
+            best.truncate(limit);
+            Ok::<_, QueryError>(())
+        })
+    };
+    let (here, beside) = usage::join(work, work);
+    here.and(beside)?;
+    let (mut found, best) = ranking.into_inner();
+    let hits = best.iter().map(|(_, verdict, group)| group.example(views, expr, verdict, periods)).collect::<Result<Vec<_>, _>>()?;
+    prefetch(views, &hits.iter().flatten().cloned().collect::<Vec<_>>());
+    for ((_, verdict, group), hit) in best.into_iter().zip(hits) {
+        let Some(example) = hit.map(|hit| hit.read(views)).transpose()? else { continue };
+        let exact_ns = example.entry.timestamp_ns.filter(|_| matches!(verdict.kind, ChangeKind::New | ChangeKind::Gone));
+        let at_ns = exact_ns.unwrap_or(periods.cut_ns(verdict.parts.start));
+        let template = match group.patterns.as_slice() {
+            [] => Template(SERVER_ERRORS_TEXT.into()),
+            patterns => Template::of(patterns.iter().map(|(_, bytes)| &**bytes)),
+        };
+        let query = group.query(&example.entry, &template);
+        found.changes.push(FoundChange { verdict, template, variants: group.patterns.len(), series: group.series, at_ns, query, example });
+    }
+    Ok(found)
+}
+
+/// The rows of a namespace in the window, and its groups that are worth showing.
+fn rank_namespace(
+    namespace: usize,
+    view: &NamespaceView,
+    expr: &Expr,
+    periods: &Periods,
+    all_patterns: bool,
+) -> Result<(u64, Vec<Ranked>), QueryError> {
+    let patterns = || groups_of(namespace, view, expr, periods);
+    let (groups, errors) =
+        if all_patterns { (patterns(), Ok(Vec::new())) } else { usage::join(patterns, || server_errors(namespace, view, expr, periods)) };
+    let mut groups = groups?;
+    let rows = groups.iter().map(Group::window_rows).sum();
+    groups.extend(errors?);
+    let traffic = traffic_factor(groups.iter().map(|group| (&group.series, group.severity)), periods);
+    let ranked = groups.into_iter().map(|group| {
+        let verdict = compare(&group.series, group.severity, traffic, periods);
+        (if all_patterns { group.window_rows() as f64 } else { verdict.score }, verdict, group)
+    });
+    Ok((rows, ranked.filter(|(rank, ..)| *rank > 0.0).collect()))
+}
+
+/// Rows by some columns and by the parts of two periods; `None` where the groups are too many.
+pub(super) fn series_by(
+    view: &NamespaceView,
+    expr: &Expr,
+    columns: Vec<Column>,
+    periods: &Periods,
+) -> Result<Option<impl Iterator<Item = (GroupValues, Box<Series>)> + use<>>, QueryError> {
+    let groups = count_groups(view, expr, columns, (0..=PARTS).map(|part| periods.cut_ns(part)).collect(), SERIES_MAX)?;
+    Ok(groups.map(|groups| groups.filter_map(|(values, counts)| Some((values, counts.try_into().ok()?)))))
+}
+
+/// In an order that does not depend on where rows are stored.
+fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Periods) -> Result<Vec<Group>, QueryError> {
+    let counted = series_by(view, expr, vec![Column::Pattern, Column::Deployment, Column::Severity], periods)?;
+    let too_many = || QueryError::TooManyGroups { what: format!("patterns in {}", view.name()), most: SERIES_MAX };
+    let mut counted = counted.ok_or_else(too_many)?;
+    let bytes: FxHashMap<_, Arc<[u8]>> = pattern_bytes(view, expr)?.into_iter().map(|(hash, bytes)| (hash, bytes.into())).collect();
+    let memory = view.reservation();
+    if !memory.try_reserve(bytes.values().map(|bytes| PATTERN_BYTES + bytes.len()).sum()) {
+        memory.check()?;
+        return Err(too_many());
+    }
+    let mut workloads: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    // By reference, so that the memory stays reserved while variants are joined.
+    for (values, series) in counted.by_ref() {
+        let [Some(hash), deployment, severity] = values.as_slice() else { continue };
+        let Some((hash, bytes)) = u128::from_str_radix(hash, 16).ok().and_then(|hash| bytes.get_key_value(&PatternHash(hash))) else { continue };
+        workloads.entry((deployment.clone(), severity_of(severity.as_deref()))).or_default().push((*hash, bytes, series));
+    }
+    let mut groups = Vec::new();
+    for ((deployment, severity), mut patterns) in workloads {
+        usage::check()?;
+        patterns.sort_unstable_by_key(|(hash, ..)| *hash);
+        for members in group_variants(&patterns.iter().map(|(_, bytes, _)| &***bytes).collect::<Vec<_>>(), severity >= Severity::ERROR) {
+            let mut series = [0; PARTS];
+            members.iter().for_each(|member| series.iter_mut().zip(patterns[*member].2.iter()).for_each(|(sum, rows)| *sum += rows));
+            let patterns: Vec<_> = members.iter().map(|member| (patterns[*member].0, Arc::clone(patterns[*member].1))).collect();
+            let condition = Expr::And(vec![Expr::Severity(severity, severity), Expr::Patterns(patterns.iter().map(|(hash, _)| *hash).collect())]);
+            // Without a level, the words tell.
+            let is_failure = severity == Severity::UNSPECIFIED && Outcome::of(&String::from_utf8_lossy(&patterns[0].1)) == Outcome::Failure;
+            let severity = if is_failure { Severity::ERROR } else { severity };
+            groups.push(Group { namespace, deployment: deployment.clone(), severity, patterns, condition, series });
+        }
+    }
+    Ok(groups)
+}
+
+/// A group for each deployment that has any.
+fn server_errors(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Periods) -> Result<Vec<Group>, QueryError> {
+    let known = field_names(std::slice::from_ref(view))?;
+    let fields = STATUS_FIELDS.into_iter().filter(|name| known.contains(*name));
+    let condition = Expr::Or(fields.flat_map(|name| SERVER_ERRORS.map(|code| having(Field::Attribute(name.to_owned()), Some(code)))).collect());
+    let counted = series_by(view, &Expr::And(vec![expr.clone(), condition.clone()]).simplify(), vec![Column::Deployment], periods)?;
+    let counted = counted.ok_or_else(|| QueryError::TooManyGroups { what: format!("deployments in {}", view.name()), most: SERIES_MAX })?;
+    let groups = counted.collect::<BTreeMap<_, _>>().into_iter().map(|(mut values, series)| {
+        // Below the errors that say why.
+        let (deployment, severity) = (values.pop().flatten(), Severity::WARN);
+        Group { namespace, deployment, severity, patterns: Vec::new(), condition: condition.clone(), series: *series }
+    });
+    Ok(groups.collect())
+}
+
+/// Rows with this value of a field, or without any.
+pub(super) fn having(field: Field, value: Option<&str>) -> Expr {
+    match value {
+        Some(value) => Expr::Field(field, Predicate::Equals(Literal::bare(value.to_owned()))),
+        None => Expr::Not(Box::new(Expr::Field(field, Predicate::Exists))),
+    }
+}
+
+impl Group {
+    fn window_rows(&self) -> u64 {
+        self.series[BASELINE_PARTS..].iter().sum()
+    }
+
+    fn of_deployment(&self) -> Expr {
+        having(Field::Deployment, self.deployment.as_deref())
+    }
+
+    /// The first row of what came, else the last one.
+    fn example(&self, views: &[NamespaceView], expr: &Expr, verdict: &Verdict, periods: &Periods) -> Result<Option<Hit>, QueryError> {
+        let has_rows = |part: &usize| self.series[*part] > 0;
+        let (order, part) = match verdict.kind {
+            ChangeKind::New | ChangeKind::More => (TimeOrder::Oldest, verdict.parts.clone().find(has_rows)),
+            _ => (TimeOrder::Newest, (0..PARTS).rfind(has_rows)),
+        };
+        let (view, Some(part)) = (&views[self.namespace], part) else { return Ok(None) };
+        let range = TimeRange { start_ns: periods.cut_ns(part), end_ns: periods.cut_ns(part + 1) };
+        let filter = RowFilter { expr: Expr::And(vec![self.of_deployment(), self.condition.clone(), expr.clone()]), range };
+        Ok(first_in(view, &filter.for_namespace(view.name()), order, 1, None)?.first().map(|row| Hit::new(self.namespace, row.position.address, 0.0)))
+    }
+
+    fn query(&self, example: &Entry, template: &Template) -> String {
+        let (namespace, deployment) = (Expr::Namespace(Predicate::Equals(Literal::bare(example.namespace.clone()))), self.of_deployment());
+        if self.patterns.is_empty() {
+            return format!("{namespace} {deployment} ({})", self.condition);
+        }
+        let patterns = Expr::Patterns(self.patterns.iter().map(|(hash, _)| *hash).collect());
+        let phrases = template.phrases(PHRASE_BYTES_MAX).into_iter().take(PHRASES_MAX).map(|phrase| format!("\"{}\"", phrase.replace('"', "\\\"")));
+        let words = Some(phrases.collect::<Vec<_>>().join(" ")).filter(|words| self.patterns.len() > IDS_MAX && !words.is_empty());
+        format!("{namespace} {deployment} severity:{} {}", example.severity.name(), words.unwrap_or_else(|| patterns.to_string()))
+    }
+}

@@ -1,0 +1,286 @@
+//! Ranking by meaning: patterns by the likeness of their vectors, rows within each; beside words, one score of both.
+//!
+//! Candidates are the best rows by words and the rows of the nearest patterns; each gets one score ([`Fusion`]) of its words and its vector, which
+//! depends on the row and the query alone (RK-1). What is deliberately not here: models, and where vectors are kept.
+
+use super::search::{Hit, best_in, first_in};
+use super::{QueryError, RowFilter, in_namespace};
+use crate::view::NamespaceView;
+use rustc_hash::{FxHashMap, FxHashSet};
+use siltstone_core::ModelId;
+use siltstone_core::pattern::PatternHash;
+use siltstone_embedder::pattern_text;
+use siltstone_format::vectors::QueryVector;
+use siltstone_query::Expr;
+use siltstone_runtime::read::{VectorSet, ViewError};
+use siltstone_runtime::usage;
+use siltstone_segment::{PatternLookup, ScoredRow, ScoringTerms, SegmentError, SourcePatterns, TextStatistics, TimeOrder, words_bound};
+use siltstone_vector::fusion::{Fusion, Outcome};
+
+/// Nearest patterns whose rows are candidates, where words rank too; as many as rows are asked for, if that is more.
+const PATTERNS_MIN: usize = 50;
+
+/// Rows by words that are candidates, for each row that is asked for, and at least.
+const WORD_ROWS_FACTOR: usize = 5;
+const WORD_ROWS_MIN: usize = 200;
+
+/// How often words are asked again for rows of other patterns, where one row a pattern is wanted.
+const COLLAPSE_ROUNDS_MAX: usize = 16;
+
+/// What rows are to be like.
+#[derive(Clone)]
+pub struct Near {
+    /// The model that made the query's vector and those in `sets` (VE-1).
+    pub model: ModelId,
+    /// Whether what is asked tells of a failure or a success.
+    pub outcome: Outcome,
+    /// The query's vector.
+    pub vector: QueryVector,
+    /// The sets of the model's pattern vectors, by namespace of the view.
+    pub sets: Vec<Vec<VectorSet>>,
+    /// Words that rank beside the vectors: those of the query, or of the question in plain English.
+    pub words: Expr,
+    /// One row a pattern.
+    pub is_collapsed: bool,
+}
+
+impl Near {
+    /// The outcome that a source's pattern tells of. Nothing opposes what says nothing of its outcome, so patterns are not read then.
+    pub(super) fn outcome_of(&self, source: &dyn PatternLookup, pattern: u32) -> Result<Outcome, SegmentError> {
+        if self.outcome == Outcome::Open { Ok(Outcome::Open) } else { Ok(Outcome::of(&pattern_text(source.bytes(pattern)?))) }
+    }
+}
+
+/// Why a row stands where it stands.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct Ranks {
+    /// The row's pattern.
+    pub pattern: PatternHash,
+    /// How many matching rows of its namespace have it.
+    pub pattern_count: u64,
+    /// The cosine of the pattern's vector and the query's; `None` while the pattern waits for a vector.
+    pub similarity: Option<f32>,
+    /// BM25 of the words that rank.
+    pub words: f32,
+}
+
+/// Rows like what was asked.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct NearRows {
+    /// The best first.
+    pub rows: Vec<Hit>,
+    /// Patterns of matching rows that have no vector yet: they rank by words alone.
+    pub patterns_waiting: u64,
+}
+
+/// Finds the `limit` rows that are most like what is asked.
+///
+/// # Errors
+/// [`QueryError`]
+pub fn search_near(views: &[NamespaceView], filter: &RowFilter, near: &Near, limit: usize) -> Result<NearRows, QueryError> {
+    let mut answer = NearRows::default();
+    let mut best: Vec<(usize, ScoredRow, Ranks)> = Vec::new();
+    for (at, view) in views.iter().enumerate() {
+        let expr = filter.for_namespace(view.name());
+        if expr == Expr::Nothing {
+            continue;
+        }
+        let namespace = NearNamespace::open(view, &expr, near, near.sets.get(at).map_or(&[][..], Vec::as_slice))?;
+        answer.patterns_waiting += namespace.waiting;
+        let rows = if namespace.terms.is_empty() { namespace.by_vector(limit)? } else { namespace.by_both(limit)? };
+        best.extend(rows.into_iter().map(|(row, ranks)| (at, row, ranks)));
+    }
+    best.sort_unstable_by(|(_, left, _), (_, right, _)| left.best_first(right));
+    if near.is_collapsed {
+        let mut seen = FxHashSet::default();
+        best.retain(|(at, _, ranks)| seen.insert((*at, ranks.pattern)));
+    }
+    best.truncate(limit);
+    answer.rows = best.into_iter().map(|(at, row, ranks)| Hit { ranks: Some(ranks), ..Hit::new(at, row.position.address, row.score) }).collect();
+    Ok(answer)
+}
+
+/// The similarity of each pattern of the sets to the query. A set of another model is an error (VE-1): its numbers would mean nothing beside the
+/// query's.
+pub(super) fn similarities(near: &Near, sets: &[VectorSet]) -> Result<FxHashMap<PatternHash, f32>, ViewError> {
+    let mut similarities = FxHashMap::default();
+    for VectorSet { id, key, vectors } in sets {
+        if *vectors.model() != near.model {
+            return Err(ViewError::OtherModel { set: *id, key: key.to_string(), model: near.model.clone(), found: vectors.model().clone() });
+        }
+        similarities.extend(vectors.hashes().iter().enumerate().map(|(row, hash)| (*hash, vectors.similarity(row, &near.vector))));
+    }
+    Ok(similarities)
+}
+
+/// A pattern of matching rows.
+struct Known {
+    rows: u64,
+    /// When it was seen last, as [`siltstone_segment::PatternRows`] knows it.
+    latest_ns: i64,
+    outcome: Outcome,
+}
+
+struct NearNamespace<'a> {
+    view: &'a NamespaceView,
+    expr: &'a Expr,
+    near: &'a Near,
+    terms: ScoringTerms,
+    statistics: TextStatistics,
+    fusion: Fusion,
+    patterns: FxHashMap<PatternHash, Known>,
+    similarities: FxHashMap<PatternHash, f32>,
+    waiting: u64,
+}
+
+impl<'a> NearNamespace<'a> {
+    fn open(view: &'a NamespaceView, expr: &'a Expr, near: &'a Near, sets: &[VectorSet]) -> Result<Self, QueryError> {
+        let terms = ScoringTerms::of(&near.words);
+        let mut statistics = TextStatistics::default();
+        let mut patterns: FxHashMap<PatternHash, Known> = FxHashMap::default();
+        for source in view.sources() {
+            usage::check()?;
+            if !terms.is_empty() {
+                statistics.add(&source.statistics(&terms).map_err(in_namespace(view))?);
+            }
+            let SourcePatterns { rows, lookup } = source.patterns(expr).map_err(in_namespace(view))?;
+            for pattern in rows {
+                if let Some(known) = patterns.get_mut(&pattern.hash) {
+                    known.rows += pattern.rows;
+                    known.latest_ns = known.latest_ns.max(pattern.latest_ns);
+                    continue;
+                }
+                let outcome = near.outcome_of(&*lookup, pattern.number).map_err(in_namespace(view))?;
+                patterns.insert(pattern.hash, Known { rows: pattern.rows, latest_ns: pattern.latest_ns, outcome });
+            }
+        }
+        let similarities = similarities(near, sets)?;
+        let waiting = patterns.keys().filter(|hash| !similarities.contains_key(hash)).count() as u64;
+        let fusion = Fusion::new(if terms.is_empty() { 0.0 } else { words_bound(&statistics) }).asking_for(near.outcome);
+        Ok(Self { view, expr, near, terms, statistics, fusion, patterns, similarities, waiting })
+    }
+
+    /// The nearest patterns and their scores without words, best first; of equals the one that was seen last.
+    fn nearest(&self) -> Vec<(f32, PatternHash)> {
+        let mut nearest: Vec<(f32, i64, PatternHash)> =
+            self.patterns.iter().map(|(hash, pattern)| (self.score(*hash, 0.0), pattern.latest_ns, *hash)).collect();
+        nearest.sort_unstable_by(|left, right| right.0.total_cmp(&left.0).then(right.1.cmp(&left.1)).then(left.2.cmp(&right.2)));
+        nearest.into_iter().map(|(score, _, hash)| (score, hash)).collect()
+    }
+
+    /// The score of a row of a pattern, whose words have this BM25 score.
+    fn score(&self, hash: PatternHash, words: f32) -> f32 {
+        let similarity = self.similarities.get(&hash).copied().unwrap_or(0.0);
+        let outcome = self.patterns.get(&hash).map_or(Outcome::Open, |pattern| pattern.outcome);
+        self.fusion.score_with(similarity, words, outcome)
+    }
+
+    fn ranks(&self, hash: PatternHash, words: f32) -> Ranks {
+        let pattern_count = self.patterns.get(&hash).map_or(0, |pattern| pattern.rows);
+        Ranks { pattern: hash, pattern_count, similarity: self.similarities.get(&hash).copied(), words }
+    }
+
+    /// Pattern by pattern, the newest rows of each.
+    fn by_vector(&self, limit: usize) -> Result<Vec<(ScoredRow, Ranks)>, QueryError> {
+        let mut rows = Vec::new();
+        for (score, hash) in self.nearest() {
+            let room = if self.near.is_collapsed { 1.min(limit - rows.len()) } else { limit - rows.len() };
+            if room == 0 {
+                break;
+            }
+            let newest = first_in(self.view, &self.of_pattern(hash), TimeOrder::Newest, room, None)?;
+            rows.extend(newest.into_iter().map(|row| (ScoredRow { score, ..row }, self.ranks(hash, 0.0))));
+        }
+        Ok(rows)
+    }
+
+    /// The best rows by words and the rows of the nearest patterns, by one score.
+    fn by_both(&self, limit: usize) -> Result<Vec<(ScoredRow, Ranks)>, QueryError> {
+        let mut candidates: Vec<(ScoredRow, PatternHash)> = Vec::new();
+        let words = Expr::And(vec![self.near.words.clone(), self.expr.clone()]).simplify();
+        if self.near.is_collapsed {
+            self.word_rows_by_pattern(&words, limit, &mut candidates)?;
+        } else {
+            let rows = best_in(self.view, &words, &self.terms, &self.statistics, (limit * WORD_ROWS_FACTOR).max(WORD_ROWS_MIN))?;
+            self.add(rows, &mut candidates)?;
+        }
+        let of_each = if self.near.is_collapsed { 1 } else { limit };
+        for (_, hash) in self.nearest().into_iter().take(limit.max(PATTERNS_MIN)) {
+            let rows = best_in(self.view, &self.of_pattern(hash), &self.terms, &self.statistics, of_each)?;
+            candidates.extend(rows.into_iter().map(|row| (row, hash)));
+        }
+        let mut seen = FxHashSet::default();
+        candidates.retain(|(row, _)| seen.insert(row.position.address));
+        let ranked = candidates.into_iter().map(|(row, hash)| (ScoredRow { score: self.score(hash, row.score), ..row }, self.ranks(hash, row.score)));
+        Ok(ranked.collect())
+    }
+
+    /// The best rows by words, of as many patterns as rows are wanted: patterns that were found are left out when words are asked again.
+    fn word_rows_by_pattern(&self, words: &Expr, limit: usize, candidates: &mut Vec<(ScoredRow, PatternHash)>) -> Result<(), QueryError> {
+        let mut seen: FxHashSet<PatternHash> = FxHashSet::default();
+        for _ in 0..COLLAPSE_ROUNDS_MAX {
+            let mut hashes: Vec<_> = seen.iter().copied().collect();
+            hashes.sort_unstable();
+            let others = match hashes.is_empty() {
+                true => words.clone(),
+                false => Expr::And(vec![words.clone(), Expr::Not(Box::new(Expr::Patterns(hashes.into())))]).simplify(),
+            };
+            let from = candidates.len();
+            let rows = best_in(self.view, &others, &self.terms, &self.statistics, WORD_ROWS_MIN)?;
+            let is_last = rows.len() < WORD_ROWS_MIN;
+            self.add(rows, candidates)?;
+            seen.extend(candidates[from..].iter().map(|(_, hash)| *hash));
+            if is_last || seen.len() >= limit.max(PATTERNS_MIN) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&self, rows: Vec<ScoredRow>, candidates: &mut Vec<(ScoredRow, PatternHash)>) -> Result<(), QueryError> {
+        let addresses: Vec<_> = rows.iter().map(|row| row.position.address).collect();
+        for source in self.view.sources() {
+            usage::check()?;
+            let hashes = source.patterns_of(&addresses).map_err(in_namespace(self.view))?;
+            candidates.extend(rows.iter().zip(hashes).filter_map(|(row, hash)| Some((*row, hash?))));
+        }
+        Ok(())
+    }
+
+    fn of_pattern(&self, hash: PatternHash) -> Expr {
+        Expr::And(vec![Expr::Patterns([hash].into()), self.expr.clone()]).simplify()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_core::{Epoch, ErrorKind, Incarnation, ObjectId, VectorSetId};
+    use siltstone_format::vectors::PatternVectors;
+    use siltstone_store::paths::ObjectPath;
+    use std::sync::Arc;
+
+    #[test]
+    fn a_set_of_another_model_is_an_error_that_names_its_object() {
+        let model = |id: &str| ModelId::new(id).expect("an id");
+        let near = Near {
+            model: model("ours+p1"),
+            outcome: Outcome::Open,
+            vector: QueryVector::new(&[1.0, 0.0]),
+            sets: Vec::new(),
+            words: Expr::All,
+            is_collapsed: false,
+        };
+        let set = |id: u64, made_by: &str| VectorSet {
+            id: VectorSetId(id),
+            key: ObjectPath::Object { incarnation: Incarnation(1), epoch: Epoch(1), object: ObjectId(id) }.key(),
+            vectors: Arc::new(PatternVectors::new(&model(made_by), 2, &[(PatternHash::of(b"a"), &[1.0, 0.0])]).expect("a set")),
+        };
+        assert_eq!(similarities(&near, &[set(1, "ours+p1")]).expect("our own").len(), 1);
+        let foreign = set(2, "theirs+p1");
+        let error = similarities(&near, &[set(1, "ours+p1"), foreign.clone()]).expect_err("VE-1");
+        assert_eq!(error.kind(), ErrorKind::Corrupt);
+        let text = error.to_string();
+        assert!(text.starts_with("VE-1") && text.contains(foreign.key.as_str()) && text.contains("theirs+p1"), "{text}");
+    }
+}

@@ -1,0 +1,66 @@
+//! The patterns that are most like what is asked, whatever rows a query wants of them.
+
+use super::near::similarities;
+use super::{Near, QueryError, in_namespace};
+use crate::view::NamespaceView;
+use rustc_hash::FxHashMap;
+use siltstone_core::pattern::PatternHash;
+use siltstone_query::Expr;
+use siltstone_runtime::usage;
+use siltstone_segment::SourcePatterns;
+use siltstone_vector::fusion::Fusion;
+
+/// Patterns whose words are looked at, for each that is wanted: what they tell of failure or success may move them.
+const CANDIDATES_FACTOR: usize = 10;
+
+/// Finds the `count` patterns with rows that are most like what is asked, by rising hash.
+///
+/// # Errors
+/// [`QueryError`]
+pub fn nearest_patterns(views: &[NamespaceView], near: &Near, count: usize) -> Result<Vec<PatternHash>, QueryError> {
+    let mut by_hash: FxHashMap<PatternHash, f32> = FxHashMap::default();
+    for sets in &near.sets {
+        by_hash.extend(similarities(near, sets)?);
+    }
+    let mut candidates: Vec<(f32, PatternHash)> = by_hash.iter().map(|(hash, similarity)| (*similarity, *hash)).collect();
+    let hashes = best_of(&mut candidates, count.saturating_mul(CANDIDATES_FACTOR));
+    if hashes.is_empty() {
+        return Ok(hashes);
+    }
+    let expr = Expr::Patterns(hashes.into());
+    let fusion = Fusion::new(0.0).asking_for(near.outcome);
+    let mut scores: FxHashMap<PatternHash, f32> = FxHashMap::default();
+    for view in views {
+        for source in view.sources() {
+            usage::check()?;
+            let SourcePatterns { rows, lookup } = source.patterns(&expr).map_err(in_namespace(view))?;
+            for pattern in rows {
+                let similarity = by_hash.get(&pattern.hash).copied().unwrap_or(0.0);
+                let outcome = near.outcome_of(&*lookup, pattern.number).map_err(in_namespace(view))?;
+                scores.insert(pattern.hash, fusion.score_with(similarity, 0.0, outcome));
+            }
+        }
+    }
+    let mut scored: Vec<(f32, PatternHash)> = scores.into_iter().map(|(hash, score)| (score, hash)).collect();
+    Ok(best_of(&mut scored, count))
+}
+
+/// The hashes with the highest scores, by rising hash; of equal scores those with the lower hash.
+fn best_of(scored: &mut Vec<(f32, PatternHash)>, count: usize) -> Vec<PatternHash> {
+    scored.sort_unstable_by(|(left, one), (right, other)| right.total_cmp(left).then(one.cmp(other)));
+    scored.truncate(count);
+    let mut hashes: Vec<PatternHash> = scored.iter().map(|(_, hash)| *hash).collect();
+    hashes.sort_unstable();
+    hashes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_best_are_kept_and_stand_by_hash() {
+        let mut scored = vec![(0.5, PatternHash(3)), (0.9, PatternHash(7)), (0.5, PatternHash(1)), (0.1, PatternHash(0))];
+        assert_eq!(best_of(&mut scored, 2), [PatternHash(1), PatternHash(7)]);
+    }
+}

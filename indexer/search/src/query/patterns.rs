@@ -1,0 +1,141 @@
+//! The patterns of matching rows, joined by hash over sources and namespaces. All are counted; no more is asked of those that are not shown.
+
+use super::near::{Near, similarities};
+use super::{QueryError, RowFilter, in_namespace, search::found_row};
+use crate::query::FoundRow;
+use crate::view::NamespaceView;
+use rustc_hash::FxHashMap;
+use siltstone_core::pattern::PatternHash;
+use siltstone_query::Expr;
+use siltstone_runtime::usage;
+use siltstone_segment::{PatternCount, PatternLookup, SourcePatterns};
+use siltstone_vector::fusion::Fusion;
+use std::ops::Range;
+
+/// A pattern with an example.
+#[derive(Clone, PartialEq, Debug)]
+pub struct FoundPattern {
+    /// Hash, bytes, count, first and last seen.
+    pub pattern: PatternCount,
+    /// A matching row.
+    pub example: FoundRow,
+    /// The cosine of its vector and the query's, where patterns are asked for by meaning and it has a vector.
+    pub similarity: Option<f32>,
+}
+
+/// The most frequent patterns of an answer.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Patterns {
+    /// By count, most first; equal counts by hash. By likeness, where patterns are asked for by meaning.
+    pub patterns: Vec<FoundPattern>,
+    /// Distinct patterns among the matches, those past the limit included.
+    pub patterns_total: u64,
+    /// Rows that match.
+    pub rows_total: u64,
+    /// Patterns that have no vector yet, where patterns are asked for by meaning.
+    pub patterns_waiting: u64,
+}
+
+/// A source that was asked, and the number of its namespace in the view.
+type Asked<'a> = (usize, Box<dyn PatternLookup + 'a>);
+
+/// A pattern in one source. There may be a million of them: they are small.
+struct Part {
+    hash: PatternHash,
+    rows: u64,
+    source: u32,
+    number: u32,
+}
+
+/// A pattern in all sources.
+struct Joined {
+    hash: PatternHash,
+    rows: u64,
+    score: f32,
+    parts: Range<usize>,
+}
+
+/// Finds the `limit` most frequent patterns of the matching rows, or those that are most like what is asked.
+///
+/// # Errors
+/// [`QueryError`]
+pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&Near>, limit: usize) -> Result<Patterns, QueryError> {
+    let mut sources: Vec<Asked<'_>> = Vec::new();
+    let mut parts: Vec<Part> = Vec::new();
+    for (at, view) in views.iter().enumerate() {
+        let expr = filter.for_namespace(view.name());
+        if expr == Expr::Nothing {
+            continue;
+        }
+        for source in view.sources() {
+            usage::check()?;
+            let SourcePatterns { rows, lookup } = source.patterns(&expr).map_err(in_namespace(view))?;
+            let source = sources.len() as u32;
+            parts.extend(rows.iter().map(|of| Part { hash: of.hash, rows: of.rows, source, number: of.number }));
+            sources.push((at, lookup));
+        }
+    }
+    // Large sources give them in this order: what is sorted in stretches is sorted quickly.
+    parts.sort_by_key(|part| part.hash);
+    let mut by_meaning: FxHashMap<PatternHash, f32> = FxHashMap::default();
+    if let Some(near) = near {
+        for sets in &near.sets {
+            by_meaning.extend(similarities(near, sets)?);
+        }
+    }
+    let score = |part: &Part| -> Result<f32, QueryError> {
+        let Some(near) = near else { return Ok(0.0) };
+        // What waits for a vector comes last.
+        let Some(similarity) = by_meaning.get(&part.hash) else { return Ok(f32::MIN) };
+        let (at, lookup) = &sources[part.source as usize];
+        let outcome = near.outcome_of(&**lookup, part.number).map_err(in_namespace(&views[*at]))?;
+        Ok(Fusion::new(0.0).asking_for(near.outcome).score_with(*similarity, 0.0, outcome))
+    };
+    let mut found: Vec<Joined> = Vec::new();
+    let mut start = 0;
+    for same in parts.chunk_by(|left, right| left.hash == right.hash) {
+        let rows = same.iter().map(|part| part.rows).sum();
+        found.push(Joined { hash: same[0].hash, rows, score: score(&same[0])?, parts: start..start + same.len() });
+        start += same.len();
+    }
+    let patterns_total = found.len() as u64;
+    let rows_total = found.iter().map(|pattern| pattern.rows).sum();
+    let patterns_waiting = if near.is_some() { found.iter().filter(|pattern| !by_meaning.contains_key(&pattern.hash)).count() as u64 } else { 0 };
+    let best_first =
+        |left: &Joined, right: &Joined| right.score.total_cmp(&left.score).then(right.rows.cmp(&left.rows)).then(left.hash.cmp(&right.hash));
+    if limit < found.len() {
+        found.select_nth_unstable_by(limit, best_first);
+        found.truncate(limit);
+    }
+    found.sort_unstable_by(best_first);
+    let mut patterns = Vec::with_capacity(found.len());
+    for Joined { hash, parts: of_pattern, .. } in found {
+        if let Some((at, pattern)) = look_up(views, &sources, &parts[of_pattern])? {
+            patterns.push(FoundPattern {
+                example: found_row(&views[at], pattern.example, 0.0)?,
+                similarity: by_meaning.get(&hash).copied(),
+                pattern,
+            });
+        }
+    }
+    Ok(Patterns { patterns, patterns_total, rows_total, patterns_waiting })
+}
+
+/// All that the sources know of one pattern, and the namespace of its example.
+fn look_up(views: &[NamespaceView], sources: &[Asked<'_>], parts: &[Part]) -> Result<Option<(usize, PatternCount)>, QueryError> {
+    let mut joined: Option<(usize, PatternCount)> = None;
+    for part in parts {
+        let (at, lookup) = &sources[part.source as usize];
+        let pattern = lookup.pattern(part.number).map_err(in_namespace(&views[*at]))?;
+        match &mut joined {
+            None => joined = Some((*at, pattern)),
+            Some((example_at, known)) => {
+                if pattern.example > known.example {
+                    *example_at = *at;
+                }
+                known.join(&pattern);
+            }
+        }
+    }
+    Ok(joined)
+}

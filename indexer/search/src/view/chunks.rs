@@ -1,0 +1,168 @@
+//! Sealed chunks of one namespace: where a segment gets the columns that it does not hold.
+
+use super::NamespaceView;
+use bytes::Bytes;
+use rustc_hash::FxHashMap;
+use siltstone_core::{ChunkId, ErrorKind};
+use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, VectorIndexRecord};
+use siltstone_format::{EntryRef, Rows, RowsBuilder, RowsError};
+use siltstone_runtime::read::ViewError;
+use siltstone_runtime::read::{ChunkVectors, PackedChunk, Packs};
+use siltstone_runtime::read::{OpenedIndex, VectorIndexes};
+use siltstone_runtime::usage::{self, WorkContext};
+use siltstone_segment::{ChunkFetcher, ChunkField, ChunkRows, FetchError, FieldColumn, ScanSlice};
+use siltstone_vector::ByteRange;
+use std::ops::Range;
+use std::sync::{Arc, OnceLock};
+
+/// The sealed chunks of a namespace at one version. Its reads block: they are made on query threads.
+pub(super) struct Chunks {
+    packs: Arc<Packs>,
+    indexes: Arc<VectorIndexes>,
+    manifest: Manifest,
+    namespace: Arc<NamespaceManifest>,
+    runtime: tokio::runtime::Handle,
+    /// Made when the first chunk is asked for: many answers come from segments alone.
+    places: OnceLock<FxHashMap<ChunkId, Arc<PackRecord>>>,
+}
+
+impl Chunks {
+    /// Begins to read the newest packs ahead.
+    pub(super) fn new(packs: Arc<Packs>, indexes: Arc<VectorIndexes>, manifest: Manifest, namespace: Arc<NamespaceManifest>) -> Self {
+        packs.read_ahead(&manifest, &namespace);
+        Self { packs, indexes, manifest, namespace, runtime: tokio::runtime::Handle::current(), places: OnceLock::new() }
+    }
+
+    fn place_of(&self, chunk: ChunkId) -> Result<PackedChunk<'_>, ViewError> {
+        let places = self.places.get_or_init(|| {
+            self.namespace.packs.values().flat_map(|pack| pack.chunks.iter().map(move |chunk| (chunk.chunk, pack.clone()))).collect()
+        });
+        let pack = places.get(&chunk).ok_or(ViewError::NoChunk { chunk })?;
+        Ok(PackedChunk { namespace: self.namespace.id, pack, chunk })
+    }
+
+    /// The place of a chunk whose rows the running query looks at one by one, if it may.
+    fn place_to_scan(&self, chunk: ChunkId) -> Result<PackedChunk<'_>, ViewError> {
+        let at = self.place_of(chunk)?;
+        WorkContext::current().read_rows(at.pack.chunks.iter().find(|packed| packed.chunk == chunk).map_or(0, |packed| packed.rows.into()))?;
+        Ok(at)
+    }
+
+    /// All rows of a chunk.
+    pub(super) fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, ViewError> {
+        let at = self.place_of(chunk)?;
+        self.runtime.block_on(self.packs.chunk_rows(&self.manifest, at))
+    }
+
+    fn timestamps(&self, chunk: ChunkId) -> Result<Arc<[i64]>, ViewError> {
+        usage::check()?;
+        let at = self.place_of(chunk)?;
+        self.runtime.block_on(self.packs.chunk_timestamps(&self.manifest, at))
+    }
+
+    /// Whether a chunk is among them.
+    pub(super) fn has(&self, chunk: ChunkId) -> bool {
+        self.place_of(chunk).is_ok()
+    }
+
+    /// The vectors of a chunk, and the offsets of its rows.
+    pub(super) fn vectors(&self, chunk: ChunkId) -> Result<(ChunkVectors, Arc<[u16]>), ViewError> {
+        usage::check()?;
+        let at = self.place_of(chunk)?;
+        self.runtime.block_on(async {
+            let vectors = self.packs.chunk_vectors(&self.manifest, at).await?;
+            Ok((vectors, self.packs.chunk_offsets(&self.manifest, at).await?))
+        })
+    }
+
+    /// An index over vectors.
+    pub(super) fn vector_index(&self, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ViewError> {
+        self.runtime.block_on(self.indexes.open(&self.manifest, record))
+    }
+
+    /// What is to be said where an index is damaged; any other error stays one.
+    pub(super) fn give_up_index(&self, record: &VectorIndexRecord, error: ViewError) -> Result<String, ViewError> {
+        self.indexes.give_up(record, error)
+    }
+
+    /// Bytes of an opened index.
+    pub(super) fn fetch_of_index(&self, opened: &OpenedIndex, range: &ByteRange) -> Result<Bytes, ViewError> {
+        usage::check()?;
+        self.runtime.block_on(self.indexes.fetch(opened, range))
+    }
+
+    /// A chunk's rows as slices that can be scanned: one for each run of offsets without a gap.
+    pub(super) fn scan_slices(&self, chunk: ChunkId) -> Result<Vec<ScanSlice>, ViewError> {
+        self.scan_slices_from(chunk, 0)
+    }
+
+    /// Those of the rows at `first_offset` and after.
+    pub(super) fn scan_slices_from(&self, chunk: ChunkId, first_offset: u16) -> Result<Vec<ScanSlice>, ViewError> {
+        let ChunkRows { rows, offsets } = self.rows(chunk)?;
+        let mut slices = Vec::new();
+        let mut start = offsets.partition_point(|offset| *offset < first_offset);
+        while start < offsets.len() {
+            let end = (start + 1..offsets.len()).find(|at| offsets[*at] != offsets[at - 1] + 1).unwrap_or(offsets.len());
+            let rows = match end - start == rows.len() {
+                true => rows.clone(),
+                false => Arc::new(part_of(&rows, start..end).map_err(|source| ViewError::Cut { chunk, source })?),
+            };
+            slices.push(ScanSlice { chunk, first_offset: offsets[start], rows });
+            start = end;
+        }
+        Ok(slices)
+    }
+}
+
+impl NamespaceView {
+    /// Begins to fetch a sealed chunk whose rows will be read. What fails here fails again for the reader, who is told.
+    pub(crate) fn prefetch(&self, chunk: ChunkId) {
+        let chunks = self.chunks().clone();
+        if chunks.place_of(chunk).is_ok_and(|at| chunks.packs.is_worth_prefetching(at)) {
+            let prefetch = async move { chunks.packs.prefetch(&chunks.manifest, chunks.place_of(chunk)?).await };
+            self.chunks().runtime.spawn(WorkContext::current().detached().scope(prefetch));
+        }
+    }
+}
+
+impl ChunkFetcher for Chunks {
+    fn timestamps(&self, chunk: ChunkId) -> Result<Arc<[i64]>, FetchError> {
+        self.timestamps(chunk).map_err(fetch_error)
+    }
+
+    fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, FetchError> {
+        self.place_to_scan(chunk).and_then(|_| self.rows(chunk)).map_err(fetch_error)
+    }
+
+    fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, FetchError> {
+        siltstone_runtime::usage::check().map_err(|error| fetch_error(error.into()))?;
+        let at = self.place_of(chunk).map_err(fetch_error)?;
+        self.runtime.block_on(self.packs.chunk_field(&self.manifest, at, field)).map_err(fetch_error)
+    }
+}
+
+/// Some of a block's rows as a block of their own. Rare: only chunks with burned offsets, and the rows that a tail has not seen, are cut.
+fn part_of(rows: &Rows, range: Range<usize>) -> Result<Rows, RowsError> {
+    let mut builder = RowsBuilder::new(rows.namespace);
+    for row in range {
+        let entry = rows.entry(row, "");
+        let parts = EntryRef {
+            body: &entry.body,
+            timestamp_ns: rows.timestamps_ns[row],
+            severity: entry.severity,
+            flags: rows.flags(row),
+            deployment: &entry.deployment,
+            pod: &entry.pod,
+            container: &entry.container,
+            attributes: &entry.attributes,
+            vectors: &[],
+        };
+        builder.push(&parts)?;
+    }
+    Ok(builder.finish())
+}
+
+fn fetch_error(error: ViewError) -> FetchError {
+    let kind: ErrorKind = error.kind();
+    FetchError { kind, source: Box::new(error) }
+}

@@ -1,0 +1,273 @@
+//! Views: one manifest version and what it names, pinned together. A query runs on exactly one view.
+//!
+//! Opening a view loads the segments and live slices of the namespaces that are asked about; rows are fetched when an answer needs them. What is
+//! deliberately not here: what a query asks (`query`), and who may ask (`serve`).
+
+mod chunks;
+mod entry_vectors;
+mod follow;
+mod namespace;
+mod pins;
+mod reservation;
+mod scatter;
+
+pub use follow::Cursor;
+pub use namespace::NamespaceView;
+
+pub(crate) use reservation::Reservation;
+
+use futures::future::try_join_all;
+use futures::stream::{self, StreamExt, TryStreamExt};
+use pins::{PinId, Pinned, Pins};
+use scatter::{Placement, Split};
+use siltstone_core::{CommitToken, ModelId};
+use siltstone_format::manifest::{Manifest, NamespaceManifest};
+use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
+use siltstone_runtime::read::{Held, LiveRows, Packs, Readers, Segments, VectorIndexes, VectorSet, VectorSets, ViewError};
+use siltstone_runtime::storage::DiskCache;
+use siltstone_store::ObjectStore;
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+/// Namespaces of one view that are read side by side.
+const NAMESPACES_AT_ONCE: usize = 32;
+
+/// How much memory views may keep.
+#[derive(Clone, Copy, Debug)]
+pub struct ViewConfig {
+    /// Bytes of opened segments.
+    pub segment_bytes_max: u64,
+    /// Bytes of decoded chunks of packs.
+    pub chunk_bytes_max: u64,
+    /// Bytes of opened indexes over vectors of entries.
+    pub index_bytes_max: u64,
+    /// Bytes of opened sets of pattern vectors.
+    pub vector_set_bytes_max: u64,
+    /// Bytes of segments and live rows that queries hold open at once, kept ones included.
+    pub query_bytes_max: u64,
+    /// Bytes of opened segments up to which a view searches here what is here. Larger ones are searched on all indexers side by side.
+    pub small_view_bytes_max: u64,
+    /// Bytes of the entries of one answer.
+    pub answer_bytes_max: u64,
+    /// How long a query waits for the commit that it asks for, and for memory.
+    pub min_commit_wait_ms: u64,
+}
+
+impl Default for ViewConfig {
+    fn default() -> Self {
+        Self {
+            segment_bytes_max: 1 << 30,
+            chunk_bytes_max: 256 << 20,
+            index_bytes_max: 1 << 30,
+            vector_set_bytes_max: 256 << 20,
+            query_bytes_max: u64::MAX,
+            small_view_bytes_max: 128 << 20,
+            answer_bytes_max: u64::MAX,
+            min_commit_wait_ms: 10_000,
+        }
+    }
+}
+
+/// Opens views.
+#[derive(Clone)]
+pub struct Views {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    config: ViewConfig,
+    metadata: Arc<dyn MetadataClient>,
+    segments: Arc<Segments>,
+    packs: Arc<Packs>,
+    vector_sets: Arc<VectorSets>,
+    indexes: Arc<VectorIndexes>,
+    live: Arc<LiveRows>,
+    pins: Arc<Pins>,
+    /// Empty where the process works alone.
+    placement: OnceLock<Arc<Placement>>,
+}
+
+/// One version of some namespaces.
+pub struct View {
+    /// The manifest's version.
+    pub token: CommitToken,
+    /// The manifest.
+    pub manifest: Manifest,
+    /// The namespaces that were asked for and exist, in that order.
+    pub namespaces: Vec<NamespaceView>,
+    /// Names that were asked for and do not exist: they are empty.
+    pub unknown: Vec<String>,
+    /// How long before it was opened the metadata group was last heard.
+    pub age: Duration,
+}
+
+/// What a view covers, and who has searched it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Searched {
+    /// Entries, matching or not.
+    pub entries: u64,
+    /// Those of them that are not sealed yet.
+    pub live_entries: u64,
+    /// Segments.
+    pub segments: u64,
+    /// Indexers that have searched some of it, this one included.
+    pub indexers: u32,
+    /// How often a part went to another indexer, because the first was slow or gone.
+    pub retries: u32,
+}
+
+impl View {
+    /// What it covers, and who has searched it so far.
+    #[must_use]
+    pub fn searched(&self) -> Searched {
+        let (mut searched, mut peers) = (Searched::default(), BTreeSet::new());
+        for namespace in &self.namespaces {
+            let answered = namespace.gather.as_ref().map(|gather| gather.answered()).unwrap_or_default();
+            searched.entries += namespace.manifest().totals.rows;
+            searched.live_entries += namespace.live_rows;
+            searched.segments += namespace.manifest().totals.segments;
+            searched.retries += answered.retries;
+            peers.extend(answered.peers);
+        }
+        Searched { indexers: 1 + peers.len() as u32, ..searched }
+    }
+
+    /// Whoever answers in parts has room for each of them.
+    pub(crate) fn begin_part(&self) {
+        self.namespaces.iter().for_each(NamespaceView::begin_part);
+    }
+}
+
+impl Views {
+    /// Views over a store.
+    #[must_use]
+    pub fn new(config: ViewConfig, metadata: Arc<dyn MetadataClient>, store: Arc<dyn ObjectStore>, live: Arc<LiveRows>) -> Self {
+        Self::with_cache(config, metadata, store, None, live)
+    }
+
+    /// Views that read through the store's disk cache, where it has one.
+    pub fn with_cache(
+        config: ViewConfig,
+        metadata: Arc<dyn MetadataClient>,
+        store: Arc<dyn ObjectStore>,
+        cache: Option<DiskCache>,
+        live: Arc<LiveRows>,
+    ) -> Self {
+        let store = cache.clone().map_or(store, |cache| Arc::new(cache));
+        let segments = Arc::new(Segments::new(store.clone(), config.segment_bytes_max));
+        let vector_sets = Arc::new(VectorSets::new(store.clone(), config.vector_set_bytes_max));
+        let indexes = Arc::new(VectorIndexes::new(store.clone(), config.index_bytes_max));
+        let packs = Arc::new(Packs::new(store, cache, config.chunk_bytes_max));
+        let pins = Arc::new(Pins::new(config.query_bytes_max, config.answer_bytes_max));
+        Self { inner: Arc::new(Inner { config, metadata, segments, packs, vector_sets, indexes, live, pins, placement: OnceLock::new() }) }
+    }
+
+    /// The newest view of these namespaces that covers a commit.
+    ///
+    /// # Errors
+    /// [`ViewError`]
+    pub async fn open(&self, names: &[String], min_commit: Option<CommitToken>) -> Result<View, ViewError> {
+        let manifest = self.manifest(min_commit).await?;
+        self.open_at(&manifest, names).await
+    }
+
+    /// The view of these namespaces at one version.
+    ///
+    /// # Errors
+    /// [`ViewError`]
+    pub async fn open_at(&self, manifest: &Manifest, names: &[String]) -> Result<View, ViewError> {
+        let (mut known, mut unknown) = (Vec::new(), Vec::new());
+        for (at, name) in names.iter().enumerate() {
+            if names[..at].contains(name) {
+                continue;
+            }
+            match manifest.namespace_by_name(name) {
+                Some(namespace) => known.push(namespace),
+                None => unknown.push(name.clone()),
+            }
+        }
+        let (known, age) = (self.split(&known), self.inner.metadata.manifest_age());
+        let pinned = self.pin(&known).await?;
+        let opening: Vec<_> = known.into_iter().map(|namespace| self.open_namespace(manifest, namespace, pinned.clone())).collect();
+        let namespaces = self.side_by_side(opening).await?;
+        Ok(View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown, age })
+    }
+
+    /// Room for all that a view of these namespaces holds open.
+    async fn pin(&self, namespaces: &[Split]) -> Result<Arc<Pinned>, ViewError> {
+        let mut wanted = Vec::new();
+        for Split { namespace, here, .. } in namespaces {
+            wanted.push((PinId::Live(namespace.id), live_bytes(namespace)));
+            wanted.extend(here.iter().map(|record| (PinId::Segment(record.id), Segments::memory_bytes(record))));
+        }
+        Ok(Arc::new(self.inner.pins.pin(wanted, Duration::from_millis(self.inner.config.min_commit_wait_ms)).await?))
+    }
+
+    /// The newest manifest that covers a commit.
+    ///
+    /// # Errors
+    /// [`ViewError::Behind`] when it does not come in time.
+    pub async fn manifest(&self, min_commit: Option<CommitToken>) -> Result<Manifest, ViewError> {
+        let Some(token) = min_commit else {
+            return Ok(self.inner.metadata.manifest());
+        };
+        let waited_ms = self.inner.config.min_commit_wait_ms;
+        match tokio::time::timeout(Duration::from_millis(waited_ms), self.inner.metadata.wait_for_commit(token)).await {
+            Ok(manifest) => Ok(manifest?),
+            Err(_) => Err(ViewError::Behind { token, newest: self.inner.metadata.manifest().token(), waited_ms }),
+        }
+    }
+
+    /// What is in memory, by what it is for.
+    pub fn held(&self) -> [(&'static str, Held); 6] {
+        let Inner { segments, packs, vector_sets, indexes, live, pins, .. } = self.inner.as_ref();
+        [
+            ("live_rows", live.held()),
+            ("chunks", packs.held()),
+            ("segments", segments.held()),
+            ("vector_indexes", indexes.held()),
+            ("vector_sets", vector_sets.held()),
+            ("queries", pins.held()),
+        ]
+    }
+
+    /// The readers behind these views, for background jobs to share.
+    #[must_use]
+    pub fn readers(&self) -> Readers {
+        let Inner { live, packs, segments, vector_sets, indexes, .. } = self.inner.as_ref();
+        Readers { live: live.clone(), packs: packs.clone(), segments: segments.clone(), vector_sets: vector_sets.clone(), indexes: indexes.clone() }
+    }
+
+    /// The vectors that a model gave to the patterns of one namespace of a view.
+    ///
+    /// # Errors
+    /// [`ViewError`]
+    pub async fn pattern_vectors(&self, view: &View, namespace: &NamespaceView, model: &ModelId) -> Result<Vec<VectorSet>, ViewError> {
+        let records = namespace.manifest().vectors.values().filter(|record| record.model == *model);
+        let opening: Vec<_> = records.map(|record| self.inner.vector_sets.open_named(&view.manifest, record)).collect();
+        try_join_all(opening).await
+    }
+
+    /// The same for all namespaces of a view, in their order.
+    pub(crate) async fn pattern_vectors_by_namespace(&self, view: &View, model: &ModelId) -> Result<Vec<Vec<VectorSet>>, ViewError> {
+        self.side_by_side(view.namespaces.iter().map(|namespace| self.pattern_vectors(view, namespace, model)).collect()).await
+    }
+
+    /// Runs a read for each namespace.
+    async fn side_by_side<T>(&self, reads: Vec<impl Future<Output = Result<T, ViewError>>>) -> Result<Vec<T>, ViewError> {
+        stream::iter(reads).buffered(NAMESPACES_AT_ONCE).try_collect().await.inspect_err(|error| self.inner.packs.forget_damaged(error))
+    }
+
+    /// The metadata group behind these views.
+    #[must_use]
+    pub fn metadata(&self) -> &Arc<dyn MetadataClient> {
+        &self.inner.metadata
+    }
+}
+
+/// About what the rows of a namespace that are not sealed take in memory.
+fn live_bytes(namespace: &NamespaceManifest) -> u64 {
+    const ROW_BYTES: u64 = 64;
+    namespace.chunks.values().map(|chunk| chunk.body_bytes + ROW_BYTES * u64::from(chunk.rows)).sum()
+}

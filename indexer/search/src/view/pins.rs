@@ -1,0 +1,255 @@
+//! What queries hold open at once, in bytes: one that would not fit waits for others to end, or is refused.
+//!
+//! Counted once, however many queries hold it: most ask about the same. What is deliberately not here: what is kept for later queries, since each
+//! cache has a bound of its own.
+
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use siltstone_core::{Entry, NamespaceId, SegmentId};
+use siltstone_runtime::read::{Held, ViewError};
+use siltstone_runtime::usage::WorkContext;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::sync::Notify;
+
+/// Something that a query holds open.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) enum PinId {
+    /// A segment.
+    Segment(SegmentId),
+    /// All rows of a namespace that are not sealed.
+    Live(NamespaceId),
+}
+
+/// All that queries hold open.
+pub(super) struct Pins {
+    bytes_max: u64,
+    answer_bytes_max: u64,
+    /// Of all answers that are being made.
+    answer_bytes: AtomicU64,
+    state: Mutex<State>,
+    freed: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    /// How many hold it, and its bytes.
+    held: FxHashMap<PinId, (usize, u64)>,
+    bytes: u64,
+}
+
+/// What one query holds, until it is dropped.
+pub(super) struct Pinned {
+    pins: Arc<Pins>,
+    ids: Vec<PinId>,
+    bytes: u64,
+    read: AtomicU64,
+    /// For counts.
+    reserved: AtomicU64,
+}
+
+impl Pinned {
+    /// What was read is on its way: the next part of the answer has all the room.
+    pub(super) fn begin_part(&self) {
+        self.pins.answer_bytes.fetch_sub(self.read.swap(0, Ordering::Relaxed), Ordering::Relaxed);
+    }
+
+    /// An entry becomes part of the answer.
+    ///
+    /// # Errors
+    /// [`ViewError::LongAnswer`] where that gets too long, [`ViewError::ManyAnswers`] where all together do, [`ViewError::Limit`].
+    pub(super) fn read(&self, entry: &Entry) -> Result<(), ViewError> {
+        self.grow(&self.read, (entry.body.len() + ENTRY_BYTES) as u64)?;
+        Ok(WorkContext::current().read_rows(1)?)
+    }
+
+    /// Takes memory for a count, within the bounds of [`read`](Self::read). It is to be released even if it is refused.
+    pub(super) fn reserve(&self, bytes: u64) -> Result<(), ViewError> {
+        self.grow(&self.reserved, bytes)
+    }
+
+    pub(super) fn release(&self, bytes: u64) {
+        self.reserved.fetch_sub(bytes, Ordering::Relaxed);
+        self.pins.answer_bytes.fetch_sub(bytes, Ordering::Relaxed);
+    }
+
+    fn grow(&self, sum: &AtomicU64, bytes: u64) -> Result<(), ViewError> {
+        sum.fetch_add(bytes, Ordering::Relaxed);
+        let of_all = self.pins.answer_bytes.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
+        let read = self.read.load(Ordering::Relaxed);
+        let own = read.saturating_add(self.reserved.load(Ordering::Relaxed));
+        let bytes_max = self.pins.answer_bytes_max.saturating_mul(LONG_ANSWERS_MAX);
+        // Entries are copied on their way out. A count is not, so it may have the room of all answers.
+        if read > self.pins.answer_bytes_max || own > bytes_max {
+            return Err(ViewError::LongAnswer { bytes_max: self.pins.answer_bytes_max });
+        }
+        if own > SHORT_ANSWER_BYTES && of_all > bytes_max {
+            return Err(ViewError::ManyAnswers { bytes_max });
+        }
+        Ok(WorkContext::current().check_memory(self.bytes.saturating_add(own))?)
+    }
+}
+
+/// What an entry takes beside its body.
+const ENTRY_BYTES: usize = 256;
+
+/// All answers together may be as long as so many of the longest.
+const LONG_ANSWERS_MAX: u64 = 3;
+
+/// An answer up to this size is never refused for what others take: the queue bounds how many there are.
+const SHORT_ANSWER_BYTES: u64 = 2 << 20;
+
+impl Pins {
+    /// Lets queries hold so many bytes open together, and each read entries of so many.
+    pub(super) fn new(bytes_max: u64, answer_bytes_max: u64) -> Self {
+        Self { bytes_max, answer_bytes_max, answer_bytes: AtomicU64::new(0), state: Mutex::default(), freed: Notify::new() }
+    }
+
+    /// What is held now.
+    pub(super) fn held(&self) -> Held {
+        Held::of(self.state.lock().bytes, self.bytes_max)
+    }
+
+    /// Holds all of this, each named once, or nothing of it.
+    ///
+    /// # Errors
+    /// [`ViewError::TooLarge`] where it would never fit, [`ViewError::Busy`] where others have held too much for too long.
+    pub(super) async fn pin(self: &Arc<Self>, wanted: Vec<(PinId, u64)>, wait: Duration) -> Result<Pinned, ViewError> {
+        let bytes: u64 = wanted.iter().map(|(_, bytes)| bytes).sum();
+        if bytes > self.bytes_max {
+            return Err(ViewError::TooLarge { bytes, bytes_max: self.bytes_max });
+        }
+        WorkContext::current().check_memory(bytes)?;
+        let room = async {
+            loop {
+                // Before the look: what is freed after it wakes us.
+                let freed = self.freed.notified();
+                if self.state.lock().add(&wanted, self.bytes_max) {
+                    return;
+                }
+                freed.await;
+            }
+        };
+        let waited_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
+        tokio::time::timeout(wait, room).await.map_err(|_| ViewError::Busy { bytes, waited_ms })?;
+        Ok(Pinned {
+            pins: self.clone(),
+            ids: wanted.into_iter().map(|(id, _)| id).collect(),
+            bytes,
+            read: AtomicU64::new(0),
+            reserved: AtomicU64::new(0),
+        })
+    }
+}
+
+impl State {
+    fn add(&mut self, wanted: &[(PinId, u64)], bytes_max: u64) -> bool {
+        let new: u64 = wanted.iter().filter(|(id, _)| !self.held.contains_key(id)).map(|(_, bytes)| bytes).sum();
+        if self.bytes + new > bytes_max {
+            return false;
+        }
+        self.bytes += new;
+        for (id, bytes) in wanted {
+            self.held.entry(*id).or_insert((0, *bytes)).0 += 1;
+        }
+        true
+    }
+}
+
+impl Drop for Pinned {
+    fn drop(&mut self) {
+        self.begin_part();
+        let mut state = self.pins.state.lock();
+        for id in &self.ids {
+            if let Some((holders, bytes)) = state.held.get_mut(id) {
+                *holders -= 1;
+                if *holders == 0 {
+                    let bytes = *bytes;
+                    state.held.remove(id);
+                    state.bytes -= bytes;
+                }
+            }
+        }
+        drop(state);
+        self.pins.freed.notify_waiters();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::view::Reservation;
+    use siltstone_segment::MemoryBudget;
+
+    const WAIT: Duration = Duration::from_secs(10);
+
+    fn segments(ids: &[u64]) -> Vec<(PinId, u64)> {
+        ids.iter().map(|id| (PinId::Segment(SegmentId(*id)), 10)).collect()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_query_waits_for_others_to_end_unless_they_hold_the_same() {
+        let pins = Arc::new(Pins::new(30, 1_000));
+        let first = pins.pin(segments(&[1, 2]), WAIT).await.expect("it fits");
+        let same = pins.pin(segments(&[1, 2]), WAIT).await.expect("it takes nothing more");
+        assert_eq!(pins.held().bytes, 20);
+        let others = tokio::spawn({
+            let pins = pins.clone();
+            async move { pins.pin(segments(&[3, 4]), WAIT).await.map(|_| ()) }
+        });
+        tokio::task::yield_now().await;
+        drop(first);
+        assert!(!others.is_finished(), "somebody holds them still");
+        drop(same);
+        others.await.expect("it ends").expect("there is room now");
+        assert_eq!((pins.held().bytes, pins.state.lock().held.len()), (0, 0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn what_never_fits_is_refused_at_once_and_what_does_not_fit_now_after_a_while() {
+        let pins = Arc::new(Pins::new(30, 1_000));
+        assert!(matches!(pins.pin(segments(&[1, 2, 3, 4]), WAIT).await, Err(ViewError::TooLarge { bytes: 40, bytes_max: 30 })));
+        let _held = pins.pin(segments(&[1, 2]), WAIT).await.expect("it fits");
+        assert!(matches!(pins.pin(segments(&[3, 4]), WAIT).await, Err(ViewError::Busy { .. })));
+        pins.pin(segments(&[1, 3]), WAIT).await.expect("what was refused holds nothing");
+    }
+
+    #[tokio::test]
+    async fn long_answers_are_bounded_together_and_short_ones_still_pass() {
+        let pins = Arc::new(Pins::new(30, 3 << 20));
+        let answer = async |bytes: usize| {
+            let pinned = pins.pin(Vec::new(), WAIT).await?;
+            pinned.read(&Entry { body: vec![0; bytes - ENTRY_BYTES], ..Entry::default() }).map(|()| pinned)
+        };
+        let mut held = vec![answer(3 << 20).await, answer(3 << 20).await, answer(3 << 20).await];
+        assert!(held.iter().all(Result::is_ok) && answer(1_000).await.is_ok());
+        assert!(matches!(answer(3 << 20).await, Err(ViewError::ManyAnswers { .. })));
+        held.pop();
+        assert!(answer(3 << 20).await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn counts_are_bounded_together_and_give_their_memory_back() {
+        let pins = Arc::new(Pins::new(30, 3 << 20));
+        let count = async |bytes: usize| {
+            let reservation = Reservation::new(Arc::new(pins.pin(Vec::new(), WAIT).await.unwrap()));
+            let fits = reservation.try_reserve(bytes);
+            reservation.check().map(|()| fits.then_some(reservation))
+        };
+        assert!(matches!(count(10 << 20).await, Ok(None)), "too large by itself");
+        let held = [count(3 << 20).await, count(3 << 20).await, count(3 << 20).await];
+        assert!(held.iter().all(|held| matches!(held, Ok(Some(_)))));
+        assert!(matches!(count(3 << 20).await, Err(ViewError::ManyAnswers { .. })));
+        drop(held);
+        assert_eq!(pins.answer_bytes.load(Ordering::Relaxed), 0);
+    }
+
+    #[tokio::test]
+    async fn an_answer_gets_no_longer_than_it_may() {
+        let pinned = Arc::new(Pins::new(30, 1_000)).pin(Vec::new(), WAIT).await.expect("it needs nothing");
+        let entry = Entry { body: vec![b'x'; 200], ..Entry::default() };
+        assert!(pinned.read(&entry).is_ok() && pinned.read(&entry).is_ok());
+        assert!(matches!(pinned.read(&entry), Err(ViewError::LongAnswer { bytes_max: 1_000 })));
+    }
+}
