@@ -5,8 +5,8 @@
 
 use criterion::{Criterion, criterion_group};
 use roaring::RoaringBitmap;
+use siltstone_core::bitmap::RowSet;
 use siltstone_core::bitmap::kernels::{Level, active};
-use siltstone_core::bitmap::{RowSet, RowSetRef};
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
@@ -54,9 +54,7 @@ fn clustered(seed: u64) -> Vec<u32> {
 /// One set on both sides.
 struct Both {
     ours: RowSet,
-    stored: Vec<u8>,
     peer: RoaringBitmap,
-    peer_stored: Vec<u8>,
 }
 
 impl Both {
@@ -64,10 +62,7 @@ impl Both {
         let ours = RowSet::from_sorted(rows.iter().map(|row| u64::from(*row))).expect("rows ascend");
         let mut peer = RoaringBitmap::from_sorted_iter(rows.iter().copied()).expect("rows ascend");
         peer.optimize();
-        let (mut stored, mut peer_stored) = (Vec::new(), Vec::new());
-        ours.encode(&mut stored);
-        peer.serialize_into(&mut peer_stored).expect("a vector takes all bytes");
-        Self { ours, stored, peer, peer_stored }
+        Self { ours, peer }
     }
 }
 
@@ -97,26 +92,15 @@ struct Op {
     peer: fn(&Case) -> u64,
 }
 
-const OPS: [Op; 8] = [
+const OPS: [Op; 5] = [
     Op { name: "and", ours: |case| case.a.ours.and(&case.b.ours).count(), peer: |case| (&case.a.peer & &case.b.peer).len() },
     Op { name: "or", ours: |case| case.a.ours.or(&case.b.ours).count(), peer: |case| (&case.a.peer | &case.b.peer).len() },
     Op { name: "and_not", ours: |case| case.a.ours.and_not(&case.b.ours).count(), peer: |case| (&case.a.peer - &case.b.peer).len() },
     Op { name: "and_count", ours: |case| case.a.ours.and_count(&case.b.ours), peer: |case| case.a.peer.intersection_len(&case.b.peer) },
-    Op { name: "or_count", ours: |case| case.a.ours.or_count(&case.b.ours), peer: |case| case.a.peer.union_len(&case.b.peer) },
     Op {
         name: "iterate",
         ours: |case| case.a.ours.iter().map(|(_, offset)| u64::from(offset) & 1).sum(),
         peer: |case| case.a.peer.iter().map(|row| u64::from(row) & 1).sum(),
-    },
-    Op {
-        name: "decode",
-        ours: |case| RowSet::decode(&case.a.stored).map_or(0, |set| set.count()),
-        peer: |case| RoaringBitmap::deserialize_from(case.a.peer_stored.as_slice()).map_or(0, |set| set.len()),
-    },
-    Op {
-        name: "decode+and_count",
-        ours: |case| RowSetRef::new(&case.a.stored).and_then(|a| a.and_count(&case.b.ours)).unwrap_or(0),
-        peer: |case| RoaringBitmap::deserialize_from(case.a.peer_stored.as_slice()).map_or(0, |set| set.intersection_len(&case.b.peer)),
     },
 ];
 
@@ -154,8 +138,6 @@ fn table() {
             let (ours, peer) = (median(ours), median(peer));
             println!("{:<18} {:<18} {ours:>12.2} {peer:>12.2} {:>7.2}", case.name, op.name, peer / ours);
         }
-        let (ours, peer) = (case.a.stored.len(), case.a.peer_stored.len());
-        println!("{:<18} {:<18} {ours:>12} {peer:>12} {:>7.2}", case.name, "stored bytes", peer as f64 / ours as f64);
     }
 }
 

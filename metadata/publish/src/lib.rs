@@ -15,6 +15,6 @@ mod owner;
 mod publisher;
 
 pub use backup::{BackupError, ask_backup, backups_of, remove_backup};
-pub use load::{BackupInfo, BackupSize, LoadError, PublishedSnapshot, RootKey, list_backups, load_backup, newest_change};
+pub use load::{BackupInfo, BackupSize, LoadError, RootKey, list_backups, load_backup, newest_change};
 pub use owner::{Claim, Owner, OwnerError, check_claimed, check_owner, claim_after, claim_first, claim_next, find_owner, fresh_incarnation};
 pub use publisher::{Lead, PUBLISHER_JOB, PublishConfig, PublishError, PublishInsight, PublishState, Publisher};

@@ -24,13 +24,6 @@ impl RowSetBuilder {
         Self::default()
     }
 
-    /// An empty builder with room for `rows` rows that are far apart, or for some such rows when they are many.
-    pub(super) fn with_room(rows: usize) -> Self {
-        let mut builder = Self::default();
-        builder.set.lowers.reserve(rows.min(64), rows.min(64));
-        builder
-    }
-
     /// Adds the row at `offset` of the chunk `ordinal`.
     ///
     /// # Errors

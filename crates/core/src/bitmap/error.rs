@@ -26,33 +26,11 @@ pub enum BitmapError {
         /// Its offset.
         offset: u16,
     },
-    /// Two chunks would get the same ordinal.
-    #[error("renumber ordinals: two chunks would both be {ordinal}")]
-    OrdinalTaken {
-        /// The ordinal that both would get.
-        ordinal: u32,
-    },
-    /// An ordinal would pass 32 bits.
-    #[error("shift ordinal {ordinal} by {shift}: the sum has more than 32 bits")]
-    OrdinalTooLarge {
-        /// The ordinal before the shift.
-        ordinal: u32,
-        /// What was to be added.
-        shift: u32,
-    },
     /// This CPU lacks the instructions.
     #[error("choose kernels {level}: this CPU lacks the instructions")]
     LevelMissing {
         /// The level that was asked for.
         level: &'static str,
-    },
-    /// The stored bytes are damaged.
-    #[error("read bitmap at byte {at}: {what}")]
-    Corrupt {
-        /// Where in the set's bytes.
-        at: usize,
-        /// Which rule of the format is broken.
-        what: &'static str,
     },
 }
 
@@ -61,13 +39,8 @@ impl BitmapError {
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
-            Self::OffsetTooLarge { .. }
-            | Self::RowTooLarge { .. }
-            | Self::NotAscending { .. }
-            | Self::OrdinalTaken { .. }
-            | Self::OrdinalTooLarge { .. } => ErrorKind::InvalidInput,
+            Self::OffsetTooLarge { .. } | Self::RowTooLarge { .. } | Self::NotAscending { .. } => ErrorKind::InvalidInput,
             Self::LevelMissing { .. } => ErrorKind::Unsupported,
-            Self::Corrupt { .. } => ErrorKind::Corrupt,
         }
     }
 }

@@ -67,15 +67,6 @@ impl Lowers {
         self.lists.len()
     }
 
-    /// Forgets every container but keeps the memory.
-    pub(super) fn clear(&mut self) {
-        self.heads.clear();
-        self.lists.clear();
-        self.gathered_from = 0;
-        self.runs.clear();
-        self.blocks.clear();
-    }
-
     /// How many rows the containers from `index` on hold.
     pub(super) fn count_from(&self, index: usize) -> u64 {
         self.heads[index..].iter().map(|head| u64::from(head.count)).sum()

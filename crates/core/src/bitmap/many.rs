@@ -107,24 +107,6 @@ impl RowSet {
         out
     }
 
-    /// How many rows are in any of `sets`. Chunks that one set alone has are summed, not opened.
-    #[must_use]
-    pub fn or_all_count(sets: &[&Self]) -> u64 {
-        let kernels = kernels::active();
-        let mut count = 0;
-        gather(sets, |_, page| {
-            for (word, bits) in (0_u32..).zip(page.present) {
-                for bit in ones(bits) {
-                    count += match page.slots[(word * 64 + bit) as usize] {
-                        Slot::Single(set, index) => sets[set as usize].lowers.count(index),
-                        Slot::Gathered(block) => u64::from(kernels.count(&page.blocks[block])),
-                    };
-                }
-            }
-        });
-        count
-    }
-
     /// The rows in all of `sets`, the smallest first; none when there are no sets.
     #[must_use]
     pub fn and_all(sets: &[&Self]) -> Self {
@@ -143,18 +125,6 @@ impl RowSet {
                 }
                 out
             }
-        }
-    }
-
-    /// How many rows are in all of `sets`.
-    #[must_use]
-    pub fn and_all_count(sets: &[&Self]) -> u64 {
-        let mut sorted = sets.to_vec();
-        sorted.sort_by_key(|set| set.count());
-        match sorted.as_slice() {
-            [] => 0,
-            [one] => one.count(),
-            [rest @ .., last] => Self::and_all(rest).and_count(last),
         }
     }
 }

@@ -135,12 +135,6 @@ impl RowSet {
         self.upper.pages.extend(page.finish());
     }
 
-    /// The rows of `universe` that are not in this set.
-    #[must_use]
-    pub fn not_within(&self, universe: &Self) -> Self {
-        universe.and_not(self)
-    }
-
     fn copy_page(&mut self, source: &Self, page: &Page) {
         let rank = self.lowers.heads.len();
         (page.rank..page.rank + page.len()).for_each(|index| self.lowers.push(source.lowers.get(index)));
@@ -169,17 +163,5 @@ impl RowSet {
             );
         }
         count
-    }
-
-    /// How many rows are in either set. Where the upper levels do not overlap this is a sum, and no container is opened.
-    #[must_use]
-    pub fn or_count(&self, other: &Self) -> u64 {
-        self.count + other.count - self.and_count(other)
-    }
-
-    /// How many rows of this set are not in `other`. Opens only the chunks that both have.
-    #[must_use]
-    pub fn and_not_count(&self, other: &Self) -> u64 {
-        self.count - self.and_count(other)
     }
 }

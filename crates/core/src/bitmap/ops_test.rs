@@ -30,9 +30,6 @@ proptest! {
             }
             prop_assert_eq!(x.and_count_with(kernels, &y), and.count());
         }
-        prop_assert_eq!(x.or_count(&y), (&a | &b).len() as u64);
-        prop_assert_eq!(x.and_not_count(&y), (&a - &b).len() as u64);
-        prop_assert_eq!(model(&x.not_within(&y)), &b - &a);
         prop_assert_eq!(x == y, a == b);
     }
 
@@ -42,9 +39,7 @@ proptest! {
         let sets: Vec<_> = sets.iter().collect();
         let all = union(&models);
         prop_assert_eq!(model(&RowSet::or_all(&sets)), all.clone());
-        prop_assert_eq!(RowSet::or_all_count(&sets), all.len() as u64);
         let common: Model = models.first().map(|first| first.iter().copied().filter(|row| models.iter().all(|m| m.contains(row))).collect()).unwrap_or_default();
-        prop_assert_eq!(RowSet::and_all_count(&sets), common.len() as u64);
         prop_assert_eq!(model(&RowSet::and_all(&sets)), common);
     }
 
@@ -67,30 +62,6 @@ proptest! {
         }
         prop_assert_eq!(again.finish(), set);
     }
-
-    #[test]
-    fn ordinals_are_kept_and_renumbered_without_their_rows_changing(rows in rows(), keep in any::<u32>(), shift in 0..5_000_u32) {
-        let set = set(&rows);
-        let kept: Model = rows.iter().copied().filter(|row| keep >> ((row >> 11) % 31) & 1 == 1).collect();
-        let mut some = set.clone();
-        some.retain_ordinals(|ordinal| keep >> (ordinal % 31) & 1 == 1);
-        prop_assert_eq!(model(&some), kept);
-        let reversed = set.clone().remap_ordinals(|ordinal| (u32::MAX - ordinal).checked_sub(shift)).unwrap();
-        let expected: Model =
-            rows.iter().filter_map(|old| Some(row((u32::MAX - (old >> 11) as u32).checked_sub(shift)?, (old & 2_047) as u16))).collect();
-        prop_assert_eq!(reversed.count(), expected.len() as u64);
-        prop_assert_eq!(model(&reversed), expected);
-    }
-
-    #[test]
-    fn a_run_is_inserted(rows in rows(), ordinal in ordinal(), start in 0..2_048_u16, length in 0..2_048_u16) {
-        let last = (start + length).min(OFFSETS as u16 - 1);
-        let mut set = set(&rows);
-        set.insert_run(ordinal, Run { start, last }).unwrap();
-        let mut expected = rows;
-        expected.extend((start..=last).map(|offset| row(ordinal, offset)));
-        prop_assert_eq!(model(&set), expected);
-    }
 }
 
 #[test]
@@ -101,8 +72,8 @@ fn a_universe_holds_every_row_of_every_chunk() {
     assert!(full.contains(2, 2) && !full.contains(2, 3) && !full.contains(1, 0));
     assert_eq!(RowSet::full([2_049]).unwrap_err(), BitmapError::OffsetTooLarge { offset: 2_049 });
     let none = RowSet::new();
-    assert_eq!(none.not_within(&full), full);
-    assert!(full.not_within(&full).is_empty());
+    assert_eq!(full.and_not(&none), full);
+    assert!(full.and_not(&full).is_empty());
 }
 
 #[test]
@@ -124,10 +95,4 @@ fn rows_that_do_not_ascend_are_refused() {
     let set = builder.finish();
     assert_eq!(set.count(), 2 + 2_048 + 1);
     assert_eq!(set.ordinals().collect::<Vec<_>>(), [3, 6, 7]);
-}
-
-#[test]
-fn two_chunks_cannot_take_one_ordinal() {
-    let set = RowSet::full([1, 1]).unwrap();
-    assert_eq!(set.remap_ordinals(|_| Some(8)).unwrap_err(), BitmapError::OrdinalTaken { ordinal: 8 });
 }

@@ -2,7 +2,7 @@
 
 use super::lowers::Lowers;
 use super::upper::Upper;
-use super::{BitmapError, Block, OFFSETS, Offsets, RowSetBuilder, Run};
+use super::{BitmapError, OFFSETS, Offsets, RowSetBuilder, Run};
 use std::fmt;
 
 /// A set of rows `(chunk ordinal, offset)`, two-level, in memory. Ordinals number a segment's chunks densely; offsets are
@@ -53,24 +53,6 @@ impl RowSet {
         let mut builder = RowSetBuilder::new();
         rows.into_iter().try_for_each(|row| builder.push_row(row))?;
         Ok(builder.finish())
-    }
-
-    /// One row.
-    pub(super) fn one(ordinal: u32, offset: u16) -> Self {
-        let mut set = Self::default();
-        set.lowers.push_one(offset);
-        set.note(ordinal);
-        set
-    }
-
-    /// One chunk's rows.
-    #[must_use]
-    pub fn from_block(ordinal: u32, block: &Block) -> Self {
-        let mut set = Self::default();
-        if set.lowers.push_block(block) {
-            set.note(ordinal);
-        }
-        set
     }
 
     /// Enters the ordinal of the container that was pushed last into the upper level.
@@ -134,58 +116,6 @@ impl RowSet {
     /// The rows as `ordinal << 11 | offset`, ascending.
     pub fn rows(&self) -> impl Iterator<Item = u64> + '_ {
         self.iter().map(|(ordinal, offset)| u64::from(ordinal) * OFFSETS as u64 + u64::from(offset))
-    }
-
-    /// Adds the rows of `run` in chunk `ordinal`. Rewrites the set: to add many rows, build a set and [`RowSet::or`] it.
-    ///
-    /// # Errors
-    /// [`BitmapError::OffsetTooLarge`], or [`BitmapError::NotAscending`] for a run whose start is after its last offset.
-    pub fn insert_run(&mut self, ordinal: u32, run: Run) -> Result<(), BitmapError> {
-        let mut builder = RowSetBuilder::new();
-        builder.push_run(ordinal, run)?;
-        *self = self.or(&builder.finish());
-        Ok(())
-    }
-
-    /// Keeps the chunks that `keep` takes, without touching their containers.
-    pub fn retain_ordinals<F>(&mut self, mut keep: F)
-    where
-        F: FnMut(u32) -> bool,
-    {
-        let old = std::mem::take(&mut self.upper);
-        let heads = std::mem::take(&mut self.lowers.heads);
-        self.count = 0;
-        for (ordinal, head) in old.iter().zip(heads) {
-            if keep(ordinal) {
-                self.lowers.heads.push(head);
-                self.note(ordinal);
-            }
-        }
-    }
-
-    /// Gives each chunk the ordinal that `renumber` names, and drops those that it names none for. Containers are not touched:
-    /// this is what a merge of segments does to a set.
-    ///
-    /// # Errors
-    /// [`BitmapError::OrdinalTaken`] when two chunks would get one ordinal.
-    pub fn remap_ordinals<F>(mut self, mut renumber: F) -> Result<Self, BitmapError>
-    where
-        F: FnMut(u32) -> Option<u32>,
-    {
-        let heads = std::mem::take(&mut self.lowers.heads);
-        let mut renumbered: Vec<_> = self.upper.iter().zip(heads).filter_map(|(ordinal, head)| Some((renumber(ordinal)?, head))).collect();
-        // Stable and quick where the order stays, which is the usual case.
-        renumbered.sort_by_key(|(ordinal, _)| *ordinal);
-        if let Some(pair) = renumbered.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-            return Err(BitmapError::OrdinalTaken { ordinal: pair[0].0 });
-        }
-        self.upper = Upper::default();
-        self.count = 0;
-        for (ordinal, head) in renumbered {
-            self.lowers.heads.push(head);
-            self.note(ordinal);
-        }
-        Ok(self)
     }
 
     /// Bytes that the set holds on the heap.

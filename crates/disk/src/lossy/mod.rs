@@ -213,11 +213,6 @@ impl LossyDisk {
         self.shared.changed.notify_all();
     }
 
-    /// What the disk's clock says from now on, in milliseconds since the Unix epoch.
-    pub fn set_now_ms(&self, now_ms: i64) {
-        self.shared.state.lock().now_ms = now_ms;
-    }
-
     /// What was done so far.
     #[must_use]
     pub fn counts(&self) -> DiskCounts {

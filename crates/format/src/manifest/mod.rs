@@ -124,13 +124,6 @@ impl Manifest {
         self.unsealed_namespaces().flat_map(|namespace| namespace.closed_chunks().map(move |(id, chunk)| (namespace, id, chunk)))
     }
 
-    /// Open chunks that were opened before this state time.
-    pub fn open_before(&self, before_ms: i64) -> impl Iterator<Item = (&Arc<NamespaceManifest>, ChunkId, &Arc<ChunkRecord>)> {
-        self.unsealed_namespaces()
-            .flat_map(move |namespace| namespace.open_chunks().map(move |(id, chunk)| (namespace, id, chunk)))
-            .filter(move |(_, _, chunk)| chunk.opened_at_ms < before_ms)
-    }
-
     /// Namespaces with chunks that are not sealed.
     pub fn unsealed_namespaces(&self) -> impl Iterator<Item = &Arc<NamespaceManifest>> {
         self.unsealed.iter().filter_map(|id| self.namespaces.get(id))

@@ -40,3 +40,7 @@ impl StoredDirectory {
         Self { offset: extents.first().map_or(0, |extent| extent.offset as u32), places: extents.iter().map(place).collect() }
     }
 }
+
+#[cfg(test)]
+#[path = "directory_test.rs"]
+mod tests;

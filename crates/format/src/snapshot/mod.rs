@@ -10,8 +10,8 @@ mod assemble;
 mod blob;
 mod directory;
 mod encode;
-mod lazy;
 mod published;
+mod settings;
 mod skim;
 mod stored;
 
@@ -19,7 +19,6 @@ pub use assemble::assemble;
 pub use blob::{decode_blob, encode_blob};
 pub use directory::DIRECTORY_NAMESPACES_MIN;
 pub use encode::{Encoded, Shard, encode, encode_changed};
-pub use lazy::LazySnapshot;
 pub use published::{PublishedRoot, ShardMaker};
 
 use crate::envelope::{EnvelopeError, Kind};
@@ -96,11 +95,6 @@ impl ShardRef {
     pub fn check(&self, bytes: &[u8]) -> Result<(), SnapshotError> {
         let is_it = bytes.len() as u64 == self.len && blake3::hash(bytes).as_bytes() == &self.hash;
         if is_it { Ok(()) } else { Err(SnapshotError::WrongShard { shard: *self }) }
-    }
-
-    /// Whether a shard of this number can hold no id, if all but this many low bits are its number.
-    const fn is_past(&self, bits: u32) -> bool {
-        self.number > u64::MAX >> bits
     }
 }
 

@@ -40,12 +40,6 @@ pub(super) fn namespaces(shard: &[u8]) -> Result<Vec<Extent<'_>>, SnapshotError>
     if rest.is_empty() { Ok(extents) } else { Err(payload("bytes follow its last namespace")) }
 }
 
-/// A namespace out of its own bytes.
-pub(super) fn decode_namespace(bytes: &[u8]) -> Result<StoredNamespace, SnapshotError> {
-    let (namespace, rest) = take(bytes)?;
-    if rest.is_empty() { Ok(namespace) } else { Err(payload("bytes follow a namespace")) }
-}
-
 fn take<'a, T>(bytes: &'a [u8]) -> Result<(T, &'a [u8]), SnapshotError>
 where
     T: Deserialize<'a>,

@@ -1,9 +1,10 @@
 //! Which backups a store holds, by what the newest roots say. A root that was asked for as a backup says so in its own settings.
 
-use super::roots::roots;
-use super::{LoadError, PublishedSnapshot, RootKey};
+use super::roots::{read_root, roots, shard_path};
+use super::{LoadError, RootKey, read_checked};
 use siltstone_core::{CommitIndex, Epoch, Incarnation};
-use siltstone_format::manifest::BackupRoot;
+use siltstone_format::manifest::{BackupRoot, Manifest};
+use siltstone_format::snapshot::ShardContent;
 use siltstone_store::ObjectStore;
 use std::collections::BTreeSet;
 
@@ -89,8 +90,19 @@ async fn readable(store: &dyn ObjectStore, newest_first: &[&RootKey]) -> Result<
     first.map_or(Ok(Vec::new()), Err)
 }
 
+/// Returns a manifest that contains only the settings of a published root.
+async fn read_settings(store: &dyn ObjectStore, key: &RootKey) -> Result<Manifest, LoadError> {
+    let published = read_root(store, key).await?;
+    let settings = published.shards().find(|(shard, _)| shard.content == ShardContent::Settings).map(|(shard, maker)| (*shard, maker));
+    let bytes = match settings {
+        Some((shard, maker)) => Some(read_checked(store, &shard_path(key.incarnation, &shard, maker).key(), |bytes| shard.check(bytes)).await?),
+        None => None,
+    };
+    published.root().settings(bytes.as_deref()).map_err(|source| LoadError::Damaged { key: key.to_string(), source })
+}
+
 async fn told_by(store: &dyn ObjectStore, key: &RootKey) -> Result<Vec<BackupInfo>, LoadError> {
-    let settings = PublishedSnapshot::settings(store, key).await?;
+    let settings = read_settings(store, key).await?;
     let backups = settings.backups().filter_map(|(name, _, record)| {
         // A record that is not understood pins, but names no root.
         let record = record.ok()?;

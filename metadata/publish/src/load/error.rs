@@ -19,14 +19,6 @@ pub enum LoadError {
         /// What is wrong with it.
         source: SnapshotError,
     },
-    /// It was given up, since the process ends.
-    #[error("load a published snapshot: {key}: {reason}")]
-    Aborted {
-        /// The root.
-        key: String,
-        /// What is known of the cause.
-        reason: String,
-    },
     /// It can't be learnt which lives of the group there are.
     #[error("load a published snapshot: {0}")]
     Owner(#[from] OwnerError),
@@ -53,7 +45,6 @@ impl LoadError {
         match self {
             Self::Store(error) => error.kind(),
             Self::Damaged { source, .. } => source.kind(),
-            Self::Aborted { .. } => ErrorKind::Unavailable,
             Self::Owner(error) => error.kind(),
             Self::NothingPublished { .. } | Self::NoBackup { .. } => ErrorKind::NotFound,
         }

@@ -8,12 +8,10 @@
 
 mod backups;
 mod error;
-mod lazy;
 mod roots;
 
 pub use backups::{BackupInfo, BackupSize, list_backups};
 pub use error::LoadError;
-pub use lazy::PublishedSnapshot;
 pub use roots::{RootKey, newest_change};
 
 pub(crate) use roots::{newest_of, read_root, roots_of, shard_path};

@@ -1,13 +1,11 @@
 //! Loading whole and in part, and what damage and loss look like.
 
 use crate::support::{Group, contents, eager};
-use siltstone_core::{ErrorKind, NamespaceId};
+use siltstone_core::ErrorKind;
 use siltstone_metadata_client::MetadataClientExt;
-use siltstone_metadata_publish::{LoadError, PublishConfig, PublishedSnapshot, load_backup};
+use siltstone_metadata_publish::{LoadError, PublishConfig, load_backup};
 use siltstone_store::paths::PathKind;
-use siltstone_store::{CountingStore, FaultRule, FaultyStore, MemoryStore, ObjectStore, Operation, StoreMetrics};
-use siltstone_store::{Effect, Fault};
-use std::collections::BTreeSet;
+use siltstone_store::{Effect, FaultRule, FaultyStore, MemoryStore, Operation};
 use std::sync::Arc;
 
 async fn published(namespaces: usize) -> Group {
@@ -67,44 +65,6 @@ async fn an_empty_store_says_that_it_is_empty() {
     assert!(matches!(error, LoadError::NothingPublished { .. }), "{error}");
     let error = load_backup(&store, Some("monday")).await.expect_err("nothing");
     assert!(matches!(error, LoadError::NoBackup { .. }) && error.to_string().contains("monday"), "{error}");
-}
-
-#[tokio::test]
-async fn a_part_has_some_namespaces_and_costs_few_requests() {
-    // With directories, and without.
-    for namespaces in [2_000, 200] {
-        let group = published(namespaces).await;
-        let manifest = group.manifest();
-        let metrics = Arc::new(StoreMetrics::default());
-        let store: Arc<dyn ObjectStore> = Arc::new(CountingStore::new(group.store.clone(), metrics.clone()));
-        let snapshot = PublishedSnapshot::open(store, None).await.expect("a snapshot");
-        assert_eq!(snapshot.key().version, manifest.version);
-        assert_eq!(snapshot.lazy().namespaces().len(), namespaces);
-        let wanted: BTreeSet<NamespaceId> = [3, 77, 190, 9_999].map(NamespaceId).into();
-        let before = (metrics.of(Operation::Get), metrics.of(Operation::GetRange));
-        let part = snapshot.part(wanted.clone()).await.expect("a part");
-        let after = (metrics.of(Operation::Get), metrics.of(Operation::GetRange));
-        assert_eq!(part.namespaces.keys().copied().collect::<Vec<_>>(), [3, 77, 190].map(NamespaceId));
-        assert!(part.namespaces.iter().all(|(id, namespace)| manifest.namespace(*id) == Some(namespace)));
-        assert_eq!(part.settings, manifest.settings);
-        let requests = after.0.requests + after.1.requests - before.0.requests - before.1.requests;
-        assert!(requests <= 4, "{requests} requests for settings and three namespaces");
-    }
-}
-
-#[tokio::test]
-async fn a_damaged_range_is_seen_and_its_shard_named() {
-    let group = published(2_000).await;
-    let faulty = Arc::new(FaultyStore::new(group.store.clone()));
-    let snapshot = PublishedSnapshot::open(faulty.clone(), None).await.expect("a snapshot");
-    for bit in 0..200 {
-        faulty.inject(FaultRule::new(Effect::FlipBit(bit)).on(Operation::GetRange).times(1));
-        let error = snapshot.part([NamespaceId(3)].into()).await.expect_err("damaged");
-        assert!(error.to_string().contains("/metadata/shards/") && error.kind() == ErrorKind::Corrupt, "bit {bit}: {error}");
-    }
-    faulty.inject(FaultRule::new(Effect::Fail(Fault::NotFound)).on(Operation::GetRange).times(1));
-    assert!(snapshot.part([NamespaceId(3)].into()).await.expect_err("gone").is_gone());
-    snapshot.part([NamespaceId(3)].into()).await.expect("a part");
 }
 
 /// The root that it began with was collected under its hands: it takes the newest.

@@ -2,10 +2,8 @@
 
 use crate::support::{Group, LIFE, contents, eager};
 use futures::future::join_all;
-use siltstone_core::{ErrorKind, Incarnation, NamespaceId};
-use siltstone_metadata_publish::{
-    Claim, OwnerError, PublishedSnapshot, ask_backup, check_owner, claim_first, claim_next, list_backups, load_backup, remove_backup,
-};
+use siltstone_core::{ErrorKind, Incarnation};
+use siltstone_metadata_publish::{Claim, OwnerError, ask_backup, check_owner, claim_first, claim_next, list_backups, load_backup, remove_backup};
 use siltstone_store::paths::PathKind;
 use siltstone_store::{ObjectStore, S3Store, SeaweedServer};
 use std::sync::Arc;
@@ -67,10 +65,6 @@ async fn what_is_published_is_loaded_kept_and_collected(store: Arc<dyn ObjectSto
     assert_eq!(group.keys(PathKind::SnapshotRoot).await.len(), 2, "the newest and the backup's");
     assert_eq!(load_backup(store, Some("monday")).await.expect("a manifest"), backup);
     assert_eq!(load_backup(store, None).await.expect("a manifest"), group.manifest());
-    // By ranges of objects, as an indexer reads.
-    let wanted = NamespaceId(3);
-    let part = PublishedSnapshot::open(group.store.clone(), None).await.expect("a snapshot").part([wanted].into()).await.expect("a part");
-    assert_eq!(part.namespaces.get(&wanted), group.manifest().namespaces.get(&wanted));
 
     // The next leader goes on from what it finds, and collects what only the removed backup named.
     let (mut next, _) = group.publisher(eager());

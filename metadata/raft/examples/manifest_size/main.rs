@@ -25,10 +25,10 @@ const READS: &str = "read";
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    if let [marker, what, dir] = arguments.as_slice()
+    if let [marker, dir] = arguments.as_slice()
         && marker == READS
     {
-        return read::measure(what, Path::new(dir));
+        return read::measure(Path::new(dir));
     }
     let number = |position: usize, otherwise: u64| match arguments.get(position) {
         Some(text) => text.replace('_', "").parse().unwrap_or_else(|error| panic!("read {text:?} as a number: {error}")),
@@ -45,11 +45,9 @@ fn main() {
     }
     // Away before others are measured: they would share the machine's memory.
     drop((manifest, encoded));
-    for what in read::KINDS {
-        let program = std::env::current_exe().expect("this program has a file");
-        let status = Command::new(program).arg(READS).arg(what).arg(&dir).status().expect("this program can be started again");
-        assert!(status.success(), "{what}: {status}");
-    }
+    let program = std::env::current_exe().expect("this program has a file");
+    let status = Command::new(program).arg(READS).arg(&dir).status().expect("this program can be started again");
+    assert!(status.success(), "{status}");
     std::fs::remove_dir_all(&dir).expect("it is this program's own");
 }
 

@@ -1,12 +1,17 @@
-//! Parts of a snapshot are what the whole says of them, and no more is read for them than they need.
+//! Snapshots that are large enough to have directories.
 
 use super::*;
+use crate::manifest::Manifest;
 use crate::manifest::{
     BatchRecord, BatchState, ByteRange, CheckedRange, ChunkRecord, ChunkState, EpochOwner, EpochRecord, IdBlocks, Map, ModelRecord, ModelState,
     NamespaceManifest, ObjectRecord, ObjectState, PackChunk, PackChunks, PackRecord, SettingRecord, SliceRef, VectorSetRecord,
 };
+use crate::snapshot::stored::StoredShard;
 use crate::snapshot::{DIRECTORY_NAMESPACES_MIN, Encoded, Shard, assemble, encode, encode_changed};
+use crate::snapshot::{ID_SHARD_BITS, SHARD, ShardContent, ShardRef, SnapshotError};
+use siltstone_core::{BatchId, ObjectId};
 use siltstone_core::{ChunkId, CommitIndex, Epoch, Incarnation, ModelId, PackId, VectorSetId, WriterId};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const CHECKED: CheckedRange = CheckedRange { offset: 100, len: 50, crc32c: 7 };
@@ -95,124 +100,6 @@ fn counted(mut manifest: Manifest) -> Manifest {
     manifest
 }
 
-/// The manifest with the wanted namespaces alone.
-fn restricted(manifest: &Manifest, wanted: &BTreeSet<NamespaceId>) -> Manifest {
-    let mut part = manifest.clone();
-    for id in manifest.namespaces.keys().filter(|id| !wanted.contains(id)) {
-        part.namespaces.remove_mut(id);
-    }
-    counted(part)
-}
-
-type Reads = Vec<(ShardContent, usize)>;
-
-/// Shards in memory. Notes what is read, and changes it first if told to.
-struct Source<'a> {
-    encoded: &'a Encoded,
-    reads: Reads,
-    change: fn(&ShardRef, &mut Vec<u8>),
-}
-
-impl Source<'_> {
-    fn read(&mut self, shard: &ShardRef, range: Option<Range<u64>>) -> Result<Vec<u8>, SnapshotError> {
-        let mut bytes = self.encoded.shards.iter().find(|other| other.reference == *shard).expect("it is named").bytes.clone();
-        (self.change)(shard, &mut bytes);
-        let bytes = range.map_or(bytes.clone(), |range| bytes[range.start as usize..range.end as usize].to_vec());
-        self.reads.push((shard.content, bytes.len()));
-        Ok(bytes)
-    }
-}
-
-fn ids(ids: impl IntoIterator<Item = u32>) -> BTreeSet<NamespaceId> {
-    ids.into_iter().map(NamespaceId).collect()
-}
-
-/// The part of these namespaces, and what was read to open the snapshot, then for the part.
-fn read_part(
-    encoded: &Encoded,
-    wanted: &BTreeSet<NamespaceId>,
-    change: fn(&ShardRef, &mut Vec<u8>),
-) -> Result<(Manifest, Reads, Reads), SnapshotError> {
-    let mut source = Source { encoded, reads: Vec::new(), change };
-    let snapshot = LazySnapshot::open(encoded.root.clone(), |shard, range| source.read(shard, range))?;
-    let opened = std::mem::take(&mut source.reads);
-    let part = snapshot.part(wanted, |shard, range| source.read(shard, range))?;
-    Ok((part, opened, source.reads))
-}
-
-#[test]
-fn a_part_is_what_the_whole_says_of_its_namespaces() {
-    for namespaces in [200, 2_000] {
-        let manifest = manifest(namespaces);
-        let encoded = encode(&manifest).unwrap();
-        assert_eq!(encoded.root.shard(ShardContent::Directories, 0).is_some(), namespaces as usize >= DIRECTORY_NAMESPACES_MIN);
-        assert_eq!(assemble(&encoded.root, encoded.shards.iter().map(|shard| shard.bytes.as_slice())).unwrap(), manifest);
-        for wanted in [ids([]), ids([7]), ids([50, 75, 100, 150, 199]), ids(1..=namespaces), ids([3, 1 << 19])] {
-            let (part, ..) = read_part(&encoded, &wanted, |_, _| {}).unwrap();
-            assert_eq!(part, restricted(&manifest, &wanted), "{} of {namespaces} namespaces", wanted.len());
-        }
-    }
-}
-
-#[test]
-fn all_names_are_known_whatever_was_read() {
-    let manifest = manifest(1_500);
-    let encoded = encode(&manifest).unwrap();
-    let mut source = Source { encoded: &encoded, reads: Vec::new(), change: |_, _| {} };
-    let snapshot = LazySnapshot::open(encoded.root.clone(), |shard, range| source.read(shard, range)).unwrap();
-    assert!(
-        snapshot
-            .namespaces()
-            .map(|(id, name)| (id, name.to_owned()))
-            .eq(manifest.namespaces.values().map(|space| (space.id, space.name.to_string())))
-    );
-    assert!(source.reads.iter().all(|(content, _)| *content == ShardContent::Directories), "{:?}", source.reads);
-}
-
-#[test]
-fn a_part_reads_its_namespaces_bytes_and_what_they_name() {
-    let encoded = encode(&manifest(2_000)).unwrap();
-    let (_, opened, reads) = read_part(&encoded, &ids([7]), |_, _| {}).unwrap();
-    assert_eq!(opened.len(), 64);
-    let mut contents: Vec<_> = reads.iter().map(|(content, _)| *content).collect();
-    contents.retain(|content| *content != ShardContent::Vectors);
-    let expected = [ShardContent::Namespaces, ShardContent::Objects, ShardContent::Models, ShardContent::Settings];
-    assert_eq!(contents, expected, "it names no batch, and one of two objects");
-    let shard = encoded.root.shards().iter().find(|shard| shard.content == ShardContent::Namespaces).unwrap();
-    assert!(reads[0].1 * 20 < shard.len as usize, "{} of {} bytes are read", reads[0].1, shard.len);
-    let (_, _, reads) = read_part(&encoded, &ids([50, 51]), |_, _| {}).unwrap();
-    let of = |content| reads.iter().filter(|(other, _)| *other == content).count();
-    assert_eq!((of(ShardContent::Namespaces), of(ShardContent::Batches), of(ShardContent::Objects)), (2, 1, 2));
-}
-
-#[test]
-fn a_part_of_other_bytes_is_refused() {
-    let (encoded, wanted) = (encode(&manifest(2_000)).unwrap(), ids([50, 75]));
-    let changes: [fn(&ShardRef, &mut Vec<u8>); 7] = [
-        |shard, bytes| flip(shard, ShardContent::Namespaces, bytes),
-        |shard, bytes| flip(shard, ShardContent::Directories, bytes),
-        |shard, bytes| flip(shard, ShardContent::Objects, bytes),
-        |shard, bytes| flip(shard, ShardContent::Batches, bytes),
-        |shard, bytes| flip(shard, ShardContent::Models, bytes),
-        |shard, bytes| flip(shard, ShardContent::Vectors, bytes),
-        |shard, bytes| {
-            if shard.content == ShardContent::Directories {
-                bytes.push(0)
-            }
-        },
-    ];
-    for (position, change) in changes.into_iter().enumerate() {
-        let error = read_part(&encoded, &wanted, change).expect_err("its bytes are others");
-        assert!(matches!(error, SnapshotError::WrongShard { .. }), "{position}: {error}");
-    }
-}
-
-fn flip(shard: &ShardRef, content: ShardContent, bytes: &mut [u8]) {
-    if shard.content == content {
-        bytes.iter_mut().for_each(|byte| *byte ^= 1);
-    }
-}
-
 #[test]
 fn a_directory_that_does_not_describe_its_shard_is_refused() {
     let mut encoded = encode(&manifest(2_000)).unwrap();
@@ -225,10 +112,6 @@ fn a_directory_that_does_not_describe_its_shard_is_refused() {
     encoded.shards[position] = Shard { reference, bytes };
     let error = assemble(&encoded.root, encoded.shards.iter().map(|shard| shard.bytes.as_slice())).unwrap_err();
     assert!(matches!(error, SnapshotError::Inconsistent { .. }), "{error}");
-    let number = reference.number;
-    let wanted = ids((1..=2_000).filter(|&id| namespace_shard(NamespaceId(id)) == number));
-    let error = read_part(&encoded, &wanted, |_, _| {}).unwrap_err();
-    assert!(matches!(error, SnapshotError::WrongShard { .. }), "{error}");
 }
 
 #[test]
@@ -278,8 +161,6 @@ fn objects_in_shards_of_fewer_ids_are_still_read() {
     let manifest = manifest(200);
     let old = with_fewer_object_bits(&manifest);
     assert_eq!(assemble(&old.root, old.shards.iter().map(|shard| shard.bytes.as_slice())).unwrap(), manifest);
-    let wanted = ids([50, 75, 80]);
-    assert_eq!(read_part(&old, &wanted, |_, _| {}).unwrap().0, restricted(&manifest, &wanted));
     let changed = encode_changed(&manifest.clone(), &manifest, &old.root).unwrap();
     assert_eq!(changed.root, encode(&manifest).unwrap().root);
     assert!(changed.shards.iter().all(|shard| shard.reference.content == ShardContent::Objects) && !changed.shards.is_empty());
