@@ -33,7 +33,7 @@ pub struct Line {
 /// # Errors
 /// When there is none.
 pub fn shared_data() -> anyhow::Result<PathBuf> {
-    siltstone_testdata::find_shared_data().context("there are no real lines: put them into `shared` beside the repository, or set SILTSTONE_SHARED")
+    siltstone_testkit::find_shared_data().context("there are no real lines: put them into `shared` beside the repository, or set SILTSTONE_SHARED")
 }
 
 /// All real lines, in file order.

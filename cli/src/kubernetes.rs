@@ -5,8 +5,8 @@ pub(crate) use siltstone_operator::OperatorArgs;
 
 use crate::args::AccessArg;
 use crate::failure::Failure;
-use siltstone_kubernetes_access::{KubernetesAccess, KubernetesReviews};
 use siltstone_node::Authenticator;
+use siltstone_operator::access::{KubernetesAccess, KubernetesReviews};
 use std::sync::Arc;
 
 /// Who says what callers may do.

@@ -11,7 +11,7 @@ mod kubernetes;
 #[path = "kubernetes_left_out.rs"]
 mod kubernetes;
 #[cfg(feature = "metadata")]
-mod metadata;
+pub mod metadata;
 #[cfg(not(feature = "metadata"))]
 #[path = "metadata_left_out.rs"]
 mod metadata;

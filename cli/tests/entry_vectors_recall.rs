@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use siltstone_embedder::{Embedder, StaticModel};
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::{ExplainRequest, QuerySpec, SearchWay};
-use siltstone_testdata::{Line, halves, own_lines, real_lines};
+use siltstone_testkit::{Line, halves, own_lines, real_lines};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;

@@ -3,7 +3,7 @@
 use crate::support::{PATIENCE, Server, get, post, settle, text};
 use serde_json::{Value, json};
 use siltstone_core::{Clock, SystemClock};
-use siltstone_testdata::{shared_data, skip};
+use siltstone_testkit::{shared_data, skip};
 use std::collections::BTreeMap;
 use tokio::net::TcpStream;
 use tokio_stream::StreamExt;

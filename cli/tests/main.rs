@@ -21,6 +21,7 @@ mod load;
 mod log_shards;
 mod meaning;
 mod memory;
+mod metadata;
 mod monitoring;
 mod ordinary_logs;
 mod pods;

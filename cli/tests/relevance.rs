@@ -3,7 +3,7 @@
 use crate::support::{Server, cli_with, spec};
 use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_proto::v1::{QuerySpec, SearchRequest};
-use siltstone_testdata::{Line, all_real_lines, own_lines, shared_data, write_ndjson};
+use siltstone_testkit::{Line, all_real_lines, own_lines, shared_data, write_ndjson};
 use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 

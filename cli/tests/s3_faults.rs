@@ -3,8 +3,8 @@
 use crate::support::{PATIENCE, Server, get, rows, settle};
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::{LogEntry, Order, WriteRequest};
-use siltstone_s3_proxy::{Faults, Outage, S3Proxy};
 use siltstone_store::SeaweedServer;
+use siltstone_testkit::s3_proxy::{Faults, Outage, S3Proxy};
 use std::time::{Duration, Instant};
 use tonic::{Code, Status};
 

@@ -3,7 +3,7 @@
 use crate::grafana::ask_with;
 use crate::support::{Process, Server, text, wait_until};
 use serde_json::{Value, json};
-use siltstone_testdata::skip;
+use siltstone_testkit::skip;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};

@@ -7,7 +7,7 @@ use siltstone_api::{OtlpMapping, ServeConfig, ServeError, Startup};
 use siltstone_core::{CallerScope, Clock, Entry, Incarnation, ManualClock, NamespaceSet, Principal, RowAddress, Severity, Value};
 use siltstone_indexer::{Indexer, IndexerConfig, Patience, Roles};
 use siltstone_ingest::Arrival;
-use siltstone_metadata_local::LocalMetadata;
+use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::{QuerySpec, SearchRequest, TailRequest};
 use siltstone_search::answer::{Answer, AnswerError, Answers, Ask, HistogramAsk, PageAsk, PartSize, SearchAsk};

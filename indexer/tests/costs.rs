@@ -5,7 +5,7 @@ use siltstone_cost::{CostSettings, DAY_MS, GIB, HOUR_MS, Micros, Period, PodGrou
 use siltstone_indexer::{Indexer, IndexerConfig, Roles};
 use siltstone_ingest::Arrival;
 use siltstone_metadata_client::MetadataClientExt;
-use siltstone_metadata_local::LocalMetadata;
+use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_store::{CountingStore, MemoryStore, ObjectKey, ObjectStore, Operation, StoreMetrics, list_all};
 use std::sync::Arc;
 use std::time::Duration;

@@ -9,7 +9,7 @@ use siltstone_format::manifest::VectorIndexRecord;
 use siltstone_indexer::{Indexer, IndexerConfig, Role, Roles};
 use siltstone_ingest::Arrival;
 use siltstone_metadata_client::MetadataClient;
-use siltstone_metadata_local::LocalMetadata;
+use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::read::LiveRows;
 use siltstone_search::gpu::GpuPool;

@@ -6,7 +6,7 @@ use siltstone_format::manifest::{Manifest, NamespaceManifest, SmallMap};
 use siltstone_indexer::{Indexer, IndexerConfig, Roles};
 use siltstone_ingest::Arrival;
 use siltstone_metadata_client::MetadataClient;
-use siltstone_metadata_local::LocalMetadata;
+use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_runtime::read::LiveRows;
 use siltstone_search::view::{ViewConfig, Views};
 use siltstone_store::MemoryStore;

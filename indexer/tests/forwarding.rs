@@ -5,8 +5,8 @@
 use siltstone_core::{CallerScope, Entry, Incarnation, ManualClock, NamespaceSet, Principal, WriterId};
 use siltstone_indexer::{Indexer, IndexerConfig, Role};
 use siltstone_ingest::{Arrival, IngestError, Receipt, RequestKey};
+use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
-use siltstone_metadata_local::LocalMetadata;
 use siltstone_runtime::cluster::PeerPort;
 use siltstone_store::{Effect, FaultRule, FaultyStore, MemoryStore};
 use std::net::SocketAddr;

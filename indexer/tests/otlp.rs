@@ -13,7 +13,7 @@ use siltstone_core::{CallerScope, Incarnation, ManualClock, NamespaceSet, Princi
 use siltstone_format::command::CommandBody;
 use siltstone_indexer::{Indexer, IndexerConfig, Roles};
 use siltstone_metadata_client::MetadataClient;
-use siltstone_metadata_local::{Fault as GroupFault, LocalMetadata};
+use siltstone_metadata_client::local::{Fault as GroupFault, LocalMetadata};
 use siltstone_proto::v1::admin_client::AdminClient;
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::search_client::SearchClient;

@@ -6,7 +6,7 @@ use siltstone_format::command::CommandBody;
 use siltstone_indexer::{Indexer, IndexerConfig, Roles};
 use siltstone_ingest::Arrival;
 use siltstone_metadata_client::MetadataClient;
-use siltstone_metadata_local::{Fault, LocalMetadata};
+use siltstone_metadata_client::local::{Fault, LocalMetadata};
 use siltstone_store::{CountingStore, Effect, FaultRule, FaultyStore, MemoryStore, Operation, StoreMetrics};
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,8 +3,8 @@
 use crate::ConfigError;
 use siltstone_core::{ErrorKind, with_causes};
 use siltstone_indexer::IndexerError;
+use siltstone_metadata_client::remote::FollowError;
 use siltstone_metadata_publish::OwnerError;
-use siltstone_metadata_remote::FollowError;
 use siltstone_raft::StartError;
 use siltstone_store::StoreError;
 use std::io;

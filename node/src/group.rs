@@ -3,7 +3,7 @@
 use crate::NodeEnd;
 use siltstone_indexer::{Indexer, Problems};
 use siltstone_metadata_client::MetadataClient;
-use siltstone_metadata_remote::RemoteMetadata;
+use siltstone_metadata_client::remote::RemoteMetadata;
 use siltstone_raft::MetadataNode;
 use std::sync::Arc;
 use std::time::Duration;

@@ -29,5 +29,5 @@ pub use peers::{PeerConfig, PeerTls};
 pub use process::{Process, ProcessConfig, ProcessError, Stop, told_to_stop};
 pub use siltstone_api::Authenticator;
 pub use siltstone_indexer::{Role, RoleError, Roles};
-pub use siltstone_metadata_remote::RemoteConfig;
+pub use siltstone_metadata_client::remote::RemoteConfig;
 pub use siltstone_search::gpu::BackendKind;

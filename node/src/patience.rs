@@ -2,7 +2,7 @@
 //!
 //! What is deliberately not here: how long a running process tries (`siltstone_indexer::Patience`).
 
-use siltstone_metadata_remote::{FollowError, RemoteMetadata};
+use siltstone_metadata_client::remote::{FollowError, RemoteMetadata};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;

@@ -8,7 +8,7 @@ use crate::{ProcessError, Role, Roles};
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use siltstone_indexer::Indexer;
-use siltstone_metadata_remote::RemoteMetadata;
+use siltstone_metadata_client::remote::RemoteMetadata;
 use siltstone_metrics::{Families, MetricFamily, Report};
 use siltstone_store::{Operation, OperationCounts, StoreMetrics};
 use std::net::SocketAddr;

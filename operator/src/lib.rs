@@ -9,6 +9,7 @@
 //!
 //! What is deliberately not here: logs and searches, and admission webhooks: what is wrong is refused by the schemas of the resources.
 
+pub mod access;
 mod backup;
 pub mod certificates;
 mod cluster;
@@ -16,6 +17,7 @@ mod controller;
 mod costs;
 pub mod crd;
 mod events;
+pub mod kubectl;
 mod lease;
 mod metrics;
 mod run;

@@ -116,7 +116,7 @@ const SOAKS: &[Soak] = &[
         name: "slow-disk",
         about: "three metadata members as processes, the disk of the leader and then of each follower at 100 ms a sync: no election, for so many seconds each",
         what: What::Test,
-        arguments: &["--package", "siltstone-metadata-cli", "--test", "integration", "processes::no_election", "--", "--nocapture"],
+        arguments: &["--package", "siltstone", "--test", "integration", "metadata::processes::no_election", "--", "--nocapture"],
         variable: ("SILTSTONE_SLOW_DISK_SECONDS", "600"),
     },
     Soak {

@@ -181,11 +181,8 @@ pub enum MappingError {
         known: String,
     },
     /// A unit that is not known.
-    #[error("read the unit {unit:?}: it is none of s, ms, us, ns")]
-    UnknownUnit {
-        /// The name.
-        unit: String,
-    },
+    #[error(transparent)]
+    UnknownUnit(#[from] siltstone_line::timestamp::UnknownUnit),
     /// One key for two fields.
     #[error("map the key {key:?}: it would be both {first} and {second}")]
     KeyTwice {

@@ -45,11 +45,8 @@ mod parquet;
 #[cfg(not(feature = "parquet"))]
 #[path = "parquet_left_out.rs"]
 mod parquet;
-mod plain;
 mod reader;
-pub mod severity;
 mod source;
-mod timestamp;
 
 pub use batch::{Batch, Behind, Refusal, RefusalReason, Refusals, Summary};
 pub use error::{ImportError, MappingError};
@@ -61,4 +58,3 @@ pub use mapping::{Field, Mapping};
 pub use npy::{NpyRows, VectorsFile, read_vector};
 pub use options::ImportOptions;
 pub use source::ImportSource;
-pub use timestamp::{Stamp, TimeUnit, timestamp_at_start, timestamp_from_text};

@@ -1,8 +1,8 @@
 //! Which keys of the source are which fields of an entry. Everything else becomes attributes.
 
 use crate::error::MappingError;
-use crate::timestamp::TimeUnit;
 use serde::Deserialize;
+use siltstone_line::timestamp::TimeUnit;
 use std::collections::BTreeMap;
 
 /// A field of an entry that a key of the source can fill.
@@ -276,7 +276,7 @@ mod tests {
     fn what_cannot_be_meant_is_refused() {
         assert!(matches!(Mapping::from_text("bodi = \"x\""), Err(MappingError::Syntax { .. })));
         assert!(matches!(Mapping::from_text("body = 5"), Err(MappingError::Syntax { .. })));
-        assert!(matches!(Mapping::from_text("timestamp_unit = \"h\""), Err(MappingError::UnknownUnit { .. })));
+        assert!(matches!(Mapping::from_text("timestamp_unit = \"h\""), Err(MappingError::UnknownUnit(_))));
         let twice = MappingError::KeyTwice { key: "x".into(), first: "namespace", second: "body" };
         assert_eq!(Mapping::from_text("body = \"x\"\nnamespace = \"x\""), Err(twice));
         let mut mapping = Mapping::default();

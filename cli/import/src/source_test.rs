@@ -271,7 +271,7 @@ fn the_producer_is_the_path_the_content_and_the_options() {
     let mut mapped = in_namespace();
     mapped.mapping.assign("body=message").unwrap();
     let mut in_units = in_namespace();
-    in_units.mapping.set_timestamp_unit(crate::TimeUnit::Seconds);
+    in_units.mapping.set_timestamp_unit(siltstone_line::timestamp::TimeUnit::Seconds);
     for options in [
         ImportOptions { namespace: "m".into(), ..in_namespace() },
         ImportOptions { deployment: "n".into(), namespace: String::new(), ..ImportOptions::default() },

@@ -3,7 +3,7 @@
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use siltstone_import::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, Format, ImportOptions, ImportSource, Input, Summary};
-use siltstone_testdata::{Line, own_lines, real_lines, write_ndjson};
+use siltstone_testkit::{Line, own_lines, real_lines, write_ndjson};
 use std::io::Write;
 use std::path::Path;
 

@@ -10,7 +10,7 @@ use crate::output::{Screen, printable};
 use clap::builder::Resettable;
 use clap::{Arg, Args, Parser, Subcommand};
 use siltstone_core::{Clock, ErrorKind};
-use siltstone_kubectl::{Forward, KubectlError, Kubernetes, KubernetesArgs, Opened};
+use siltstone_operator::kubectl::{Forward, KubectlError, Kubernetes, KubernetesArgs, Opened};
 use siltstone_tls::{Authorities, ClientFiles};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;

@@ -3,7 +3,7 @@
 mod queries;
 
 use crate::support::text;
-use siltstone_testdata::skip;
+use siltstone_testkit::skip;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 

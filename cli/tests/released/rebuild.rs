@@ -50,7 +50,7 @@ fn entries(folder: &Path) -> Vec<LogEntry> {
 fn queries(entries: &[LogEntry]) -> Vec<String> {
     let mut all = BTreeSet::new();
     for entry in entries {
-        let words = siltstone_testdata::words(&entry.body);
+        let words = siltstone_testkit::words(&entry.body);
         all.extend(words.iter().map(|word| format!("\"{word}\"")));
         all.extend(words.windows(2).map(|pair| format!("\"{}\"", pair.join(" "))));
     }

@@ -4,6 +4,7 @@
 //! by itself, so that periods add up as exactly as rows do. What is deliberately not here: clocks, the object store, and who may see what.
 
 mod allocate;
+pub mod budget;
 mod day_file;
 mod meter;
 mod money;

@@ -167,10 +167,10 @@ where
 }
 
 fn read_lines() -> Vec<Line> {
-    let lines = siltstone_testdata::all_real_lines("logs.jsonl.gz").unwrap_or_else(|| siltstone_testdata::own_lines(240_000));
+    let lines = siltstone_testkit::all_real_lines("logs.jsonl.gz").unwrap_or_else(|| siltstone_testkit::own_lines(240_000));
     let mut namespaces = BTreeMap::new();
     let mut last_ns = 0;
-    let of_line = |line: siltstone_testdata::Line| {
+    let of_line = |line: siltstone_testkit::Line| {
         let next = NamespaceId(namespaces.len() as u32);
         // A line without a time gets one that moves on like a clock, as ingest would give it.
         let timestamp_ns = line.timestamp_ms.map_or(last_ns + 1_234_567, |ms| ms * 1_000_000);

@@ -11,6 +11,9 @@ mod json;
 mod logfmt;
 mod message;
 mod pattern;
+pub mod plain;
+pub mod severity;
+pub mod timestamp;
 mod written;
 
 pub use json::{json_fields, object_in};

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 use siltstone_logql::{Answer, Direction, Entry, Labels, Limits, Query, Steps, StreamForm, evaluate, parse, streams, write_number};
-use siltstone_testdata::{shared_data, skip};
+use siltstone_testkit::{shared_data, skip};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Why TLS is not set up.
 
-use siltstone_reread::FileError;
+use crate::reread::FileError;
 use std::path::PathBuf;
 
 /// Why TLS is not set up.

@@ -1,6 +1,6 @@
 //! TLS with certificates that are renewed while the program runs.
 //!
-//! A server ([`ServerTls`]) and a client ([`ClientTls`]) look at their PEM files when a connection is made ([`siltstone_reread`]): what was renewed
+//! A server ([`ServerTls`]) and a client ([`ClientTls`]) look at their PEM files when a connection is made ([`crate::reread`]): what was renewed
 //! counts from then on, connections that live are not cut, and a broken new file keeps the old one in use. What is deliberately not here: flags, and
 //! what a person should do about a failure; [`Fault`] only tells what it is.
 
@@ -9,6 +9,7 @@
 mod error;
 mod fault;
 mod files;
+pub mod reread;
 #[cfg(feature = "rustls")]
 mod secure;
 #[cfg(not(feature = "rustls"))]

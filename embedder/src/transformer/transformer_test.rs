@@ -1,6 +1,6 @@
 use super::*;
 use serde_json::{Value, json};
-use siltstone_testdata::{halves, real_lines, skip};
+use siltstone_testkit::{halves, real_lines, skip};
 use std::path::PathBuf;
 
 struct Files {

@@ -3,7 +3,7 @@
 use super::*;
 use crate::static_model::built_in_pieces;
 use serde_json::{Map, Value, json};
-use siltstone_testdata::{own_lines, real_lines};
+use siltstone_testkit::{own_lines, real_lines};
 use tokenizers::Tokenizer;
 
 fn reference(pieces: &[&str]) -> Tokenizer {

@@ -1,7 +1,7 @@
 //! Why a caller is not known, or why nobody can be told apart.
 
 use siltstone_core::ErrorKind;
-use siltstone_reread::FileError;
+use siltstone_tls::reread::FileError;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 

@@ -4,7 +4,7 @@ use crate::{AuthError, Authenticator, Caller, Credentials};
 use async_trait::async_trait;
 use serde::Deserialize;
 use siltstone_core::{CallerScope, NamespaceSet, Principal};
-use siltstone_reread::{LOOK_EVERY, Reread};
+use siltstone_tls::reread::{LOOK_EVERY, Reread};
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use std::sync::Arc;

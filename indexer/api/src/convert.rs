@@ -1,10 +1,10 @@
 //! Between the wire's messages and the domain's types.
 
-use siltstone_changes::{BASELINE_PARTS, ChangeKind, Revision};
 use siltstone_core::pattern::{Piece, pieces};
 use siltstone_core::{Entry, EntryVector, Severity, Value};
 use siltstone_proto::v1;
 use siltstone_search::answer::{Answer, AnswerInfo, Comparison, TailFrame};
+use siltstone_search::changes::{BASELINE_PARTS, ChangeKind, Revision};
 use siltstone_search::query::{FoundChange, FoundPattern, FoundRollout, FoundRow, Ranks, ValueCount, ValueCounts};
 use siltstone_search::view::Searched;
 

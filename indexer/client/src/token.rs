@@ -1,7 +1,7 @@
 //! The token that a caller shows.
 
 use crate::ClientError;
-use siltstone_reread::{FileError, LOOK_EVERY, Reread};
+use siltstone_tls::reread::{FileError, LOOK_EVERY, Reread};
 use std::path::Path;
 use std::sync::Arc;
 use tonic::metadata::{Ascii, MetadataValue};

@@ -54,8 +54,8 @@ fn message(since_ms: i64) -> String {
 mod tests {
     use super::*;
     use siltstone_core::{Incarnation, ManualClock, WriterId};
+    use siltstone_metadata_client::local::LocalMetadata;
     use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
-    use siltstone_metadata_local::LocalMetadata;
 
     #[tokio::test]
     async fn a_takeover_is_told_with_its_beginning_and_a_lease_that_ran_out_is_none() {

@@ -4,6 +4,7 @@
 //! Transports are in `siltstone-api`.
 
 pub mod answer;
+pub mod changes;
 pub mod gpu;
 pub mod logql;
 pub mod query;

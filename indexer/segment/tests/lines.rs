@@ -6,7 +6,7 @@ use bytes::Bytes;
 use siltstone_core::{RowAddress, analyze};
 use siltstone_query::{Expr, Text};
 use siltstone_segment::{SegmentReader, Source, merge};
-use siltstone_testdata::{Line, QueryKind, Referee, TextQuery, ascii_tokens, own_lines, own_queries, real_lines, real_queries};
+use siltstone_testkit::{Line, QueryKind, Referee, TextQuery, ascii_tokens, own_lines, own_queries, real_lines, real_queries};
 
 const FIRST_CHUNK: u64 = 40;
 
@@ -14,7 +14,7 @@ fn analyzed(body: &str, each: &mut dyn FnMut(&str)) {
     analyze::tokens(body.as_bytes(), &mut String::new(), |token, _| each(token));
 }
 
-fn referee(lines: &[Line], tokenize: siltstone_testdata::Tokenize) -> Referee {
+fn referee(lines: &[Line], tokenize: siltstone_testkit::Tokenize) -> Referee {
     Referee::new(lines.iter().map(|line| line.body.as_str()), tokenize)
 }
 

@@ -15,6 +15,7 @@ mod filter;
 mod format;
 mod full;
 pub mod fusion;
+pub mod gpu;
 mod graph;
 mod index;
 pub mod kernels;

@@ -6,5 +6,6 @@ mod common;
 mod damage;
 mod exact;
 mod golden;
+mod gpu;
 mod merge;
 mod recall;

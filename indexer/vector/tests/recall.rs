@@ -4,7 +4,7 @@
 use crate::common::{Random, ask, filter, set};
 use bytes::Bytes;
 use siltstone_embedder::{Embedder, StaticModel};
-use siltstone_testdata::{Line, halves, own_lines, real_lines, singles};
+use siltstone_testkit::{Line, halves, own_lines, real_lines, singles};
 use siltstone_vector::{BuildOptions, Metric, Request, Residence, Strategy, open_bytes, write_hnsw};
 
 const LIMIT: usize = 10;

@@ -22,6 +22,8 @@ mod network;
 mod node;
 mod recovery;
 mod sabotage;
+#[cfg(feature = "serve")]
+pub mod serve;
 mod storage;
 mod types;
 

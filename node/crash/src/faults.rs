@@ -15,7 +15,7 @@ use crate::visitor::{GC_KEEP_MS, Visitor};
 use parking_lot::Mutex;
 use siltstone_core::{Incarnation, ManualClock};
 use siltstone_indexer::{Indexer, IndexerConfig, Patience, Roles};
-use siltstone_metadata_local::LocalMetadata;
+use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_store::{Effect, Fault, FaultRule, FaultyStore, MemoryStore, ObjectStore, Operation};
 use std::sync::{Arc, Weak};
 use std::time::Duration;

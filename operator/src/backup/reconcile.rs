@@ -16,7 +16,7 @@ use kube::runtime::{Controller, watcher};
 use kube::{Api, CustomResourceExt, ResourceExt};
 use serde_json::json;
 use siltstone_core::ErrorKind;
-use siltstone_metadata_admin::{AdminError, Group};
+use siltstone_metadata_client::admin::{AdminError, Group};
 use siltstone_proto::metadata::v1::Backup;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -9,7 +9,7 @@ use super::plan::{Step, Wanted};
 use crate::crd::SearchCluster;
 use jiff::Timestamp;
 use serde_json::json;
-use siltstone_metadata_admin::AdminError;
+use siltstone_metadata_client::admin::AdminError;
 
 /// Why a step failed. It is tried again.
 #[derive(Debug, thiserror::Error)]

@@ -14,7 +14,7 @@ use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::runtime::reflector::Store;
 use kube::{Resource, ResourceExt};
-use siltstone_metadata_admin::Group as Members;
+use siltstone_metadata_client::admin::Group as Members;
 use siltstone_proto::metadata::v1::StatusResponse;
 use siltstone_tls::ClientTls;
 use std::collections::BTreeMap;

@@ -22,7 +22,7 @@ use kube::{Api, ResourceExt};
 use parking_lot::Mutex;
 use serde_json::json;
 use siltstone_core::{Clock, ErrorKind};
-use siltstone_metadata_admin::Group;
+use siltstone_metadata_client::admin::Group;
 use siltstone_tls::ClientTls;
 use std::collections::HashMap;
 use std::sync::Arc;

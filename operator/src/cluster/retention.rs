@@ -8,7 +8,7 @@
 use crate::crd::{LogNamespace, SearchCluster};
 use kube::ResourceExt;
 use siltstone_format::manifest::{RETENTION_KEY_PREFIX, Retention, RetentionError, retention_key};
-use siltstone_metadata_admin::{AdminError, Group, Setting};
+use siltstone_metadata_client::admin::{AdminError, Group, Setting};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

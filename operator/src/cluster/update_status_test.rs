@@ -2,7 +2,7 @@ use super::*;
 use crate::cluster::observed::{Group, Member, Volume};
 use crate::cluster::plan::Wait;
 use serde_json::json;
-use siltstone_metadata_admin::Group as Members;
+use siltstone_metadata_client::admin::Group as Members;
 use siltstone_proto::metadata::v1::StatusResponse;
 use std::collections::BTreeMap;
 

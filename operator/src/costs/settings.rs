@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::{Pod, PodSpec};
 use kube::ResourceExt;
 use serde_json::json;
 use siltstone_cost::{CostSettings, GPU_POOL, METADATA_POOL, Micros, PodGroup, SETTINGS_PREFIX};
-use siltstone_metadata_admin::{AdminError, Group};
+use siltstone_metadata_client::admin::{AdminError, Group};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

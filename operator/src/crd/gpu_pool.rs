@@ -3,7 +3,7 @@
 use super::{Pods, Resources};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
-use siltstone_budget::{BudgetError, HARD_QUERY_MS_DEFAULT, Policy, Schedule};
+use siltstone_cost::budget::{BudgetError, HARD_QUERY_MS_DEFAULT, Policy, Schedule};
 
 /// A decimal number above zero.
 const AMOUNT_RULE: &str = "self.matches('^[0-9]{1,9}([.][0-9]{1,6})?$') && self.matches('[1-9]')";

@@ -3,7 +3,7 @@
 use super::stream::{Ledger, Stream};
 use crate::failure::{Failure, Result, ensure};
 use siltstone_proto::v1::{CountRequest, CountResponse, Order, QuerySpec, SearchRequest, SearchResponse};
-use siltstone_testdata::words;
+use siltstone_testkit::words;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use tonic::Code;

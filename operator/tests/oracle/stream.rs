@@ -5,7 +5,7 @@ use crate::connection::Connection;
 use crate::failure::{Context, Result, ensure};
 use parking_lot::Mutex;
 use siltstone_proto::v1::{LogEntry, QuerySpec, Row, WriteRequest};
-use siltstone_testdata::Line;
+use siltstone_testkit::Line;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;

@@ -15,19 +15,15 @@ const ASSEMBLIES: [&str; 2] = ["node", "cli"];
 const SHARED: &str = "crates";
 
 /// What others may use of a service: calls to it, what it asks of others, and what it keeps where all of them see it.
-const CLIENTS: [&str; 5] =
-    ["siltstone-access", "siltstone-client", "siltstone-metadata-admin", "siltstone-metadata-client", "siltstone-metadata-publish"];
+const CLIENTS: [&str; 5] = ["siltstone-access", "siltstone-client", "siltstone-machine", "siltstone-metadata-client", "siltstone-metadata-publish"];
 
 /// Crates that are pure or block: what calls them chooses the threads.
-const SYNC_CRATES: [&str; 15] = [
-    "siltstone-budget",
-    "siltstone-changes",
+const SYNC_CRATES: [&str; 12] = [
     "siltstone-core",
     "siltstone-cost",
     "siltstone-disk",
     "siltstone-embedder",
     "siltstone-format",
-    "siltstone-gpu",
     "siltstone-import",
     "siltstone-loggen",
     "siltstone-logql",

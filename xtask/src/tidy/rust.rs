@@ -9,13 +9,25 @@ const LINES_MAX: usize = 500;
 const COLUMNS_MAX: usize = 150;
 
 /// Crates in which a thread that sleeps stops other work: they have `tokio::time`.
-const ASYNC_FOLDERS: [&str; 6] = ["indexer/src/", "indexer/client/src/", "metadata/raft/src/", "metadata/client/src/", "node/src/", "cli/src/"];
+const ASYNC_FOLDERS: [&str; 11] = [
+    "indexer/src/",
+    "indexer/runtime/src/",
+    "indexer/ingest/src/",
+    "indexer/jobs/src/",
+    "indexer/search/src/",
+    "indexer/api/src/",
+    "indexer/client/src/",
+    "metadata/raft/src/",
+    "metadata/client/src/",
+    "node/src/",
+    "cli/src/",
+];
 
 /// Where `unsafe` may stand, and why.
 const UNSAFE_FOLDERS: [(&str, &str); 4] = [
     ("crates/core/src/bitmap/kernels/", "SIMD, with a scalar twin and a property test against it"),
     ("indexer/vector/src/kernels/", "SIMD, with a scalar twin and a property test against it"),
-    ("indexer/gpu/src/cuda/", "calls of the CUDA driver, tested against the CPU backend"),
+    ("indexer/vector/src/gpu/cuda/", "calls of the CUDA driver, tested against the CPU backend"),
     ("cli/import/tests/memory.rs", "an allocator that counts"),
 ];
 

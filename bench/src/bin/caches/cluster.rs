@@ -1,8 +1,8 @@
 //! An S3 server, a metadata group of one member and indexers, all on loopback.
 
 use anyhow::{Context, Result, ensure};
-use siltstone_s3_proxy::{Faults, S3Proxy};
 use siltstone_store::SeaweedServer;
+use siltstone_testkit::s3_proxy::{Faults, S3Proxy};
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::path::PathBuf;

@@ -8,7 +8,7 @@ mod traffic;
 use anyhow::{Context, Result, ensure};
 use clap::{Parser, Subcommand};
 use cluster::{Cluster, Process};
-use siltstone_s3_proxy::{Request, longest_chain};
+use siltstone_testkit::s3_proxy::{Request, longest_chain};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 

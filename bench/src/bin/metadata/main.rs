@@ -1,6 +1,6 @@
 //! The metadata group beside etcd 3.6, in one run on one machine and one disk.
 //!
-//! `cargo build --release -p siltstone-metadata-cli && cargo run --release -p siltstone-bench --bin metadata`
+//! `cargo build --release -p siltstone && cargo run --release -p siltstone-bench --bin metadata`
 //!
 //! Both are groups of three server processes with their defaults, fsync on; both are up all the time and take turns, so that what else the machine
 //! does hits both. The clients are processes of their own and use one gRPC channel each; a writer has one write of 256 bytes under way at a time,
@@ -168,7 +168,7 @@ fn program(system: System, args: &Args) -> anyhow::Result<PathBuf> {
         },
         System::Siltstone => match &args.siltstone {
             Some(program) => Ok(program.clone()),
-            None => Ok(std::env::current_exe()?.with_file_name("siltstone-metadata")),
+            None => Ok(std::env::current_exe()?.with_file_name("siltstone")),
         },
     }
 }
@@ -176,6 +176,6 @@ fn program(system: System, args: &Args) -> anyhow::Result<PathBuf> {
 /// The first line of what a program says of its version.
 fn version(program: &Path) -> anyhow::Result<String> {
     let said = Command::new(program).arg("--version").output();
-    let said = said.with_context(|| format!("run {}: is it built (cargo build --release -p siltstone-metadata-cli)?", program.display()))?;
+    let said = said.with_context(|| format!("run {}: is it built (cargo build --release -p siltstone)?", program.display()))?;
     Ok(String::from_utf8_lossy(&said.stdout).lines().next().unwrap_or("of unknown version").to_owned())
 }

@@ -6,7 +6,7 @@
 
 use siltstone_bench::shared_data;
 use siltstone_core::NamespaceId;
-use siltstone_testdata::halves;
+use siltstone_testkit::halves;
 use siltstone_vector::{Metric, VectorSpace, Vectors};
 
 pub(crate) const DIMENSION: usize = 384;

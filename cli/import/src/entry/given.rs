@@ -1,7 +1,7 @@
 //! One value as a source gave it.
 
-use crate::timestamp::{Stamp, TimeUnit, timestamp_from_float, timestamp_from_number, timestamp_from_text};
 use siltstone_core::Value;
+use siltstone_line::timestamp::{Stamp, TimeUnit, timestamp_from_float, timestamp_from_number, timestamp_from_text};
 use std::borrow::Cow;
 use std::fmt::Write;
 

@@ -4,9 +4,9 @@ use super::given::{Given, bytes_of_list};
 use super::shard;
 use crate::mapping::{Field, Key};
 use crate::options::ImportOptions;
-use crate::severity::{self, Scale};
-use crate::timestamp::Stamp;
 use siltstone_core::Severity;
+use siltstone_line::severity::{self, Scale};
+use siltstone_line::timestamp::Stamp;
 use std::cell::Cell;
 
 /// Numbers below are no dates of a log but durations and counts.

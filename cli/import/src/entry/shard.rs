@@ -9,9 +9,9 @@ use super::made::{Made, Notes};
 use super::{Refused, keep_last_of_each_name};
 use crate::batch::RefusalReason;
 use crate::mapping::{Field, Key, Mapping};
-use crate::timestamp::Stamp;
 use jiff::Timestamp;
 use siltstone_core::{Entry, Value};
+use siltstone_line::timestamp::Stamp;
 use std::collections::BTreeSet;
 
 /// The columns of usual tables of objects, the best first. Sources: Amazon S3 Inventory, manifests of Spark, Iceberg and Delta, and what people call

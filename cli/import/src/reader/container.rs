@@ -6,9 +6,9 @@
 use super::held::Stream;
 use crate::entry::Outer;
 use crate::kind::LineKind;
-use crate::timestamp::timestamp_from_text;
 use serde::Deserialize;
 use siltstone_core::Value;
+use siltstone_line::timestamp::timestamp_from_text;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};

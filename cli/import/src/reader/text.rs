@@ -2,10 +2,10 @@
 
 use crate::entry::{EntryMaker, Given, Notes, Outer, is_near};
 use crate::kind::LineKind;
-use crate::plain::Plain;
-use crate::severity::{self, is_only_a_level};
-use crate::timestamp::{Stamp, plainest_at_start, timestamp_at_start};
 use siltstone_core::Severity;
+use siltstone_line::plain::Plain;
+use siltstone_line::severity::{self, is_only_a_level};
+use siltstone_line::timestamp::{Stamp, plainest_at_start, timestamp_at_start};
 use std::borrow::Cow;
 
 /// What a line says of itself.

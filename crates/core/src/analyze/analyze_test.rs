@@ -115,7 +115,7 @@ proptest! {
 
     #[test]
     fn tokens_follow_the_rules(text in texts()) {
-        prop_assert_eq!(words_of(&text), siltstone_testdata::words(&text), "{}", text.escape_ascii());
+        prop_assert_eq!(words_of(&text), siltstone_testkit::words(&text), "{}", text.escape_ascii());
     }
 
     #[test]

@@ -107,7 +107,7 @@ proptest! {
 }
 
 /// Splits and joins all lines; how many patterns they have.
-fn patterns_of(lines: &[siltstone_testdata::Line]) -> usize {
+fn patterns_of(lines: &[siltstone_testkit::Line]) -> usize {
     let mut patterns = std::collections::HashSet::new();
     let (mut parts, mut joined) = (Split::default(), Vec::new());
     for line in lines {
@@ -123,13 +123,13 @@ fn patterns_of(lines: &[siltstone_testdata::Line]) -> usize {
 
 #[test]
 fn every_line_comes_back_and_many_share_a_pattern() {
-    let patterns = patterns_of(&siltstone_testdata::own_lines(20_000));
+    let patterns = patterns_of(&siltstone_testkit::own_lines(20_000));
     assert!(patterns < 4_000, "{patterns} patterns");
 }
 
 #[test]
 fn every_real_line_comes_back() {
-    let Some(real) = siltstone_testdata::real_lines("every_real_line_comes_back", "logs.jsonl.gz", 10_000) else { return };
+    let Some(real) = siltstone_testkit::real_lines("every_real_line_comes_back", "logs.jsonl.gz", 10_000) else { return };
     let patterns = patterns_of(&real.lines);
     if real.is_whole() {
         assert_eq!((real.lines.len(), patterns), (237_764, 12_836));

@@ -1,6 +1,6 @@
 //! Walks over the namespaces of a shard without building them: what is not wanted costs no memory and hardly any time.
 
-use super::stored::{StoredNamespace, StoredShard};
+use super::stored::StoredShard;
 use super::{SHARD, SnapshotError};
 use crate::envelope::{EnvelopeError, HEADER_LEN};
 use crate::manifest::{ByteRange, CheckedRange, ChunkState, ProducerKey, ProducerState, SliceRef};

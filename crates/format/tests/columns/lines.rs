@@ -2,7 +2,7 @@
 
 use siltstone_core::{CHUNK_ROWS_MAX, EntryFlags, NamespaceId, Severity};
 use siltstone_format::{EntryRef, Rows, RowsBuilder};
-use siltstone_testdata::Line;
+use siltstone_testkit::Line;
 use std::collections::BTreeMap;
 
 /// Blocks of 2,048 rows of one namespace each.

@@ -10,7 +10,7 @@ use siltstone_format::container::{ObjectBytes, ObjectKind, ObjectWriter, Section
 use siltstone_format::manifest::{ByteRange, CheckedRange};
 use siltstone_format::pack::{ChunkEntry, PackError, PackReader, PackWriter, footer_of_pack};
 use siltstone_format::{DecodeError, Rows};
-use siltstone_testdata::{Line, own_lines, real_lines};
+use siltstone_testkit::{Line, own_lines, real_lines};
 use std::path::PathBuf;
 
 fn batch(chunks: &[Rows]) -> ObjectBytes {

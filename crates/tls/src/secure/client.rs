@@ -1,10 +1,10 @@
 //! The client's side.
 
 use super::pem::{Identity, authorities, provider};
+use crate::reread::Reread;
 use crate::{Authorities, ClientFiles, Protocol, TlsError};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioIo;
-use siltstone_reread::Reread;
 use std::error::Error;
 use std::io;
 use std::path::PathBuf;

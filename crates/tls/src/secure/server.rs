@@ -2,8 +2,8 @@
 
 use super::handshake::open;
 use super::pem::{Identity, authorities, provider};
+use crate::reread::Reread;
 use crate::{Protocol, ServerFiles, ServerStream, TlsError};
-use siltstone_reread::Reread;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;

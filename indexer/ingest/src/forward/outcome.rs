@@ -20,8 +20,8 @@ mod tests {
     use siltstone_core::{Incarnation, ManualClock, WriterId};
     use siltstone_format::command::{CommitBatch, SliceCommit};
     use siltstone_format::manifest::{BatchRecord, CheckedRange};
+    use siltstone_metadata_client::local::LocalMetadata;
     use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
-    use siltstone_metadata_local::LocalMetadata;
     use std::sync::Arc;
 
     async fn commit(group: &LocalMetadata, epoch: Epoch, id: u64) {

@@ -2,9 +2,9 @@
 
 use super::request::limit_of;
 use super::{Answer, AnswerError, Answers, Ask};
+use crate::changes::{PARTS, Periods};
 use crate::query::{self, Changes, Rollouts, RowFilter};
 use crate::view::NamespaceView;
-use siltstone_changes::{PARTS, Periods};
 use siltstone_core::CallerScope;
 use siltstone_query::TimeRange;
 use siltstone_runtime::usage::{self, WorkContext};

@@ -2,9 +2,9 @@
 
 use super::message::ScanResponse;
 use siltstone_core::VectorIndexId;
-use siltstone_gpu::{Backend, BackendKind, GpuError};
 use siltstone_runtime::read::OpenedIndex;
 use siltstone_vector::Shortlist;
+use siltstone_vector::gpu::{Backend, BackendKind, GpuError};
 use std::collections::BTreeMap;
 use std::sync::{Arc, mpsc};
 use std::time::Instant;

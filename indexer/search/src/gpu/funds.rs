@@ -1,8 +1,8 @@
 //! An indexer's share of the budget: its wallet, and the exchange of blocks with the metadata group. No query waits for the group (BG-1).
 
 use parking_lot::Mutex;
-use siltstone_budget::{Account, BUDGET_KEY, Budget, Hold, Wallet};
 use siltstone_core::{Clock, CommitIndex};
+use siltstone_cost::budget::{Account, BUDGET_KEY, Budget, Hold, Wallet};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use std::sync::Arc;
 use std::time::Duration;

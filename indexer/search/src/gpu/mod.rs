@@ -12,5 +12,5 @@ mod worker;
 pub use batcher::Batcher;
 pub(crate) use message::Scan;
 pub use pool::GpuPool;
-pub use siltstone_gpu::{BackendKind, GpuError};
+pub use siltstone_vector::gpu::{BackendKind, GpuError};
 pub use worker::Worker;

@@ -3,7 +3,7 @@
 use super::funds::Funds;
 use super::message::{Scan, ScanRequest, ScanResponse};
 use futures::future::join_all;
-use siltstone_budget::{Hold, Policy};
+use siltstone_cost::budget::{Hold, Policy};
 use siltstone_metrics::Families;
 use siltstone_runtime::Runtime;
 use siltstone_runtime::cluster::{Cluster, Method, PeerError, decode, encode};

@@ -3,10 +3,10 @@
 use super::groups::{count_groups, severity_of};
 use super::search::first_in;
 use super::{FoundRow, Hit, QueryError, RowFilter, field_names, pattern_bytes, prefetch};
+use crate::changes::{BASELINE_PARTS, ChangeKind, PARTS, Periods, Series, Template, Verdict, compare, group_variants, traffic_factor};
 use crate::view::NamespaceView;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
-use siltstone_changes::{BASELINE_PARTS, ChangeKind, PARTS, Periods, Series, Template, Verdict, compare, group_variants, traffic_factor};
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{Entry, Severity};
 use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};

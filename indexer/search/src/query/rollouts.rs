@@ -3,8 +3,8 @@
 use super::QueryError;
 use super::changes::{having, series_by};
 use super::search::first_in;
+use crate::changes::{Periods, PodSeries, Rollout, VERSION_ATTRIBUTES};
 use crate::view::NamespaceView;
-use siltstone_changes::{Periods, PodSeries, Rollout, VERSION_ATTRIBUTES};
 use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_segment::{Column, TimeOrder};
 use std::collections::BTreeMap;
@@ -54,7 +54,7 @@ pub fn rollouts(views: &[NamespaceView], periods: &Periods) -> Result<Rollouts, 
             workloads.entry(deployment.to_string()).or_default().push(pod);
         }
         for (deployment, pods) in workloads {
-            for rollout in siltstone_changes::rollouts(&pods) {
+            for rollout in crate::changes::rollouts(&pods) {
                 if found.rollouts.len() == ROLLOUTS_MAX {
                     found.is_partial = true;
                     break;

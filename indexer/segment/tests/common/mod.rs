@@ -7,7 +7,7 @@ use bytes::Bytes;
 use siltstone_core::{ChunkId, EntryFlags, NamespaceId, Severity};
 use siltstone_format::{EntryRef, Rows, RowsBuilder};
 use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, ScanSlice, ScanSource, SegmentBuilder, SegmentReader, SegmentSource};
-use siltstone_testdata::Line;
+use siltstone_testkit::Line;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

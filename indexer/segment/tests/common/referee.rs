@@ -6,7 +6,7 @@ use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_core::{ChunkId, RowAddress, Value};
 use siltstone_query::{Expr, Field, Needle, Number, Predicate, Text};
 use siltstone_segment::{PatternCount, Position, ScoringTerms, TextStatistics};
-use siltstone_testdata::words;
+use siltstone_testkit::words;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 

@@ -5,8 +5,8 @@ use async_trait::async_trait;
 use siltstone_core::{CommitIndex, CommitToken, ErrorKind, Incarnation};
 use siltstone_format::command::{CommandBody, Reply};
 use siltstone_format::manifest::{BackupRecord, Manifest, backup_key};
+use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
-use siltstone_metadata_local::LocalMetadata;
 use siltstone_metadata_publish::{BackupError, PublishConfig, Publisher, ask_backup, backups_of, list_backups, load_backup, remove_backup};
 use siltstone_store::paths::PathKind;
 use siltstone_store::{Effect, Fault, FaultRule, FaultyStore, MemoryStore, Operation};
@@ -86,7 +86,7 @@ async fn a_backup_that_was_asked_for_is_made_by_whoever_leads_next() {
 
 #[tokio::test]
 async fn the_outcome_of_recording_a_backup_may_be_lost() {
-    use siltstone_metadata_local::Fault as Lost;
+    use siltstone_metadata_client::local::Fault as Lost;
     for (fault, another_leads) in
         [Lost::Refused, Lost::RequestLost, Lost::ReplyLost, Lost::Late].into_iter().flat_map(|fault| [(fault, false), (fault, true)])
     {

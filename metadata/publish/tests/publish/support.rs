@@ -3,8 +3,8 @@
 use parking_lot::Mutex;
 use siltstone_core::{Clock, Incarnation, ManualClock};
 use siltstone_format::manifest::Manifest;
+use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
-use siltstone_metadata_local::LocalMetadata;
 use siltstone_metadata_publish::{Lead, PublishConfig, Publisher};
 use siltstone_store::paths::{ObjectPath, PathKind};
 use siltstone_store::{MemoryStore, ObjectKey, ObjectStore, list_all};

@@ -4,8 +4,8 @@
 //! were, at any log index.
 
 use super::Failure;
-use siltstone_budget::{Account, Block, Budget, Day, Money};
 use siltstone_core::CommitIndex;
+use siltstone_cost::budget::{Account, Block, Budget, Day, Money};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

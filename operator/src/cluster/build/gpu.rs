@@ -6,7 +6,7 @@ use super::{Kind, METRICS_PORT, Object, PEER_PORT};
 use crate::cluster::names::{Component, Names, PEER_PORT_NAME};
 use crate::crd::{GpuPool, SearchCluster, Toleration};
 use serde_json::json;
-use siltstone_budget::{Block, DRAIN_MS};
+use siltstone_cost::budget::{Block, DRAIN_MS};
 
 /// The resource, and the taint that nodes with it usually have.
 const GPU: &str = "nvidia.com/gpu";

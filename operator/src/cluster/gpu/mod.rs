@@ -14,7 +14,7 @@ use crate::watched::{Watched, of_cluster};
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use plan::{Worker, plan};
-use siltstone_budget::{Account, Budget, DRAIN_MS};
+use siltstone_cost::budget::{Account, Budget, DRAIN_MS};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -3,7 +3,7 @@
 //! A worker's whole life is reserved before its pod is made (BG-1), and what is left of it comes back when the pod is gone.
 
 use crate::crd::GpuPool;
-use siltstone_budget::{Account, Block, Budget, DRAIN_MS, UPTIME_MIN};
+use siltstone_cost::budget::{Account, Block, Budget, DRAIN_MS, UPTIME_MIN};
 use std::time::Duration;
 
 /// A pod that was made is seen within this. It is also the least time between two tries where pods are refused.

@@ -1,6 +1,6 @@
 use super::*;
 use serde_json::json;
-use siltstone_budget::Money;
+use siltstone_cost::budget::Money;
 
 const STEP_MS: i64 = 5_000;
 

@@ -1,0 +1,84 @@
+//! Calls to the group, with the options of a command: what a member says of itself, and what the leader does.
+
+use crate::metadata::args::GroupArgs;
+use crate::metadata::error::{Away, CommandError};
+use siltstone_metadata_client::admin::{AdminError, Client, Group};
+use siltstone_proto::metadata::v1 as pb;
+use siltstone_raft::serve::{TlsFiles, tls_hint, without_preface};
+use tonic::{Response, Status};
+
+fn group(members: Vec<String>, tls: Option<&TlsFiles>) -> Result<Group, CommandError> {
+    Ok(Group::new(members, tls.map(TlsFiles::client).transpose()?))
+}
+
+/// What a member says of itself, and the way to it.
+pub(crate) async fn ask(address: &str, tls: Option<&TlsFiles>) -> Result<(Client, pb::StatusResponse), CommandError> {
+    group(vec![address.to_owned()], tls)?.ask(address).await.map_err(|error| told(error, tls.is_some()))
+}
+
+/// Calls the group by one of its functions.
+pub(crate) async fn administer<T, F, Fut>(args: &GroupArgs, call: F) -> Result<T, CommandError>
+where
+    F: FnOnce(Group) -> Fut,
+    Fut: Future<Output = Result<T, AdminError>>,
+{
+    let tls = args.tls.files();
+    call(group(args.group.clone(), tls.as_ref())?).await.map_err(|error| told(error, tls.is_some()))
+}
+
+/// Calls the leader for what the group has no function for.
+pub(crate) async fn leader<T, F, Fut>(args: &GroupArgs, call: F) -> Result<T, CommandError>
+where
+    F: Fn(Client) -> Fut,
+    Fut: Future<Output = Result<Response<T>, Status>>,
+{
+    administer(args, |group| async move { group.leader(call).await }).await
+}
+
+/// With the options that likely mend it.
+fn told(error: AdminError, speaks_tls: bool) -> CommandError {
+    match error {
+        AdminError::Unreachable(members) => {
+            let away = members.into_iter().map(|member| {
+                let reason = without_preface(&member.reason);
+                Away { address: member.address, hint: tls_hint(&reason, speaks_tls), reason }
+            });
+            none_answers(away.collect())
+        }
+        AdminError::Refused(status) => CommandError::Refused(*status),
+        error @ AdminError::Form { .. } => CommandError::Usage(error.to_string()),
+    }
+}
+
+/// No member was reached: why each was not.
+pub(crate) fn none_answers(away: Vec<Away>) -> CommandError {
+    if away.is_empty() { CommandError::Usage("say where the group is with --group".to_owned()) } else { CommandError::Unreachable(away) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::AsyncWriteExt;
+    use tokio::net::TcpListener;
+
+    /// What a server with TLS says to bytes that are no handshake: the fatal alert `unexpected_message` (RFC 8446, sections 5.1 and 6).
+    const ALERT: [u8; 7] = [21, 3, 3, 0, 2, 2, 10];
+
+    #[tokio::test]
+    async fn who_speaks_in_the_clear_to_a_member_with_tls_is_told_the_flags() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let member = tokio::spawn(async move {
+            let mut streams = Vec::new();
+            loop {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                stream.write_all(&ALERT).await.unwrap();
+                streams.push(stream);
+            }
+        });
+        let error = ask(&address, None).await.unwrap_err();
+        let text = error.to_string();
+        assert!(text.starts_with(&format!("reach the metadata group at {address}: ")) && text.contains("give --tls-ca"), "{text}");
+        member.abort();
+    }
+}

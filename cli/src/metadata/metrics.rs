@@ -1,0 +1,29 @@
+//! What a member says of itself on its port for metrics.
+
+use async_trait::async_trait;
+use siltstone_metadata_publish::PublishInsight;
+use siltstone_metrics::{MetricFamily, Report};
+use siltstone_raft::MetadataNode;
+use siltstone_raft::serve::member_metrics;
+use std::sync::Arc;
+
+pub(crate) struct MemberReport {
+    pub(crate) node: MetadataNode,
+    pub(crate) publishing: Option<Arc<PublishInsight>>,
+}
+
+#[async_trait]
+impl Report for MemberReport {
+    async fn metrics(&self) -> Vec<MetricFamily> {
+        member_metrics(&self.node, self.publishing.as_deref()).await
+    }
+
+    async fn not_ready(&self) -> Option<String> {
+        self.node.not_ready().await.map(|reason| reason.to_string())
+    }
+
+    /// Released members answer so: `/healthz` is no reason to restart one.
+    async fn not_well(&self) -> Option<String> {
+        self.not_ready().await
+    }
+}

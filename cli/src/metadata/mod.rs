@@ -1,0 +1,66 @@
+//! `siltstone metadata`: a member of the metadata group as a process, and what people do with the group.
+//!
+//! What is deliberately not here: Raft, the protocol, and what the commands of the group do.
+
+mod address;
+mod args;
+mod backups;
+mod client;
+mod dump;
+mod environment;
+mod error;
+mod first;
+mod former;
+mod gpu_pool;
+mod member;
+mod members;
+mod metrics;
+mod publishing;
+mod recover;
+mod restore;
+mod status;
+
+pub use args::{MetadataCommand, TlsArgs};
+pub use environment::parse;
+pub use error::CommandError;
+
+use crate::failure::Failure;
+use args::{BackupsCommand, MembersCommand};
+use std::io::Write;
+use std::pin::Pin;
+
+/// Runs a command; what it answers goes to `out`.
+///
+/// # Errors
+/// [`CommandError`], to be printed after "error: ".
+pub fn run<'a>(command: &'a MetadataCommand, out: &'a mut (dyn Write + Send)) -> Pin<Box<dyn Future<Output = Result<(), CommandError>> + 'a>> {
+    // Boxed, so that it is compiled here, and as fast as a member must be: an `async fn` is compiled anew in every crate that awaits it.
+    Box::pin(run_here(command, out))
+}
+
+pub(crate) async fn metadata(command: &MetadataCommand) -> Result<(), Failure> {
+    let outcome = run(command, &mut std::io::stdout()).await;
+    outcome.map_err(|error| Failure { message: error.to_string(), exit_code: error.exit_code() })
+}
+
+async fn run_here(command: &MetadataCommand, out: &mut (dyn Write + Send)) -> Result<(), CommandError> {
+    match command {
+        MetadataCommand::Serve(args) => member::serve(args, out).await,
+        MetadataCommand::Status(args) => status::status(args, out).await,
+        MetadataCommand::Members(MembersCommand::Add(args)) => members::add(args, out).await,
+        MetadataCommand::Members(MembersCommand::Vote(args)) => members::vote(args, out).await,
+        MetadataCommand::Members(MembersCommand::Move(args)) => members::relocate(args, out).await,
+        MetadataCommand::Members(MembersCommand::Remove(args)) => members::remove(args, out).await,
+        MetadataCommand::TransferLead(args) => members::transfer_lead(args, out).await,
+        MetadataCommand::Snapshot(args) => members::snapshot(args, out).await,
+        MetadataCommand::Backup(args) => backups::take(args, out).await,
+        MetadataCommand::Backups(args) => match &args.command {
+            None => backups::list(args, out).await,
+            Some(BackupsCommand::Remove(args)) => backups::remove(args, out).await,
+        },
+        MetadataCommand::GpuPool(command) => gpu_pool::run(command, out).await,
+        MetadataCommand::Dump(args) => dump::dump(args, out),
+        MetadataCommand::Restore(args) => restore::restore(args, out).await,
+        MetadataCommand::Recover(args) => recover::recover(args, out).await,
+    }
+}

@@ -1,0 +1,39 @@
+//! `restore`: a new life of a group, from a backup.
+
+use crate::metadata::args::RestoreArgs;
+use crate::metadata::error::CommandError;
+use crate::metadata::first::{begin, describe, open_store};
+use crate::metadata::former::{Former, tell_end};
+use siltstone_core::{Clock, SystemClock};
+use siltstone_disk::RealDisk;
+use siltstone_metadata_publish::{claim_after, load_backup};
+use siltstone_raft::Machine;
+use siltstone_raft::earlier_attempt;
+use std::io::Write;
+
+/// The term in which the log of a restored group begins. The old group's terms are not in a backup, and don't matter: its members are of another
+/// incarnation, and nobody takes their votes or entries.
+const FIRST_TERM: u64 = 1;
+
+pub(crate) async fn restore(args: &RestoreArgs, out: &mut (dyn Write + Send)) -> Result<(), CommandError> {
+    // Before anything else: it costs nothing, and is the likeliest mistake.
+    let earlier = earlier_attempt(&RealDisk, &args.data)?;
+    let store = open_store(&args.store).await?;
+    let manifest = load_backup(store.as_ref(), args.backup.as_deref()).await?;
+    let now_ms = SystemClock.now_ms();
+    let what = args.backup.as_ref().map_or_else(|| "the newest published state".to_owned(), |name| format!("backup {name}"));
+    writeln!(out, "read {what} from {}: {}", store.place(), describe(&manifest, now_ms))?;
+    let former = Former::look(store.as_ref(), earlier).await?;
+    former.check_known(args.agreement.owner, now_ms)?;
+    former.tell(&manifest, now_ms, out)?;
+    let next = former.next(store.as_ref())?;
+    if !args.agreement.yes {
+        return Err(CommandError::Unconfirmed { add: former.agreement() });
+    }
+    let claim = async |attempt| {
+        claim_after(store.as_ref(), &former.owner, SystemClock.now_ms(), attempt).await?;
+        Ok::<_, CommandError>(())
+    };
+    begin(Machine::of(manifest), &args.member, (next, FIRST_TERM), &args.data, claim, out).await?;
+    tell_end(SystemClock.now_ms(), out)
+}

@@ -1,0 +1,10 @@
+mod backups;
+mod insight;
+mod members;
+mod namespaces;
+mod new_life;
+mod processes;
+mod recover;
+mod restore;
+mod support;
+mod upgrade;

@@ -1,0 +1,187 @@
+//! Restoring and recovering in this process: what is asked before, and attempts that failed at the worst moment and are repeated.
+
+use clap::Parser;
+use siltstone::metadata::{CommandError, MetadataCommand, run};
+use siltstone_core::{Incarnation, SystemClock};
+use siltstone_disk::{Disk, RealDisk};
+use siltstone_metadata_client::local::LocalMetadata;
+use siltstone_metadata_publish::{Lead, PublishConfig, Publisher, claim_first, claim_next, find_owner};
+use siltstone_raft::{Blocking, DirectoryBuilder, FatalError, NoPeers};
+use siltstone_raft::{MetadataNode, NodeConfig, NodeParts};
+use siltstone_store::{DirectoryStore, ObjectStore};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tempfile::TempDir;
+
+const LIFE: Incarnation = Incarnation(0x700);
+
+#[derive(Parser)]
+struct Cli {
+    #[command(subcommand)]
+    command: MetadataCommand,
+}
+
+/// Runs a command as its process would: whether it succeeded, its exit code, and all that it said.
+async fn cli(args: &[&str]) -> (u8, String) {
+    let command = match Cli::try_parse_from([&["metadata"], args].concat()) {
+        Ok(cli) => cli.command,
+        Err(error) => return (2, error.to_string()),
+    };
+    let mut out = Vec::new();
+    let ended = run(&command, &mut out).await;
+    let code = ended.as_ref().err().map_or(0, CommandError::exit_code);
+    (code, String::from_utf8(out).unwrap() + &ended.err().map(|error| error.to_string()).unwrap_or_default())
+}
+
+struct Leads;
+
+impl Lead for Leads {
+    fn leads(&self) -> bool {
+        true
+    }
+
+    fn refuse(&self, _: &str) {}
+}
+
+/// A group's store, which holds a published state, and the directory of its only member.
+struct Lost {
+    dir: TempDir,
+    store: Arc<dyn ObjectStore>,
+}
+
+impl Lost {
+    async fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let store: Arc<dyn ObjectStore> = Arc::new(DirectoryStore::open(Arc::new(RealDisk), &dir.path().join("store")).await.unwrap());
+        claim_first(store.as_ref(), LIFE, 0).await.unwrap();
+        let lost = Self { dir, store };
+        lost.publish(LIFE).await;
+        let parts = NodeParts {
+            disk: Arc::new(RealDisk),
+            dir: lost.path("old"),
+            clock: Arc::new(SystemClock),
+            transport: Arc::new(NoPeers),
+            incarnation: LIFE,
+            seed: 1,
+            blocking: Blocking::Threads,
+            on_fatal: Arc::new(|error: &FatalError| panic!("{error}")),
+        };
+        MetadataNode::start(NodeConfig::single(), parts).await.unwrap().shutdown().await;
+        lost
+    }
+
+    /// A group of this life runs, and publishes once.
+    async fn publish(&self, life: Incarnation) {
+        let group = Arc::new(LocalMetadata::new(life, Arc::new(SystemClock)));
+        Publisher::new(PublishConfig::default(), self.store.clone(), group, Arc::new(SystemClock), Arc::new(Leads)).round().await.unwrap();
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.dir.path().join(name)
+    }
+
+    async fn restore(&self, into: &str, more: &[&str]) -> (u8, String) {
+        let (store, into) = (self.path("store").display().to_string(), self.path(into).display().to_string());
+        let args = ["restore", "--newest", "--id", "1", "--address", "127.0.0.1:1", "--store", &store, "--data", &into];
+        cli(&[&args, more].concat()).await
+    }
+
+    async fn recover(&self, into: &str, more: &[&str]) -> (u8, String) {
+        let (store, old, into) = (self.path("store"), self.path("old"), self.path(into));
+        let [store, old, into] = [store, old, into].map(|path| path.display().to_string());
+        let args = ["recover", "--id", "1", "--address", "127.0.0.1:1", "--store", &store, "--data", &old, "--into", &into];
+        cli(&[&args, more].concat()).await
+    }
+
+    async fn owner(&self) -> (u64, u32) {
+        let claim = find_owner(self.store.as_ref()).await.unwrap().claim;
+        (claim.incarnation.0, claim.life)
+    }
+
+    /// An attempt that claimed the store and broke off then.
+    async fn break_off(&self, into: &str, number: u64) {
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+        let attempt = DirectoryBuilder::begin(disk, &self.path(into), number).unwrap();
+        claim_next(self.store.as_ref(), 0, attempt.number()).await.unwrap();
+        std::fs::create_dir_all(self.path(into).join("snapshots")).unwrap();
+        std::fs::write(self.path(into).join("snapshots").join("half.tmp"), "half").unwrap();
+    }
+}
+
+fn holds_member(path: &Path) -> bool {
+    path.join("member").exists() && !path.join("unfinished").exists()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nothing_is_superseded_unless_the_operator_says_yes() {
+    let lost = Lost::new().await;
+    let (code, text) = lost.restore("new", &[]).await;
+    assert_eq!((code, lost.owner().await), (4, (0x700, 0)), "{text}");
+    assert!(text.contains("IT MAY WELL LIVE") && text.contains("WILL BE LOST"), "{text}");
+    assert!(text.contains("give --yes --owner 0000000000000700") && !lost.path("new").exists(), "{text}");
+    let (code, text) = lost.recover("new", &[]).await;
+    assert_eq!((code, lost.owner().await), (4, (0x700, 0)), "{text}");
+    assert!(text.contains("IT MAY WELL LIVE") && !lost.path("new").exists(), "{text}");
+
+    let (code, text) = lost.restore("new", &["--yes", "--owner", "700"]).await;
+    assert_eq!((code, lost.owner().await), (0, (0x701, 1)), "{text}");
+    assert!(
+        text.contains("life 1 of the group begins") && text.contains("take in nothing more from 20") && holds_member(&lost.path("new")),
+        "{text}"
+    );
+    // Another operator was told of the same owner, and is as quick.
+    let (code, text) = lost.restore("other", &["--yes", "--owner", "700"]).await;
+    assert_eq!((code, lost.owner().await), (1, (0x701, 1)), "{text}");
+    assert!(text.contains("was restored or recovered meanwhile") && !lost.path("other").exists(), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_attempt_that_failed_after_its_claim_is_simply_repeated() {
+    let lost = Lost::new().await;
+    lost.break_off("new", 9).await;
+    assert_eq!(lost.owner().await, (0x701, 1));
+    let (code, text) = lost.recover("new", &[]).await;
+    assert!(code == 4 && text.contains("an earlier attempt claimed life 1"), "{text}");
+    let (code, text) = lost.recover("new", &["--yes"]).await;
+    assert_eq!((code, lost.owner().await), (0, (0x702, 2)), "{text}");
+    assert!(holds_member(&lost.path("new")) && !lost.path("new/snapshots/half.tmp").exists(), "{text}");
+
+    lost.break_off("restored", 10).await;
+    let (code, text) = lost.restore("restored", &["--yes", "--owner", "702"]).await;
+    assert_eq!((code, lost.owner().await), (0, (0x704, 4)), "{text}");
+    assert!(holds_member(&lost.path("restored")), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_address_that_nobody_reaches_is_refused_before_anything_is_done() {
+    let lost = Lost::new().await;
+    for (address, reason) in [("10.0.0.1", "no port"), ("http://10.0.0.1:7401", "scheme"), ("0.0.0.0:7401", "nobody reaches")] {
+        let (store, data) = (lost.path("store").display().to_string(), lost.path("new").display().to_string());
+        let old = lost.path("old").display().to_string();
+        let restore = ["restore", "--newest", "--id", "1", "--yes", "--address", address, "--store", &store, "--data", &data];
+        let recover = ["recover", "--id", "1", "--yes", "--address", address, "--store", &store, "--data", &old, "--into", &data];
+        let listed = format!("1={address}");
+        let serve = ["serve", "--id", "1", "--data", &data, "--listen", "127.0.0.1:0", "--members", &listed];
+        for args in [&restore[..], &recover, &serve] {
+            let (code, text) = cli(args).await;
+            assert!(code == 2 && text.contains(reason) && text.contains("write HOST:PORT"), "{args:?}: {text}");
+        }
+    }
+    assert!(lost.owner().await == (0x700, 0) && !lost.path("new").exists());
+}
+
+/// Who removed what an attempt left must say that nobody uses the life that it claimed: it may as well be another's group.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recovery_supersedes_a_later_life_only_where_it_is_named() {
+    let lost = Lost::new().await;
+    lost.break_off("new", 9).await;
+    std::fs::remove_dir_all(lost.path("new")).unwrap();
+    let (code, text) = lost.recover("new", &["--yes"]).await;
+    assert_eq!((code, lost.owner().await), (1, (0x701, 1)), "{text}");
+    assert!(text.contains("has published nothing there") && text.contains("give --yes --owner 0000000000000701"), "{text}");
+    let (code, text) = lost.recover("new", &["--yes", "--owner", "701"]).await;
+    assert_eq!((code, lost.owner().await), (0, (0x702, 2)), "{text}");
+    lost.publish(Incarnation(0x702)).await;
+    let (code, text) = lost.recover("other", &["--yes"]).await;
+    assert!(code == 1 && text.contains("the newest change that this life published there") && !lost.path("other").exists(), "{text}");
+}

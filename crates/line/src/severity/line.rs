@@ -1,0 +1,261 @@
+//! The level that a line of plain text gives itself.
+//!
+//! It stands near the start: behind the time, names of hosts, threads and loggers, and numbers; before the message. So words are looked at one after
+//! another until they read like a sentence. What is deliberately not here: the meaning of messages. "no error found" has no level.
+
+use super::{priority, usual};
+use crate::plain::{Plain, START_BYTES_MAX};
+use siltstone_core::Severity;
+
+/// PostgreSQL behind syslog has a dozen words before the level.
+const WORDS_MAX: usize = 16;
+
+/// The severity that a line of plain text gives itself, in the place where loggers put it: `2026-03-02 04:02:21 ERROR …`, `[warn] …`, `E0302 …`,
+/// `<3>…`. `None` when it gives none; a word of the message is none.
+#[must_use]
+pub fn of_line(line: &[u8]) -> Option<Severity> {
+    match Plain::of(line) {
+        None => of_plain(line, None),
+        Some(plain) => level(plain.bytes()),
+    }
+}
+
+/// As [`of_line`], for a line without colours. Where it begins with a time as most lines have it, `time_bytes` tells how long that is: no level is
+/// looked for in it.
+pub fn of_plain(line: &[u8], time_bytes: Option<usize>) -> Option<Severity> {
+    let text = &line[..line.len().min(START_BYTES_MAX)];
+    match time_bytes.and_then(|len| without_time(text, len)) {
+        Some(rest) if rest.first().is_none_or(u8::is_ascii_whitespace) => {
+            let words = if text.get(DATE_BYTES) == Some(&b' ') { 2 } else { 1 };
+            in_words(rest.trim_ascii_start(), WORDS_MAX - words, false)
+        }
+        _ => level(text),
+    }
+}
+
+/// The level that stands alone and in capitals behind such a time, where nearly all loggers have it: what follows does not matter then.
+pub fn behind_time(line: &[u8], time_bytes: usize) -> Option<Severity> {
+    let rest = without_time(&line[..line.len().min(START_BYTES_MAX)], time_bytes)?.strip_prefix(b" ")?;
+    let word = &rest[..rest.iter().position(|byte| *byte == b' ')?];
+    if word.first()?.is_ascii_uppercase() { usual(word) } else { None }
+}
+
+/// What stands behind a time. `None` where that has letters, which might be a level.
+fn without_time(text: &[u8], time_bytes: usize) -> Option<&[u8]> {
+    let (time, rest) = text.split_at_checked(time_bytes)?;
+    time.get(DATE_AND_TIME_BYTES..)?.iter().all(is_of_time).then_some(rest)
+}
+
+/// `2026-03-02`.
+const DATE_BYTES: usize = 10;
+
+/// `2026-03-02T04:02:21`.
+const DATE_AND_TIME_BYTES: usize = 19;
+
+/// Whether a byte may stand in a fraction or an offset. No level has such letters alone.
+const fn is_of_time(byte: &u8) -> bool {
+    matches!(byte, b'0'..=b'9' | b'.' | b',' | b':' | b'+' | b'-' | b'Z' | b'z')
+}
+
+fn level(text: &[u8]) -> Option<Severity> {
+    let text = text.trim_ascii_start();
+    if let Some((severity, _)) = priority(text) {
+        return Some(severity);
+    }
+    if let Some(severity) = klog(text) {
+        return Some(severity);
+    }
+    in_words(text, WORDS_MAX, is_redis(text))
+}
+
+/// The level in the first words of a text.
+fn in_words(text: &[u8], words_max: usize, is_redis: bool) -> Option<Severity> {
+    let mut before = Before::default();
+    let mut rest = text;
+    for _ in 0..words_max {
+        let len = rest.iter().position(u8::is_ascii_whitespace).unwrap_or(rest.len());
+        let word = &rest[..len];
+        // In capitals and alone, such a word is a level wherever it stands.
+        if word.first().is_some_and(u8::is_ascii_uppercase)
+            && !is_redis
+            && let Some(severity) = usual(word)
+        {
+            return Some(severity);
+        }
+        // A request or a JSON object is what the line is about.
+        if matches!(word, [] | [b'"', ..] | [b'{', b'"', ..]) {
+            return None;
+        }
+        let severity = if is_redis { mark_of_redis(word) } else { in_word(rest, len, &before) };
+        if severity.is_some() {
+            return severity;
+        }
+        if before.add(word) {
+            return None;
+        }
+        rest = rest[len..].trim_ascii_start();
+    }
+    None
+}
+
+/// klog and glog write the level's letter before the date: `E0302 04:02:21`, `E20260302 04:02:21`.
+fn klog(text: &[u8]) -> Option<Severity> {
+    let (level, date) = text.split_first().filter(|(level, _)| level.is_ascii_uppercase())?;
+    let digits = date.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    let is_klog = matches!(digits, 4 | 8) && date.get(digits) == Some(&b' ') && date.get(digits + 3) == Some(&b':');
+    if is_klog { Severity::of_word(str::from_utf8(&[*level]).ok()?) } else { None }
+}
+
+/// Whether a line begins with a process and its role, as in `4711:M 02 Mar 2026 04:02:21.373 # …`.
+fn is_redis(text: &[u8]) -> bool {
+    let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    digits > 0 && matches!(text[digits..], [b':', b'A'..=b'Z', b' ', ..])
+}
+
+/// Redis has marks for levels. Source: `redis.conf`, `serverLogRaw`.
+const fn mark_of_redis(word: &[u8]) -> Option<Severity> {
+    match word {
+        b"." | b"-" => Some(Severity::DEBUG),
+        b"*" => Some(Severity::INFO),
+        b"#" => Some(Severity::WARN),
+        _ => None,
+    }
+}
+
+/// What stands before a word.
+#[derive(Default)]
+struct Before {
+    /// How many words that may belong to a sentence.
+    plain_words: usize,
+    is_in_brackets: bool,
+    is_number: bool,
+}
+
+impl Before {
+    /// Adds a word, and tells whether the message has begun with it.
+    fn add(&mut self, word: &[u8]) -> bool {
+        self.is_number = word.iter().all(u8::is_ascii_digit);
+        if self.is_in_brackets || matches!(word, [b'[' | b'(' | b'<' | b'{', ..]) {
+            // The name of a thread may have several words.
+            self.is_in_brackets = !word.iter().any(|byte| matches!(byte, b']' | b')' | b'>' | b'}'));
+            return false;
+        }
+        let letters = word.strip_suffix(b":").unwrap_or(word);
+        if !is_plain(letters) {
+            // Loggers put dashes between the parts of a line.
+            if word == b"-" {
+                self.plain_words = 0;
+            }
+            return false;
+        }
+        match letters {
+            [_] => {}
+            // Zones, AM and PM; months and days of the week.
+            [.., b'A'..=b'Z'] if letters.len() <= 5 => return false,
+            [b'A'..=b'Z', ..] if letters.len() <= 3 => return false,
+            // A sentence begins.
+            [b'A'..=b'Z', .., b'a'..=b'z'] if letters[1..].iter().all(|byte| !byte.is_ascii_uppercase()) => return true,
+            _ => {}
+        }
+        // Behind a program's name and colon begins what it says.
+        self.plain_words = if letters.len() < word.len() { 0 } else { self.plain_words + 1 };
+        self.plain_words > 1
+    }
+}
+
+/// Whether a word is made of letters, as in a sentence.
+fn is_plain(word: &[u8]) -> bool {
+    let word = word.strip_suffix(b",").or_else(|| word.strip_suffix(b".")).unwrap_or(word);
+    !word.is_empty() && word.iter().all(|byte| byte.is_ascii_alphabetic() || *byte == b'\'')
+}
+
+/// The level in the word of `len` bytes that a text begins with. There may be other things in it: `[core:error]`, `thread/INFO]:`,
+/// `2026-03-02|WARN|Mailer|full`.
+fn in_word(text: &[u8], len: usize, before: &Before) -> Option<Severity> {
+    let is_mark = |byte: &u8| matches!(byte, b'[' | b']' | b'(' | b')' | b'{' | b'}' | b'<' | b'>' | b'|' | b'/' | b':' | b';' | b',');
+    let mut start = 0;
+    while start < len {
+        let end = text[start..len].iter().position(is_mark).map_or(len, |at| start + at);
+        let opening = start.checked_sub(1).map(|at| text[at]);
+        let piece = Piece { text: &text[start..end], opening, behind: &text[end..] };
+        if let Some(severity) = piece.level(before) {
+            return Some(severity);
+        }
+        start = end + 1;
+    }
+    None
+}
+
+/// A part of a word between marks.
+struct Piece<'a> {
+    text: &'a [u8],
+    /// The mark before it in its word.
+    opening: Option<u8>,
+    /// The rest of the line.
+    behind: &'a [u8],
+}
+
+impl Piece<'_> {
+    /// The severity, if this is a level in the place of one.
+    fn level(&self, before: &Before) -> Option<Severity> {
+        // npm writes "ERR!", Erlang "=ERROR".
+        let name = without_punctuation(self.text);
+        // Most of what is no level is a number.
+        if !name.first()?.is_ascii_alphabetic() {
+            return None;
+        }
+        let name = str::from_utf8(name).ok()?;
+        let severity = Severity::of_word(name).filter(|severity| *severity != Severity::UNSPECIFIED)?;
+        // A level may be padded within its brackets: "[INFO ]".
+        let closing = self.behind.trim_ascii_start().first().filter(|byte| **byte == b']').or(self.behind.first());
+        let is_enclosed = matches!(self.opening, Some(b'[' | b'(' | b'<' | b'|' | b':' | b'/')) && matches!(closing, Some(b']' | b')' | b'>' | b'|'));
+        let is_first = before.plain_words == 0 && self.opening != Some(b'/');
+        let is_upper = !name.bytes().any(|letter| letter.is_ascii_lowercase());
+        let is_level = match name.len() {
+            1 => is_upper && (is_enclosed && self.opening != Some(b'(') || is_first && self.is_letter_of_a_level(before)),
+            _ if is_enclosed => true,
+            _ if is_upper => is_first || is_only_a_level(name) && self.opening != Some(b'/'),
+            _ => is_first && is_only_a_level(name) && self.is_before_a_message(),
+        };
+        is_level.then_some(severity)
+    }
+
+    /// Whether a single letter is followed as levels are, and not as in "I am", "I/O" or "C/C++".
+    fn is_letter_of_a_level(&self, before: &Before) -> bool {
+        match self.behind {
+            // Android: E/Mailer( 4711)
+            [b'/', tag @ ..] => self.text != b"C" && tag.iter().take_while(|byte| byte.is_ascii_alphanumeric()).count() > 1,
+            // Ruby: E, [2026-03-02T04:02:21.373461 #7]
+            [b',', b' ', b'[', ..] => true,
+            // MongoDB: E NETWORK. etcd: E |. Android, behind process and thread: E Mailer.
+            [b' ', behind @ ..] => {
+                let next = behind.trim_ascii_start().split(u8::is_ascii_whitespace).next().unwrap_or_default();
+                !next.is_empty() && (before.is_number || !is_plain(next) || next.len() > 1 && next.iter().all(u8::is_ascii_uppercase))
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether a word in small letters is set off from what follows: `error: …`, `info<tab>…`, `warn Disk is full`. "error in line 7" is a sentence.
+    fn is_before_a_message(&self) -> bool {
+        matches!(self.behind, [b':' | b'|' | b'[' | b'\t', ..] | [b' ', b' ' | b'-' | b'|' | b'[' | b'A'..=b'Z', ..])
+    }
+}
+
+/// A text without the punctuation at its ends.
+fn without_punctuation(mut text: &[u8]) -> &[u8] {
+    while let [b'!'..=b'/' | b':'..=b'@' | b'['..=b'`' | b'{'..=b'~', rest @ ..] = text {
+        text = rest;
+    }
+    while let [rest @ .., b'!'..=b'/' | b':'..=b'@' | b'['..=b'`' | b'{'..=b'~'] = text {
+        text = rest;
+    }
+    text
+}
+
+/// Whether a level's word means little else.
+pub fn is_only_a_level(name: &str) -> bool {
+    const OTHERS: [&str; 14] =
+        ["alert", "assert", "config", "failure", "fine", "finer", "finest", "http", "log", "normal", "note", "success", "system", "verbose"];
+    !OTHERS.iter().any(|other| other.eq_ignore_ascii_case(name))
+}

@@ -1,0 +1,100 @@
+//! What an entry says, without what has a column of its own.
+
+use crate::severity_of;
+use siltstone_core::Severity;
+use siltstone_line::timestamp::{Stamp, timestamp_at_start};
+use siltstone_line::{ERROR_KEYS, Message};
+use siltstone_proto::v1::{Row, value::Kind};
+use std::borrow::Cow;
+
+/// What a JSON line says in columns of their own already: when, and how bad.
+const SAID_ELSEWHERE: [&str; 8] = ["time", "ts", "timestamp", "@timestamp", "level", "severity", "lvl", "loglevel"];
+
+const NS_OF_SECOND: u64 = 1_000_000_000;
+
+/// The message of an entry with the error behind it, wherever that stands: whoever reads a line of fields makes an attribute of it.
+#[must_use]
+pub fn message_of(row: &Row) -> String {
+    let text_at = |name: &&str| {
+        let attribute = row.attributes.iter().find(|attribute| attribute.name == **name)?;
+        match attribute.value.as_ref()?.kind.as_ref()? {
+            Kind::StringValue(text) if !text.trim().is_empty() => Some(text.clone()),
+            _ => None,
+        }
+    };
+    with_error(said_in(&row.body), ERROR_KEYS.iter().find_map(text_at))
+}
+
+/// What a line says: its message with the error behind it; the whole line where it has no message of its own.
+pub(crate) fn said_in(line: &[u8]) -> String {
+    let whole = || String::from_utf8_lossy(line).into_owned();
+    let message = siltstone_line::message(line).map(|Message { text, error }| with_error(text, error));
+    without_colours(&message.or_else(|| pairs_of(line)).unwrap_or_else(whole)).trim_end().to_owned()
+}
+
+fn with_error(text: String, error: Option<String>) -> String {
+    match error {
+        Some(error) if !text.contains(&error) => format!("{}: {error}", text.trim_end()),
+        _ => text,
+    }
+}
+
+/// A line of text without the time and the level that it begins with, where they are those of the entry: these have columns of their own.
+#[must_use]
+pub fn without_head<'t>(text: &'t str, row: &Row) -> &'t str {
+    let Some((Stamp::At(time_ns), length)) = timestamp_at_start(text.as_bytes(), Some(row.timestamp_ns)) else { return text };
+    let Some((head, rest)) = text.split_at_checked(length) else { return text };
+    // What else may stand before a time is not said elsewhere: a process, or the caller of an access log. klog's level is one letter: `E0302`.
+    let is_time_alone = !head.trim_start().chars().skip(1).any(|letter| letter == '[')
+        && head.trim_start_matches([' ', '[', '(', '"']).chars().take(2).any(|letter| letter.is_ascii_digit());
+    if !is_time_alone || time_ns.abs_diff(row.timestamp_ns) >= NS_OF_SECOND {
+        return text;
+    }
+    let rest = rest.trim_start_matches(|letter: char| letter.is_whitespace() || matches!(letter, ']' | ')' | '"' | '|'));
+    let (word, behind) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
+    let level = Severity::range_of_name(word.trim_matches(|letter: char| !letter.is_ascii_alphanumeric()));
+    let rest = if level.is_some_and(|(first, last)| (first..=last).contains(&severity_of(row))) { behind.trim_start() } else { rest };
+    if rest.is_empty() { text } else { rest }
+}
+
+/// A JSON object as pairs: what it says without its marks.
+fn pairs_of(line: &[u8]) -> Option<String> {
+    if !line.trim_ascii_start().starts_with(b"{") {
+        return None;
+    }
+    let fields = siltstone_line::fields(line);
+    let told: Vec<String> = fields
+        .iter()
+        .filter(|(name, _)| !SAID_ELSEWHERE.contains(&name.as_str()))
+        .map(|(name, value)| format!("{name}={}", quoted(value.to_string())))
+        .collect();
+    (!told.is_empty()).then(|| told.join(" "))
+}
+
+/// Text without the codes that colour it (`ESC[31m`). Other escapes stay: what they do to a screen is no decoration.
+/// Source: ECMA-48, "Select Graphic Rendition".
+#[must_use]
+pub fn without_colours(text: &str) -> Cow<'_, str> {
+    let mut plain = String::new();
+    let mut rest = text;
+    let mut from = 0;
+    while let Some(at) = rest[from..].find("\x1b[").map(|at| from + at) {
+        let parameters = rest[at + 2..].bytes().take_while(|byte| byte.is_ascii_digit() || matches!(byte, b';' | b':')).count();
+        let end = at + 2 + parameters;
+        if rest.as_bytes().get(end) == Some(&b'm') {
+            plain.push_str(&rest[..at]);
+            rest = &rest[end + 1..];
+            from = 0;
+        } else {
+            from = end;
+        }
+    }
+    if rest.len() == text.len() { Cow::Borrowed(text) } else { Cow::Owned(plain + rest) }
+}
+
+/// A value whose end can be seen.
+#[must_use]
+pub fn quoted(value: String) -> String {
+    let is_plain = !value.is_empty() && !value.contains(|letter: char| letter.is_whitespace() || letter == '"');
+    if is_plain { value } else { format!("\"{}\"", value.replace('"', "\\\"")) }
+}

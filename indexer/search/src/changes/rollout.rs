@@ -1,0 +1,116 @@
+//! Rollouts, as logs show them: pods of a new template, or a new version.
+
+use crate::changes::periods::{BASELINE_PARTS, PARTS, Series};
+use std::collections::BTreeMap;
+
+/// Attributes that name a version. The first that an entry has counts.
+pub const VERSION_ATTRIBUTES: [&str; 4] = ["service.version", "container.image.tag", "app.kubernetes.io/version", "version"];
+
+/// What Kubernetes makes generated names of.
+const NAME_ALPHABET: &str = "bcdfghjklmnpqrstvwxz2456789";
+
+/// The entries that a pod wrote under one version.
+#[derive(Clone, Debug)]
+pub struct PodSeries {
+    /// Empty where entries name none.
+    pub pod: String,
+    /// Empty where entries name none.
+    pub version: String,
+    /// When it wrote.
+    pub series: Series,
+}
+
+/// What pods run. Either may be empty.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Revision {
+    /// The hash of the pod template.
+    pub template: String,
+    /// The version.
+    pub version: String,
+}
+
+/// A revision whose first entry lies in the window.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Rollout {
+    /// What ran before.
+    pub from: Revision,
+    /// What came.
+    pub to: Revision,
+    /// Its pods.
+    pub pods: Vec<String>,
+}
+
+/// The template's hash in the name of a Deployment's pod. A CronJob's pods have eight digits there.
+fn template_of(pod: &str) -> Option<&str> {
+    let mut parts = pod.rsplitn(3, '-');
+    let (suffix, hash, _workload) = (parts.next()?, parts.next()?, parts.next()?);
+    let is_generated = suffix.len() == 5 && (6..=10).contains(&hash.len()) && hash.chars().all(|letter| NAME_ALPHABET.contains(letter));
+    (is_generated && !(hash.len() == 8 && hash.bytes().all(|byte| byte.is_ascii_digit()))).then_some(hash)
+}
+
+/// The rollouts among the pods of one workload. More pods of the same template are none, and neither is a workload's first entry.
+#[must_use]
+pub fn rollouts(pods: &[PodSeries]) -> Vec<Rollout> {
+    let mut revisions: BTreeMap<&str, Vec<&PodSeries>> = BTreeMap::new();
+    for pod in pods {
+        revisions.entry(template_of(&pod.pod).unwrap_or(&pod.version)).or_default().push(pod);
+    }
+    revisions.remove("");
+    let first_part = |pod: &PodSeries| pod.series.iter().position(|count| *count > 0);
+    let last_before = |pods: &[&PodSeries], part: usize| pods.iter().filter_map(|pod| pod.series[..part].iter().rposition(|count| *count > 0)).max();
+    let begun = |pods: &[&PodSeries]| pods.iter().filter_map(|pod| first_part(pod)).min();
+    // What ran last, once for each part and not for each revision: an attribute `version` may have a value an entry.
+    let latest_before = |part| {
+        let pods = revisions.values().max_by_key(|pods| (last_before(pods, part), begun(pods)))?;
+        Some((last_before(pods, part), revision_of(pods)))
+    };
+    let latest: Vec<_> = (BASELINE_PARTS..PARTS).map(latest_before).collect();
+    let found = revisions.values().filter_map(|pods| {
+        let active: Vec<_> = pods.iter().filter(|pod| pod.series[BASELINE_PARTS..].iter().any(|count| *count > 0)).collect();
+        let part = active.iter().filter_map(|pod| first_part(pod)).min().filter(|part| *part >= BASELINE_PARTS)?;
+        let (last_part, from) = latest[part - BASELINE_PARTS].as_ref()?;
+        // A rollback brings a known template, after another one has run.
+        (*last_part > last_before(pods, part)).then(|| {
+            let mut names: Vec<String> = active.iter().map(|pod| pod.pod.clone()).filter(|name| !name.is_empty()).collect();
+            names.sort_unstable();
+            names.dedup();
+            Rollout { from: from.clone(), to: revision_of(pods), pods: names }
+        })
+    });
+    found.collect()
+}
+
+fn revision_of(pods: &[&PodSeries]) -> Revision {
+    let usual = pods.iter().max_by_key(|pod| (!pod.version.is_empty(), pod.series.iter().sum::<u64>(), &pod.version));
+    usual.map(|pod| Revision { template: template_of(&pod.pod).unwrap_or_default().to_owned(), version: pod.version.clone() }).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::ops::Range;
+
+    fn told(pods: &[(&str, &str, Range<usize>)]) -> String {
+        let pods = pods.iter().map(|(pod, version, parts)| PodSeries {
+            pod: (*pod).to_owned(),
+            version: (*version).to_owned(),
+            series: std::array::from_fn(|part| u64::from(parts.contains(&part))),
+        });
+        let found = rollouts(&pods.collect::<Vec<_>>());
+        found.iter().flat_map(|Rollout { from, to, .. }| [&from.template, &from.version, ">", &to.template, &to.version]).collect()
+    }
+
+    #[test]
+    fn a_new_template_a_new_version_and_a_rollback_are_rollouts() {
+        assert_eq!(told(&[("web-bbbbbb-xxxxx", "1", 0..30), ("web-cccccc-xxxxx", "2", 29..36), ("web-cccccc-xxxxx", "", 29..36)]), "bbbbbb1>cccccc2");
+        assert_eq!(told(&[("db-0", "15", 0..30), ("db-0", "16", 30..36)]), "15>16");
+        assert_eq!(told(&[("web-bbbbbb-xxxxx", "", 0..10), ("web-cccccc-xxxxx", "", 10..30), ("web-bbbbbb-zzzzz", "", 30..36)]), "cccccc>bbbbbb");
+    }
+
+    #[test]
+    fn a_replaced_pod_a_cron_job_and_an_earlier_rollout_are_none() {
+        assert_eq!(told(&[("web-bbbbbb-xxxxx", "1", 0..20), ("web-bbbbbb-zzzzz", "1", 30..36)]), "");
+        assert_eq!(told(&[("backup-29456789-xxxxx", "", 5..6), ("backup-29456849-xxxxx", "", 30..31)]), "");
+        assert_eq!(told(&[("web-bbbbbb-xxxxx", "1", 0..10), ("web-cccccc-xxxxx", "2", 10..36)]), "");
+    }
+}

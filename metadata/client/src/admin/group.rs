@@ -1,0 +1,144 @@
+//! The way to a member, and to the leader.
+
+use crate::admin::error::{AdminError, Away};
+use crate::admin::said::Said;
+use siltstone_core::{text_with_causes, with_causes};
+use siltstone_proto::metadata::LEADER_TRAILER;
+use siltstone_proto::metadata::v1::{self as pb, group_client::GroupClient};
+use siltstone_tls::ClientTls;
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+use tonic::transport::{Channel, Endpoint};
+use tonic::{Code, Response, Status};
+
+/// Long enough for a loaded machine, short enough that a member that is gone is passed over.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// A change of the members waits for two commits.
+const CALL_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// What a member says of itself takes no longer, unless its process is stopped or its host hangs: then it is passed over.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A few elections may be needed until a group has a leader.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
+const ELECTION_POLL: Duration = Duration::from_millis(100);
+
+/// Calls to one member.
+pub type Client = GroupClient<Channel>;
+
+/// A metadata group, as somebody outside of it reaches it.
+#[derive(Clone, Debug)]
+pub struct Group {
+    members: Vec<String>,
+    tls: Option<ClientTls>,
+    reached_at: BTreeMap<String, String>,
+}
+
+impl Group {
+    /// The group with these members: HOST:PORT. Any that lives will do.
+    #[must_use]
+    pub const fn new(members: Vec<String>, tls: Option<ClientTls>) -> Self {
+        Self { members, tls, reached_at: BTreeMap::new() }
+    }
+
+    /// Members call their leader by the address that they know. Who can't reach it there says where it does.
+    #[must_use]
+    pub fn reached_at(mut self, by_own_address: BTreeMap<String, String>) -> Self {
+        self.reached_at = by_own_address;
+        self
+    }
+
+    /// A member that may be called.
+    async fn connect(&self, address: &str) -> Result<Client, AdminError> {
+        let unreachable = |reason: String| unreachable(address, reason);
+        let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(|error| unreachable(error.to_string()))?;
+        let endpoint = endpoint.connect_timeout(CONNECT_TIMEOUT).timeout(CALL_TIMEOUT);
+        let channel = match &self.tls {
+            Some(tls) => tls.connect(endpoint).await,
+            None => endpoint.connect().await,
+        };
+        Ok(GroupClient::new(channel.map_err(|error| unreachable(with_causes(&error)))?))
+    }
+
+    /// What a member says of itself, and the way to it.
+    ///
+    /// # Errors
+    /// [`AdminError::Unreachable`]
+    pub async fn ask(&self, address: &str) -> Result<(Client, pb::StatusResponse), AdminError> {
+        let mut client = self.connect(address).await?;
+        match timeout(ANSWER_TIMEOUT, client.status(pb::StatusRequest {})).await {
+            Ok(Ok(answer)) => Ok((client, answer.into_inner())),
+            // A status with a cause was not sent by the member: it was not reached.
+            Ok(Err(status)) if status.source().is_some() => Err(unreachable(address, text_with_causes(status.message().to_owned(), status.source()))),
+            Ok(Err(status)) => Err(status.into()),
+            Err(_) => {
+                let waited_s = ANSWER_TIMEOUT.as_secs();
+                let reason = format!("it takes connections and does not answer within {waited_s} s; its process is stopped, or its host hangs");
+                Err(unreachable(address, reason))
+            }
+        }
+    }
+
+    /// Calls the leader: whoever does not lead says who does. While the group elects one, it is waited for.
+    ///
+    /// # Errors
+    /// [`AdminError`]: of several members' reasons, that of the one that knows most.
+    pub async fn leader<T, F, Fut>(&self, call: F) -> Result<T, AdminError>
+    where
+        F: Fn(Client) -> Fut,
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        let deadline = Instant::now() + ELECTION_TIMEOUT;
+        loop {
+            match self.leader_once(&call).await {
+                Ok(answer) => return Ok(answer),
+                Err(said) if said.may_change() && Instant::now() < deadline => sleep(ELECTION_POLL).await,
+                Err(said) => return Err(said.error),
+            }
+        }
+    }
+
+    async fn leader_once<T, F, Fut>(&self, call: &F) -> Result<T, Said>
+    where
+        F: Fn(Client) -> Fut,
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        let mut tried = Vec::new();
+        let mut waiting: Vec<String> = self.members.iter().rev().cloned().collect();
+        let mut away = Vec::new();
+        let mut said: Option<Said> = None;
+        while let Some(address) = waiting.pop() {
+            if tried.contains(&address) {
+                continue;
+            }
+            tried.push(address.clone());
+            let new = match self.ask(&address).await {
+                Ok((client, member)) => match call(client).await {
+                    Ok(answer) => return Ok(answer.into_inner()),
+                    Err(status) if status.code() == Code::Unavailable => {
+                        let leader = status.metadata().get(LEADER_TRAILER).and_then(|address| address.to_str().ok());
+                        waiting.extend(leader.map(|leader| self.reached_at.get(leader).map_or(leader, String::as_str).to_owned()));
+                        Said::by_member(&member, status)
+                    }
+                    Err(status) => return Err(Said::by_member(&member, status)),
+                },
+                Err(AdminError::Unreachable(members)) => {
+                    away.extend(members);
+                    continue;
+                }
+                Err(error) => Said::by_nobody(error),
+            };
+            said = Some(match said {
+                Some(earlier) => earlier.or(new),
+                None => new,
+            });
+        }
+        Err(said.unwrap_or_else(|| Said::by_nobody(AdminError::Unreachable(away))))
+    }
+}
+
+fn unreachable(address: &str, reason: String) -> AdminError {
+    AdminError::Unreachable(vec![Away { address: address.to_owned(), reason }])
+}

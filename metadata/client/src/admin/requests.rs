@@ -1,0 +1,164 @@
+//! A function for each call that the leader takes.
+
+use crate::admin::error::AdminError;
+use crate::admin::group::Group;
+use siltstone_format::command::{CommandBody, Reply};
+use siltstone_proto::metadata::v1 as pb;
+
+/// A setting of the group.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Setting {
+    /// Its key.
+    pub key: String,
+    /// Its value.
+    pub value: Vec<u8>,
+}
+
+impl Group {
+    /// Adds a member that learns and has no vote yet.
+    ///
+    /// # Errors
+    /// [`AdminError`]
+    pub async fn add_learner(&self, id: u64, address: &str) -> Result<pb::MembershipResponse, AdminError> {
+        let request = pb::AddLearnerRequest { id, address: address.to_owned() };
+        self.leader(|mut client| {
+            let request = request.clone();
+            async move { client.add_learner(request).await }
+        })
+        .await
+    }
+
+    /// Makes exactly these members the voters.
+    ///
+    /// # Errors
+    /// [`AdminError`]
+    pub async fn change_voters(&self, voters: &[u64]) -> Result<pb::MembershipResponse, AdminError> {
+        let request = pb::ChangeVotersRequest { voters: voters.to_vec() };
+        self.leader(|mut client| {
+            let request = request.clone();
+            async move { client.change_voters(request).await }
+        })
+        .await
+    }
+
+    /// Says where a member is reached from now on.
+    ///
+    /// # Errors
+    /// [`AdminError`]
+    pub async fn move_member(&self, id: u64, address: &str) -> Result<pb::MembershipResponse, AdminError> {
+        let request = pb::MoveMemberRequest { id, address: address.to_owned() };
+        self.leader(|mut client| {
+            let request = request.clone();
+            async move { client.move_member(request).await }
+        })
+        .await
+    }
+
+    /// Removes a member for good.
+    ///
+    /// # Errors
+    /// [`AdminError`]
+    pub async fn remove_member(&self, id: u64) -> Result<pb::MembershipResponse, AdminError> {
+        self.leader(|mut client| async move { client.remove_member(pb::RemoveMemberRequest { id }).await }).await
+    }
+
+    /// Hands the lead over, and says who leads then.
+    ///
+    /// # Errors
+    /// [`AdminError`]
+    pub async fn transfer_lead(&self) -> Result<u64, AdminError> {
+        // A member that does not lead has nothing to hand over, so the leader is asked for first.
+        let answer = self.leader(|mut client| async move {
+            client.read_index(pb::ReadIndexRequest {}).await?;
+            client.transfer_lead(pb::TransferLeadRequest {}).await
+        });
+        Ok(answer.await?.leader)
+    }
+
+    /// Makes the leader take a snapshot; answers with the position of the one before.
+    ///
+    /// # Errors
+    /// [`AdminError`]
+    pub async fn take_snapshot(&self) -> Result<u64, AdminError> {
+        let answer = self.leader(|mut client| async move {
+            client.read_index(pb::ReadIndexRequest {}).await?;
+            client.take_snapshot(pb::TakeSnapshotRequest {}).await
+        });
+        Ok(answer.await?.index)
+    }
+
+    /// Asks for a backup. [`Group::backups`] tells when it is made.
+    ///
+    /// # Errors
+    /// [`AdminError`]
+    pub async fn take_backup(&self, name: &str) -> Result<(), AdminError> {
+        let request = pb::TakeBackupRequest { name: name.to_owned() };
+        self.leader(|mut client| {
+            let request = request.clone();
+            async move { client.take_backup(request).await }
+        })
+        .await?;
+        Ok(())
+    }
+
+    /// The backups that the group knows, by name.
+    ///
+    /// # Errors
+    /// [`AdminError`]
+    pub async fn backups(&self) -> Result<Vec<pb::Backup>, AdminError> {
+        Ok(self.leader(|mut client| async move { client.list_backups(pb::ListBackupsRequest {}).await }).await?.backups)
+    }
+
+    /// Removes a backup: what it alone kept is deleted from now on.
+    ///
+    /// # Errors
+    /// [`AdminError`]
+    pub async fn remove_backup(&self, name: &str) -> Result<(), AdminError> {
+        let request = pb::RemoveBackupRequest { name: name.to_owned() };
+        self.leader(|mut client| {
+            let request = request.clone();
+            async move { client.remove_backup(request).await }
+        })
+        .await?;
+        Ok(())
+    }
+
+    /// Settings whose keys begin with this, by key.
+    ///
+    /// # Errors
+    /// [`AdminError`]: of the kind `Unsupported` where the leader is too old to tell.
+    pub async fn settings(&self, prefix: &str) -> Result<Vec<Setting>, AdminError> {
+        let request = pb::ListSettingsRequest { prefix: prefix.to_owned() };
+        let answer = self
+            .leader(|mut client| {
+                let request = request.clone();
+                async move { client.list_settings(request).await }
+            })
+            .await?;
+        Ok(answer.settings.into_iter().map(|pb::Setting { key, value, .. }| Setting { key, value }).collect())
+    }
+
+    /// Gives a setting a value, or removes it.
+    ///
+    /// # Errors
+    /// [`AdminError`]. After one of the kind `Unavailable` the setting may have been changed all the same; repeat the call.
+    pub async fn put_setting(&self, key: &str, value: Option<Vec<u8>>) -> Result<(), AdminError> {
+        let body = CommandBody::PutSetting { key: key.to_owned(), value, expected: None };
+        match self.propose("put a setting", &body).await? {
+            Reply::Rejected(rejection) => Err(AdminError::Form { call: "put a setting", reason: rejection.to_string() }),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) async fn propose(&self, call: &'static str, body: &CommandBody) -> Result<Reply, AdminError> {
+        let wrong = |reason: String| AdminError::Form { call, reason };
+        let request = pb::ProposeRequest { command: body.encode().map_err(|error| wrong(error.to_string()))?.into() };
+        let answer = self
+            .leader(|mut client| {
+                let request = request.clone();
+                async move { client.propose(request).await }
+            })
+            .await?;
+        Reply::decode(&answer.reply).map_err(|error| wrong(error.to_string()))
+    }
+}

@@ -1,0 +1,85 @@
+//! Who said why nothing came of a call, and who of several is listened to.
+
+use crate::admin::error::AdminError;
+use siltstone_proto::metadata::v1 as pb;
+use tonic::{Code, Status};
+
+/// Who knows more is listened to, whoever speaks last.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Speaker {
+    /// Nobody: a member was not reached.
+    Nobody,
+    /// One that does not lead.
+    Follower,
+    /// The leader.
+    Leader,
+    /// One that takes in nothing more for good, as where its group was superseded.
+    Refusing,
+}
+
+/// Why nothing came of a call.
+#[derive(Debug)]
+pub(crate) struct Said {
+    by: Speaker,
+    pub(crate) error: AdminError,
+}
+
+impl Said {
+    /// What a member says of itself is known from just before the call.
+    pub(crate) fn by_member(member: &pb::StatusResponse, status: Status) -> Self {
+        let by = match member.role.as_str() {
+            _ if !member.refusal.is_empty() => Speaker::Refusing,
+            "leader" => Speaker::Leader,
+            _ => Speaker::Follower,
+        };
+        Self { by, error: status.into() }
+    }
+
+    pub(crate) const fn by_nobody(error: AdminError) -> Self {
+        Self { by: Speaker::Nobody, error }
+    }
+
+    /// Whether it may be otherwise in a moment, as when the group elects a leader.
+    pub(crate) fn may_change(&self) -> bool {
+        let is_unavailable = matches!(&self.error, AdminError::Refused(status) if status.code() == Code::Unavailable);
+        is_unavailable && self.by != Speaker::Refusing
+    }
+
+    /// What is told in the end: of two that know as much, the later one, unless neither was reached.
+    pub(crate) fn or(self, later: Self) -> Self {
+        if later.by > self.by || (later.by == self.by && later.by != Speaker::Nobody) { later } else { self }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn member(role: &str, refusal: &str, message: &str) -> Said {
+        let member = pb::StatusResponse { role: role.to_owned(), refusal: refusal.to_owned(), ..pb::StatusResponse::default() };
+        Said::by_member(&member, Status::unavailable(message))
+    }
+
+    fn away(reason: &str) -> Said {
+        Said::by_nobody(AdminError::Form { call: "ask", reason: reason.to_owned() })
+    }
+
+    #[test]
+    fn whoever_is_asked_last_the_leaders_own_words_are_told() {
+        let told = |said: [Said; 3]| said.into_iter().reduce(Said::or).map(|said| said.error.to_string());
+        let leader = || member("leader", "", "no quorum answers");
+        let follower = || member("follower", "", "member 2 leads the group");
+        assert_eq!(told([leader(), follower(), away("a")]).as_deref(), Some("no quorum answers"));
+        assert_eq!(told([away("a"), follower(), leader()]).as_deref(), Some("no quorum answers"));
+        assert_eq!(told([away("a"), follower(), away("b")]).as_deref(), Some("member 2 leads the group"));
+        assert_eq!(told([away("a"), away("b"), away("c")]).as_deref(), Some("ask: a"));
+        let superseded = || member("follower", "superseded", "this group has been superseded");
+        assert_eq!(told([superseded(), leader(), follower()]).as_deref(), Some("this group has been superseded"));
+    }
+
+    #[test]
+    fn a_group_that_was_superseded_is_not_waited_for() {
+        assert!(member("follower", "", "the group has no leader").may_change());
+        assert!(!member("leader", "superseded", "this group has been superseded").may_change());
+    }
+}

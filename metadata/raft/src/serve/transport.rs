@@ -1,0 +1,208 @@
+//! The way to the other members over gRPC.
+
+use crate::serve::convert::{Missing, log_id, snapshot_parts, vote, wire_append_response, wire_hello, wire_log_id, wire_vote};
+use crate::serve::tls::{TlsError, TlsFiles, is_mere_end, tls_hint, without_preface};
+use crate::{Candidate, Peer, PeerRequest, PeerResponse, Transport, TransportError, WireRequest, WireResponse};
+use async_trait::async_trait;
+use parking_lot::Mutex;
+use siltstone_core::{Incarnation, Troubles, text_with_causes, with_causes};
+use siltstone_proto::metadata::v1 as pb;
+use siltstone_proto::metadata::v1::peers_client::PeersClient;
+use siltstone_proto::metadata::{KEEPALIVE_S, MESSAGE_BYTES_MAX};
+use siltstone_tls::ClientTls;
+use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::time::Instant;
+use tonic::transport::{Channel, Endpoint};
+use tonic::{Code, Status};
+
+/// A snapshot travels in pieces of this size.
+const SNAPSHOT_PIECE_BYTES: usize = 1 << 20;
+/// A connection that was not made by then is not made: half the shortest election timeout.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(400);
+const KEEPALIVE: Duration = Duration::from_secs(KEEPALIVE_S);
+
+/// The way to the other members over gRPC. To each member there are several connections, so that no heartbeat waits behind a snapshot.
+pub struct GrpcTransport {
+    node_id: u64,
+    tls: Option<ClientTls>,
+    /// The group's life, once it is known; 0 before.
+    incarnation: AtomicU64,
+    channels: Mutex<BTreeMap<(u64, Lane), Lanes>>,
+    told: Mutex<Told>,
+}
+
+/// What the log is told of other members: calls are made many times a second.
+#[derive(Default)]
+struct Told {
+    unreached: Troubles<u64>,
+    /// Members that answer, but not what they are asked.
+    refusing: Troubles<u64>,
+    /// Members that were reached: where their connections end, TLS is not the reason.
+    known: BTreeSet<u64>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Lane {
+    Short,
+    Snapshots,
+    /// Candidates are looked for where they say that they are, which may not be where the membership has them.
+    Hellos,
+}
+
+struct Lanes {
+    address: String,
+    client: PeersClient<Channel>,
+}
+
+impl GrpcTransport {
+    /// A member's end.
+    ///
+    /// # Errors
+    /// [`TlsError`] where a file is not read.
+    pub fn new(node_id: u64, tls: Option<&TlsFiles>) -> Result<Arc<Self>, TlsError> {
+        let tls = tls.map(TlsFiles::client).transpose()?;
+        Ok(Arc::new(Self { node_id, tls, incarnation: AtomicU64::new(0), channels: Mutex::default(), told: Mutex::default() }))
+    }
+
+    /// The group's life became known. From now on, members of another group refuse what this one says.
+    pub fn set_incarnation(&self, incarnation: Incarnation) {
+        self.incarnation.store(incarnation.0, Ordering::Relaxed);
+    }
+
+    fn header(&self, to: &Peer) -> pb::Header {
+        pb::Header { from: self.node_id, to: to.id, incarnation: self.incarnation.load(Ordering::Relaxed), directory: to.directory }
+    }
+
+    /// A member was reached, and answered what it was asked if `has_answered`. Hellos are answered to anybody, so they say nothing of refusals.
+    fn tell_reached(&self, to: &Peer, has_answered: bool) {
+        let (now, id, address) = (Instant::now().into_std(), to.id, &to.address);
+        let mut told = self.told.lock();
+        told.known.insert(id);
+        if let Some(lasted) = told.unreached.end(&id, now) {
+            tracing::warn!(to = id, address, lasted_s = lasted.as_secs(), "a metadata member is reached again");
+        }
+        if has_answered && let Some(lasted) = told.refusing.end(&id, now) {
+            tracing::warn!(to = id, address, lasted_s = lasted.as_secs(), "a metadata member refuses no more what it is asked");
+        }
+    }
+
+    fn tell_refused(&self, to: &Peer, reason: &str) {
+        self.tell_reached(to, false);
+        if let Some(lasts) = self.told.lock().refusing.note(to.id, reason, Instant::now().into_std()) {
+            tracing::warn!(to = to.id, address = to.address, lasts_s = lasts.as_secs(), reason, "a metadata member refuses what it is asked");
+        }
+    }
+
+    /// Returns the reason, with what it likely means.
+    fn tell_unreached(&self, to: &Peer, reason: &str) -> String {
+        let mut told = self.told.lock();
+        let hint = tls_hint(reason, self.tls.is_some()).filter(|_| !(told.known.contains(&to.id) && is_mere_end(reason)));
+        let reason = hint.map_or_else(|| reason.to_owned(), |hint| format!("{reason} ({hint})"));
+        if let Some(lasts) = told.unreached.note(to.id, &reason, Instant::now().into_std()) {
+            tracing::warn!(to = to.id, address = to.address, lasts_s = lasts.as_secs(), reason, "a metadata member is not reached");
+        }
+        reason
+    }
+
+    fn client(&self, peer: &Peer, lane: Lane) -> Result<PeersClient<Channel>, tonic::transport::Error> {
+        let mut channels = self.channels.lock();
+        if let Some(known) = channels.get(&(peer.id, lane)).filter(|known| known.address == peer.address) {
+            return Ok(known.client.clone());
+        }
+        let endpoint = Endpoint::from_shared(format!("http://{}", peer.address))?
+            .connect_timeout(CONNECT_TIMEOUT)
+            .tcp_nodelay(true)
+            .http2_keep_alive_interval(KEEPALIVE)
+            .keep_alive_timeout(KEEPALIVE)
+            .keep_alive_while_idle(true);
+        let channel = match &self.tls {
+            Some(tls) => tls.connect_lazy(endpoint),
+            None => endpoint.connect_lazy(),
+        };
+        let client = PeersClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).max_encoding_message_size(MESSAGE_BYTES_MAX);
+        channels.insert((peer.id, lane), Lanes { address: peer.address.clone(), client: client.clone() });
+        Ok(client)
+    }
+
+    async fn send(&self, peer: &Peer, request: WireRequest) -> Result<WireResponse, CallError> {
+        let header = Some(self.header(peer));
+        let lane = match request {
+            WireRequest::Snapshot { .. } => Lane::Snapshots,
+            WireRequest::Hello { .. } => Lane::Hellos,
+            _ => Lane::Short,
+        };
+        let mut client = self.client(peer, lane)?;
+        Ok(match request {
+            WireRequest::Append { vote: leader, previous, committed, entries } => {
+                let (previous, committed) = (previous.map(log_id), committed.map(log_id));
+                let request = pb::AppendRequest { header, vote: Some(vote(leader)), previous, committed, entries };
+                wire_append_response(client.append(request).await?.into_inner())?
+            }
+            WireRequest::Vote { vote: candidate, last } => {
+                let request = pb::VoteRequest { header, vote: Some(vote(candidate)), last: last.map(log_id) };
+                let answer = client.vote(request).await?.into_inner();
+                WireResponse::Vote { vote: wire_vote(answer.vote)?, is_granted: answer.granted, last: answer.last.map(wire_log_id) }
+            }
+            WireRequest::PreVote { last, candidate: Candidate { address, directory, session, .. } } => {
+                let request = pb::PreVoteRequest { header, last: last.map(log_id), address, directory, session };
+                let answer = client.pre_vote(request).await?.into_inner();
+                WireResponse::PreVote { is_granted: answer.granted, is_copy: answer.copy }
+            }
+            WireRequest::Hello { .. } => WireResponse::Hello(wire_hello(&client.hello(pb::HelloRequest { header }).await?.into_inner())?),
+            WireRequest::Campaign => {
+                client.campaign(pb::CampaignRequest { header }).await?;
+                WireResponse::Campaign
+            }
+            WireRequest::Snapshot { vote: leader, meta, machine } => {
+                let parts = snapshot_parts(self.header(peer), leader, meta, machine, SNAPSHOT_PIECE_BYTES);
+                let answer = client.snapshot(futures::stream::iter(parts)).await?.into_inner();
+                WireResponse::Snapshot { vote: wire_vote(answer.vote)? }
+            }
+        })
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+enum CallError {
+    #[error(transparent)]
+    Address(#[from] tonic::transport::Error),
+    #[error(transparent)]
+    Status(#[from] Status),
+    #[error(transparent)]
+    Missing(#[from] Missing),
+}
+
+#[async_trait]
+impl Transport for GrpcTransport {
+    async fn call(&self, to: &Peer, request: PeerRequest) -> Result<PeerResponse, TransportError> {
+        let refused = |reason: String| {
+            self.tell_refused(to, &reason);
+            TransportError::Refused { to: to.id, reason }
+        };
+        let is_hello = matches!(request, PeerRequest::Hello { .. });
+        let request = request.to_wire().map_err(|error| TransportError::Refused { to: to.id, reason: error.to_string() })?;
+        match self.send(to, request).await {
+            Ok(answer) => {
+                self.tell_reached(to, !is_hello);
+                Ok(answer.into())
+            }
+            // A status with a cause was not sent by the member: it was not reached.
+            Err(CallError::Status(status)) if status.code() != Code::Unavailable && status.source().is_none() => {
+                Err(refused(status.message().to_owned()))
+            }
+            Err(CallError::Missing(missing)) => Err(refused(missing.to_string())),
+            Err(error) => {
+                let reason = match &error {
+                    CallError::Status(status) => text_with_causes(status.message().to_owned(), status.source()),
+                    other => with_causes(other),
+                };
+                let reason = self.tell_unreached(to, &without_preface(&reason));
+                Err(TransportError::Unreachable { to: to.id, address: to.address.clone(), reason })
+            }
+        }
+    }
+}

@@ -1,0 +1,3 @@
+mod lost_snapshot;
+mod support;
+mod tls;

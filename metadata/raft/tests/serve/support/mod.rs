@@ -1,0 +1,114 @@
+//! Members in one process that reach each other over gRPC, and authorities that make certificates.
+
+#![allow(unreachable_pub, reason = "a test program has no outside, so `pub` is the short form of `pub(crate)`")]
+
+#[path = "../../../../../crates/tls/tests/support/authority.rs"]
+#[allow(dead_code, reason = "it is for several tests")]
+mod authority;
+pub mod proxy;
+
+pub use authority::Authority;
+
+use rcgen::{CertificateParams, date_time_ymd};
+use siltstone_core::{Incarnation, ManualClock};
+use siltstone_disk::LossyDisk;
+use siltstone_raft::serve::{GrpcTransport, ServeConfig, TlsFiles, serve};
+use siltstone_raft::{Blocking, FatalError};
+use siltstone_raft::{MetadataNode, NodeConfig, NodeParts};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tokio::net::{TcpListener, TcpSocket};
+use tokio::sync::watch;
+
+impl Authority {
+    /// A certificate for a host, valid now or long ago, and the authority's own. Files of that name are written anew.
+    pub fn files(&self, name: &str, host: &str, is_expired: bool) -> TlsFiles {
+        let mut params = CertificateParams::new(vec![host.to_owned()]).unwrap();
+        if is_expired {
+            (params.not_before, params.not_after) = (date_time_ymd(2001, 1, 1), date_time_ymd(2001, 2, 1));
+        }
+        let (certificate, key) = self.sign(name, &params);
+        let authority = self.path(&format!("{name}.ca"));
+        std::fs::write(&authority, self.pem()).unwrap();
+        TlsFiles { authority, certificate, key, server_name: None }
+    }
+}
+
+/// A member that is served.
+pub struct Served {
+    pub node: MetadataNode,
+    pub address: String,
+    pub disk: LossyDisk,
+    stop: watch::Sender<bool>,
+}
+
+impl Served {
+    /// Serves a member of the group with these addresses.
+    pub async fn start(
+        id: u64,
+        listener: TcpListener,
+        members: BTreeMap<u64, String>,
+        tls: Option<&TlsFiles>,
+        config: impl Fn(&mut NodeConfig),
+    ) -> Self {
+        Self::start_on(LossyDisk::new(), id, listener, members, tls, config).await
+    }
+
+    /// The same, from what a disk holds.
+    pub async fn start_on(
+        disk: LossyDisk,
+        id: u64,
+        listener: TcpListener,
+        members: BTreeMap<u64, String>,
+        tls: Option<&TlsFiles>,
+        config: impl Fn(&mut NodeConfig),
+    ) -> Self {
+        let transport = GrpcTransport::new(id, tls).unwrap();
+        let parts = NodeParts {
+            disk: Arc::new(disk.clone()),
+            dir: PathBuf::from("/metadata"),
+            clock: Arc::new(ManualClock::at_ns(1_700_000_000_000_000_000)),
+            transport: transport.clone(),
+            incarnation: Incarnation(7),
+            seed: id,
+            blocking: Blocking::Threads,
+            on_fatal: Arc::new(|error: &FatalError| panic!("{error}")),
+        };
+        let mut node_config = NodeConfig::member(id, members);
+        config(&mut node_config);
+        let node = MetadataNode::start(node_config, parts).await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let (stop, stopped) = watch::channel(false);
+        let config = ServeConfig { listener, node_id: id, tls: tls.cloned(), transport, publishing: None };
+        drop(tokio::spawn(serve(config, node.clone(), stopped)));
+        Self { node, address, disk, stop }
+    }
+
+    pub async fn stop(self) {
+        self.stop.send_replace(true);
+        self.node.shutdown().await;
+    }
+}
+
+/// Keeps a port while nobody listens there, so that no other test of this program is given it: bound, and not listening, it lets others listen.
+pub fn keep_port() -> TcpSocket {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_reuseaddr(true).unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    socket
+}
+
+/// Listeners of a group to come.
+pub async fn listeners(ids: &[u64]) -> BTreeMap<u64, TcpListener> {
+    let mut listeners = BTreeMap::new();
+    for id in ids {
+        listeners.insert(*id, TcpListener::bind("127.0.0.1:0").await.unwrap());
+    }
+    listeners
+}
+
+pub fn garbage(path: &Path) -> PathBuf {
+    std::fs::write(path, "-----BEGIN NOTHING-----\nnothing\n").unwrap();
+    path.to_owned()
+}

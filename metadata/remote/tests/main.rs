@@ -1,7 +1,0 @@
-//! One program for all tests of the crate: each further one is linked with all that the crate needs once more.
-
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
-
-mod follow;
-mod lagging;
-mod support;

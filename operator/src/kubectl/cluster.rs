@@ -1,0 +1,50 @@
+//! Which cluster is meant.
+
+use crate::crd::SearchCluster;
+use crate::kubectl::{Forward, KubectlError, Kubernetes, NamespacedName, Opened};
+use crate::names::Names;
+use kube::api::ListParams;
+use kube::{Api, ResourceExt};
+
+impl Kubernetes {
+    /// Opens a way to the logs of the chosen cluster.
+    ///
+    /// # Errors
+    /// [`KubectlError`], with what to do.
+    pub async fn open(&self) -> Result<Opened, KubectlError> {
+        let cluster = self.choose().await?;
+        let names = Names { namespace: cluster.namespace.clone(), cluster: cluster.name.clone() };
+        let authorities = self.authorities(&names).await?;
+        Ok(Opened { forward: Forward::open(&self.client, cluster).await?, authorities, tls_name: names.host() })
+    }
+
+    /// The cluster that the user names, or the only one.
+    async fn choose(&self) -> Result<NamespacedName, KubectlError> {
+        if let Some(cluster) = &self.args.cluster {
+            return Ok(cluster.clone());
+        }
+        let found: Vec<_> = self.clusters().await?.iter().map(name_of).collect();
+        match found.as_slice() {
+            [] => Err(KubectlError::NoCluster),
+            [only] => Ok(only.clone()),
+            _ => Err(KubectlError::SeveralClusters { found }),
+        }
+    }
+
+    /// The cluster that the user names, or all.
+    pub(crate) async fn clusters(&self) -> Result<Vec<SearchCluster>, KubectlError> {
+        if let Some(NamespacedName { namespace, name }) = &self.args.cluster {
+            let found = Api::namespaced(self.client.clone(), namespace).get(name).await;
+            return found.map(|cluster| vec![cluster]).map_err(|error| KubectlError::api(format!("read SearchCluster {namespace}/{name}"), &error));
+        }
+        let found = Api::<SearchCluster>::all(self.client.clone()).list(&ListParams::default()).await;
+        found.map(|list| list.items).map_err(|error| match error {
+            kube::Error::Api(status) if status.code == 404 => KubectlError::NoCluster,
+            error => KubectlError::api("look for clusters (with --cluster NAMESPACE/NAME nobody has to look)", &error),
+        })
+    }
+}
+
+pub(crate) fn name_of(cluster: &SearchCluster) -> NamespacedName {
+    NamespacedName { namespace: cluster.namespace().unwrap_or_default(), name: cluster.name_any() }
+}

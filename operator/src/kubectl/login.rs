@@ -1,0 +1,127 @@
+//! The API server as the user of a kubeconfig sees it, and the token that the user has for it.
+
+use crate::kubectl::{KubectlError, KubernetesArgs, NamespacedName};
+use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
+use k8s_openapi::api::core::v1::ServiceAccount;
+use kube::api::PostParams;
+use kube::client::middleware::AuthLayer;
+use kube::client::{Body, ClientBuilder, ConfigExt};
+use kube::config::{AuthInfo, KubeConfigOptions, Kubeconfig};
+use kube::{Api, Client, Config};
+use siltstone_core::with_causes;
+use std::error::Error;
+use std::future::{Ready, ready};
+use std::task::{Context, Poll};
+use tonic::codegen::Service;
+use tonic::codegen::http::header::AUTHORIZATION;
+use tonic::codegen::http::{Request, Response};
+
+/// The audience of tokens that are made for Siltstone.
+const AUDIENCE: &str = "siltstone";
+/// The shortest time for which the API server makes tokens that everybody takes.
+const TOKEN_SECONDS: i64 = 3_600;
+
+/// The API server, as a user sees it.
+pub struct Kubernetes {
+    pub(crate) client: Client,
+    pub(crate) args: KubernetesArgs,
+    /// The user's token towards the API server, if that is how the user logs in.
+    token: Option<String>,
+}
+
+impl Kubernetes {
+    /// Reads the kubeconfig and logs in. A program that gives the token (an exec plugin) runs once.
+    ///
+    /// # Errors
+    /// [`KubectlError::Kubeconfig`].
+    pub async fn login(args: &KubernetesArgs) -> Result<Self, KubectlError> {
+        let mut config = config_of(args).await?;
+        if let (None, Some(path)) = (&config.auth_info.token, &config.auth_info.token_file) {
+            // The library sends the file's last line break too, which no header takes.
+            let text =
+                std::fs::read_to_string(path).map_err(|error| KubectlError::Kubeconfig { reason: format!("read token file {path:?}: {error}") })?;
+            config.auth_info.token = Some(text.trim().to_owned().into());
+        }
+        let token = match config.auth_layer().map_err(|error| failed(&error))? {
+            Some(auth) => token_of(&auth).await,
+            None => None,
+        };
+        if let Some(token) = &token {
+            // The client would run the program again to get the same.
+            config.auth_info = AuthInfo { token: Some(token.clone().into()), token_file: None, exec: None, auth_provider: None, ..config.auth_info };
+        }
+        Ok(Self { client: Client::try_from(config).map_err(|error| failed(&error))?, args: args.clone(), token })
+    }
+
+    /// The namespace of the kubeconfig's context.
+    #[must_use]
+    pub fn namespace(&self) -> &str {
+        self.client.default_namespace()
+    }
+
+    /// What says to Siltstone who asks: the user's own token, or one that is made for a ServiceAccount.
+    ///
+    /// # Errors
+    /// [`KubectlError::NoToken`], or [`KubectlError::Api`] where none is made.
+    pub async fn token(&self) -> Result<String, KubectlError> {
+        match &self.args.service_account {
+            Some(account) => self.token_for(account).await,
+            None => self.token.clone().ok_or(KubectlError::NoToken),
+        }
+    }
+
+    async fn token_for(&self, account: &NamespacedName) -> Result<String, KubectlError> {
+        let spec =
+            TokenRequestSpec { audiences: Some(vec![AUDIENCE.to_owned()]), expiration_seconds: Some(TOKEN_SECONDS), ..TokenRequestSpec::default() };
+        let request = TokenRequest { spec: Some(spec), ..TokenRequest::default() };
+        let accounts: Api<ServiceAccount> = Api::namespaced(self.client.clone(), &account.namespace);
+        let action = || format!("ask for a token of ServiceAccount {account}");
+        let made = accounts.create_token_request(&account.name, &PostParams::default(), &request).await;
+        let status = made.map_err(|error| KubectlError::api(action(), &error))?.status;
+        let nothing = || KubectlError::Api { action: action(), reason: "the answer has none".to_owned(), forbidden: false };
+        status.and_then(|status| status.token).ok_or_else(nothing)
+    }
+}
+
+fn failed(error: &(dyn Error + 'static)) -> KubectlError {
+    KubectlError::Kubeconfig { reason: with_causes(error) }
+}
+
+async fn config_of(args: &KubernetesArgs) -> Result<Config, KubectlError> {
+    let options = KubeConfigOptions { context: args.context.clone(), ..KubeConfigOptions::default() };
+    let config = match &args.kubeconfig {
+        Some(path) => Config::from_custom_kubeconfig(Kubeconfig::read_from(path).map_err(|error| failed(&error))?, &options).await,
+        None if args.context.is_some() => Config::from_kubeconfig(&options).await,
+        // In a pod there is no kubeconfig: then it is the pod's ServiceAccount who asks.
+        None => return Config::infer().await.map_err(|error| failed(&error)),
+    };
+    config.map_err(|error| failed(&error))
+}
+
+/// The token that a login puts on calls: whatever the kubeconfig says about where it comes from.
+async fn token_of(auth: &AuthLayer) -> Option<String> {
+    let client = ClientBuilder::new(Echo, "default").with_layer(auth).build();
+    let answer = client.send(Request::new(Body::empty())).await.ok()?;
+    let value = answer.headers().get(AUTHORIZATION)?.to_str().ok()?;
+    Some(value.strip_prefix("Bearer ")?.trim().to_owned())
+}
+
+/// In the place of an API server: gives back the headers that a call has.
+#[derive(Clone)]
+struct Echo;
+
+impl Service<Request<Body>> for Echo {
+    type Response = Response<Body>;
+    type Error = Box<dyn Error + Send + Sync>;
+    type Future = Ready<Result<Self::Response, Self::Error>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: Request<Body>) -> Self::Future {
+        let mut answer = Response::new(Body::empty());
+        *answer.headers_mut() = request.headers().clone();
+        ready(Ok(answer))
+    }
+}

@@ -1,0 +1,116 @@
+//! The state of clusters as a tree: trouble first, each with what to do about it, then what there is.
+//!
+//! What the operator says stands in the SearchCluster. What only pods can say, such as why one does not start, is read from them, so that the tree
+//! helps while the operator is away, too.
+
+mod pods;
+mod tree;
+mod trouble;
+
+#[cfg(test)]
+mod status_test;
+
+use crate::crd::{SearchBackup, SearchCluster};
+use crate::kubectl::cluster::name_of;
+use crate::kubectl::{KubectlError, Kubernetes};
+use k8s_openapi::api::core::v1::Pod;
+use kube::Api;
+use kube::api::ListParams;
+use tree::Tree;
+
+/// What is known of one cluster. Where the user may not look, nothing is.
+struct Found {
+    cluster: SearchCluster,
+    pods: Result<Vec<Pod>, String>,
+    backups: Result<Vec<SearchBackup>, String>,
+}
+
+impl Kubernetes {
+    /// The state of all clusters, or of the one that the user names, as lines. Those with trouble come first.
+    ///
+    /// # Errors
+    /// [`KubectlError`] where not even the clusters can be seen.
+    pub async fn status(&self) -> Result<Vec<String>, KubectlError> {
+        let mut trees = Vec::new();
+        for cluster in self.clusters().await? {
+            let name = name_of(&cluster);
+            let labels = ListParams::default().labels(&format!("app.kubernetes.io/name=siltstone,app.kubernetes.io/instance={}", name.name));
+            let pods = Api::<Pod>::namespaced(self.client.clone(), &name.namespace).list(&labels).await;
+            let backups = Api::<SearchBackup>::namespaced(self.client.clone(), &name.namespace).list(&ListParams::default()).await;
+            let reason = |error: kube::Error| KubectlError::api("not visible to you", &error).to_string();
+            let of_cluster = |mut backups: Vec<SearchBackup>| {
+                backups.retain(|backup| backup.spec.cluster == name.name);
+                backups
+            };
+            let found = Found {
+                cluster,
+                pods: pods.map(|list| list.items).map_err(reason),
+                backups: backups.map(|list| of_cluster(list.items)).map_err(reason),
+            };
+            trees.push(describe(&found));
+        }
+        if trees.is_empty() {
+            return Err(KubectlError::NoCluster);
+        }
+        trees.sort_by_key(|(troubles, _)| *troubles == 0);
+        Ok(trees.iter().flat_map(|(_, tree)| tree.lines()).collect())
+    }
+}
+
+/// The tree of a cluster, and how many troubles it has.
+fn describe(found: &Found) -> (usize, Tree) {
+    let Found { cluster, pods, backups } = found;
+    let troubles = trouble::of(found);
+    let status = cluster.status.clone().unwrap_or_default();
+    let mut head = vec![name_of(cluster).to_string()];
+    head.extend(status.version.map(|version| format!("version {version}")));
+    head.extend(status.entries.map(|entries| format!("{entries} entries")));
+    head.extend(status.stored.map(|stored| format!("{stored} stored")));
+    if troubles.is_empty() {
+        head.push(if status.message.is_empty() { "all is well".to_owned() } else { status.message });
+    }
+    let mut tree = Tree::new(head.join(", "));
+    for trouble in &troubles {
+        tree.push(Tree::new(format!("! {}", trouble.what)).with(trouble.to_do.iter().map(|line| Tree::new(format!("→ {line}")))));
+    }
+    match pods {
+        Ok(pods) => {
+            let quorum = status.metadata.as_ref().map(|metadata| metadata.quorum.as_str()).unwrap_or_default();
+            let count = |replicas: i32| usize::try_from(replicas).unwrap_or(0);
+            for (component, title, wanted) in [
+                ("metadata", "metadata members", cluster.spec.members()),
+                ("indexer", "indexers", count(cluster.spec.indexer_replicas())),
+                ("embedder", "embedders", count(cluster.spec.embedder_replicas())),
+            ] {
+                let pods = pods::of(pods, component);
+                let ready = pods.iter().filter(|pod| crate::kubectl::forward::is_ready(pod)).count();
+                let quorum = if component == "metadata" && !quorum.is_empty() { format!(", quorum {quorum}") } else { String::new() };
+                if !pods.is_empty() || wanted > 0 {
+                    tree.push(
+                        Tree::new(format!("{title}: {ready} of {wanted} ready{quorum}")).with(pods.into_iter().map(|pod| Tree::new(pods::line(pod)))),
+                    );
+                }
+            }
+        }
+        Err(reason) => tree.push(Tree::new(format!("pods: {reason}"))),
+    }
+    match backups {
+        Ok(backups) if backups.is_empty() => tree.push(Tree::new("backups: none; apply a SearchBackup to have one".to_owned())),
+        Ok(backups) => tree.push(Tree::new("backups".to_owned()).with(backups.iter().map(|backup| Tree::new(backup_line(backup))))),
+        Err(reason) => tree.push(Tree::new(format!("backups: {reason}"))),
+    }
+    (troubles.len(), tree)
+}
+
+fn backup_line(backup: &SearchBackup) -> String {
+    let status = backup.status.clone().unwrap_or_default();
+    let mut words = vec![backup.metadata.name.clone().unwrap_or_default()];
+    words.extend(backup.spec.schedule.as_ref().map(|schedule| format!("at \"{schedule}\"")));
+    words.push(match (status.newest, status.taken_at) {
+        (Some(newest), Some(time)) => format!("newest {newest} of {time}"),
+        _ if status.phase.is_empty() => "not begun".to_owned(),
+        _ => status.phase,
+    });
+    words.extend(status.keeps.map(|size| format!("keeps {size}")));
+    words.join(", ")
+}
