@@ -1,7 +1,9 @@
-//! What the project's commands do: `cargo xtask test`, `tidy`, `soak`, `docs`.
+//! Project tasks: `cargo xtask check`, `test`, `tidy`, `soak` and `docs`.
 //!
-//! What is deliberately not here: anything that a test could do. A check that needs no second process is a test of its crate.
+//! A check that needs no second process belongs in the tests of its crate instead.
 
+mod check;
+mod demo;
 mod docs;
 mod programs;
 mod soak;
@@ -14,16 +16,19 @@ use std::process::ExitCode;
 const USAGE: &str = "\
 usage: cargo xtask COMMAND
 
-  test         all that must pass before a change goes in: format, rules, lints, tests, documentation
-  tidy         the rules of the repository alone
-  soak [NAME]  the long versions of tests; without a name, the list of them
-  docs         writes the pages that are made from the program; with --check compares them
+  check [REV]  format, tidy, clippy and the tests of the crates that differ from REV (default: HEAD)
+  test         the full gate: check on all crates, web UI, Kubernetes, simulation, docs and demo
+  tidy         the repository rules only
+  soak [NAME]  run a long test; without a name, list them
+  docs         regenerate the reference pages; with --check, only compare them
 ";
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let result = match arguments.as_slice() {
+        ["check"] => check::run("HEAD"),
+        ["check", base] => check::run(base),
         ["test"] => test::run(),
         ["tidy"] => tidy::run(),
         ["soak", arguments @ ..] => soak::run(arguments),

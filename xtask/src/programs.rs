@@ -35,6 +35,13 @@ pub(crate) struct Program {
     bytes: u64,
 }
 
+impl Program {
+    /// The directory of its crate.
+    pub(crate) fn directory(&self) -> &Path {
+        &self.folder
+    }
+}
+
 /// What came out, of one program or of all.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Tally {

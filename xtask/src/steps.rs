@@ -67,38 +67,32 @@ fn shown(command: &Command) -> String {
     words.map(|word| word.to_string_lossy().into_owned()).collect::<Vec<_>>().join(" ")
 }
 
-/// Steps that run one after the other, until one fails.
+/// Named, timed steps that run in order until one fails.
 pub(crate) struct Steps {
-    begin: Instant,
     done: Vec<(&'static str, Duration)>,
 }
 
 impl Steps {
-    pub(crate) fn new() -> Self {
-        Self { begin: Instant::now(), done: Vec::new() }
+    /// Runs the steps of `work`, then prints their durations, also after a failure.
+    pub(crate) fn run(work: impl FnOnce(&mut Self) -> Result<()>) -> Result<()> {
+        let (mut steps, start) = (Self { done: Vec::new() }, Instant::now());
+        let result = work(&mut steps);
+        println!();
+        for (name, took) in steps.done.into_iter().chain([("total", start.elapsed())]) {
+            println!("{name:<16} {:>8}", seconds(took));
+        }
+        result
     }
 
-    /// Runs a step and tells how long it took.
-    ///
-    /// # Errors
-    /// When the step fails; the error names it.
-    pub(crate) fn step(&mut self, name: &'static str, work: impl FnOnce() -> Result<()>) -> Result<()> {
+    /// Runs one step and prints its duration. The error names the step.
+    pub(crate) fn step<T>(&mut self, name: &'static str, work: impl FnOnce() -> Result<T>) -> Result<T> {
         println!("── {name}");
-        let begin = Instant::now();
+        let start = Instant::now();
         let result = work();
-        let took = begin.elapsed();
+        let took = start.elapsed();
         println!("── {name}: {} after {}", if result.is_ok() { "passed" } else { "FAILED" }, seconds(took));
         self.done.push((name, took));
-        result.with_context(|| format!("the step {name:?} failed"))
-    }
-
-    /// Tells all times.
-    pub(crate) fn finish(self) {
-        println!();
-        for (name, took) in &self.done {
-            println!("{name:<16} {:>8}", seconds(*took));
-        }
-        println!("{:<16} {:>8}", "all", seconds(self.begin.elapsed()));
+        result.with_context(|| format!("step {name:?} failed"))
     }
 }
 

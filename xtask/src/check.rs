@@ -1,0 +1,87 @@
+//! `cargo xtask check`: format, tidy, clippy and the tests of changed crates. The full gate starts with the same steps.
+//!
+//! Cargo always gets the whole workspace and rebuilds what is out of date. Selecting packages would change the features of their dependencies and
+//! so compile those again.
+
+use crate::programs::{self, Program};
+use crate::steps::{self, Steps, cargo, command, output, root};
+use crate::tidy;
+use anyhow::{Context, Result};
+use std::fs;
+use std::path::Path;
+
+/// Enables the benchmarks that need other engines, so that they are linted too.
+pub(crate) const BENCH_FEATURES: &str = "siltstone-bench/tantivy,siltstone-bench/roaring";
+
+/// The operator's tests on real Kubernetes nodes.
+pub(crate) const NODES_TEST: &str = "operator kubernetes";
+
+/// The tests that print which instruction sets they ran on.
+const LEVELS_TEST: &str = "the_levels_that_ran_are_printed";
+
+/// Checks the files that differ from `base`, a Git revision.
+pub(crate) fn run(base: &str) -> Result<()> {
+    let changed = changed_files(base)?;
+    Steps::run(|steps| {
+        let mut built = lint_and_build(steps)?;
+        programs::take(&mut built, NODES_TEST)?;
+        built.retain(|program| contains_any(program.directory(), &changed));
+        steps.step("run tests", || run_tests(built))?;
+        println!(
+            "Tested the crates that differ from {base}. `cargo xtask test` tests all crates, the web UI, Kubernetes, the simulation and the demo."
+        );
+        Ok(())
+    })
+}
+
+/// Runs the static checks, installs the test tools, and returns the test binaries of the workspace.
+pub(crate) fn lint_and_build(steps: &mut Steps) -> Result<Vec<Program>> {
+    steps.step("format", || steps::run(cargo(&["fmt", "--all", "--check"])).context("run `cargo fmt --all` to fix it"))?;
+    steps.step("tidy", tidy::run)?;
+    steps.step("clippy", || {
+        steps::run(cargo(&["clippy", "--workspace", "--all-targets", "--features", BENCH_FEATURES, "--locked", "--quiet", "--", "-D", "warnings"]))
+    })?;
+    steps.step("test tools", || steps::run(command("sh", &["xtask/scripts/test-tools.sh"])))?;
+    steps.step("build tests", || programs::build(&["--workspace", "--tests"]))
+}
+
+/// Runs test binaries, and reports the instruction sets they used and the tests they skipped.
+pub(crate) fn run_tests(built: Vec<Program>) -> Result<()> {
+    let skipped = root().join("target/tests-skipped.txt");
+    fs::create_dir_all(root().join("target")).context("failed to create the target directory")?;
+    fs::write(&skipped, "").with_context(|| format!("failed to truncate {}", skipped.display()))?;
+    for line in programs::printed_by(&built, LEVELS_TEST)? {
+        println!("{line}");
+    }
+    let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+    let outcome = programs::run(built, cores.min(4), &[("SILTSTONE_SKIPPED", &skipped)]);
+    let names = fs::read_to_string(&skipped).context("failed to read the list of skipped tests")?;
+    if let count @ 1.. = names.lines().count() {
+        println!("{count} tests did not run because they need real logs (SILTSTONE_SHARED) or a downloaded model: {}", names.replace('\n', " "));
+    }
+    outcome.map(|_| ())
+}
+
+/// Modified, deleted and untracked files, relative to the repository root. A renamed file is listed under both names.
+fn changed_files(base: &str) -> Result<Vec<String>> {
+    let tracked = output(command("git", &["diff", "-z", "--name-only", "--no-renames", base, "--"]))?;
+    let untracked = output(command("git", &["ls-files", "-z", "--others", "--exclude-standard"]))?;
+    Ok(tracked.split_terminator('\0').chain(untracked.split_terminator('\0')).map(str::to_owned).collect())
+}
+
+/// A nested crate counts as part of the enclosing one, which has its integration tests: a change in `indexer/search` also tests `indexer`.
+fn contains_any(directory: &Path, files: &[String]) -> bool {
+    files.iter().any(|file| root().join(file).starts_with(directory))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_selects_its_crate_and_the_enclosing_one() {
+        let changed = ["indexer/search/src/lib.rs".to_owned(), "client.md".to_owned()];
+        let selected = ["indexer", "indexer/search", "indexer/segment", "cli"].map(|directory| contains_any(&root().join(directory), &changed));
+        assert_eq!(selected, [true, true, false, false]);
+    }
+}
