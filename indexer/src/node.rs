@@ -58,9 +58,6 @@ struct Inner {
 
 impl Indexer {
     /// Starts some roles: each registers a new life, which fences an earlier process that worked alone. Views are there in any case.
-    ///
-    /// # Errors
-    /// [`IndexerError`]
     pub fn start(
         roles: Roles,
         config: IndexerConfig,
@@ -72,9 +69,6 @@ impl Indexer {
     }
 
     /// The same, as one of a cluster's indexers where there is a port for them, and with a disk cache where there is a directory for it.
-    ///
-    /// # Errors
-    /// [`IndexerError`]
     pub fn start_with_peers(
         peers: Option<PeerPort>,
         cache: Option<CacheDirectory>,
@@ -291,9 +285,6 @@ impl Indexer {
     }
 
     /// Flushes, seals, merges, indexes and embeds all that is there and not too old: what of that the roles of the members do.
-    ///
-    /// # Errors
-    /// [`IndexerError`]
     pub async fn settle(&self) -> Result<CommitToken, IndexerError> {
         self.inner.settler.settle().await
     }

@@ -293,9 +293,6 @@ impl Process {
 }
 
 /// Waits for Ctrl-C or SIGTERM. A program that has started a process hears them nowhere else any more.
-///
-/// # Errors
-/// [`ProcessError::Signals`]
 pub async fn told_to_stop() -> Result<(), ProcessError> {
     Signals::hear()?.stop().await;
     Ok(())

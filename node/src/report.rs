@@ -33,9 +33,6 @@ pub(crate) struct Reporting {
 
 impl Reporting {
     /// Listens, where that is wanted: from now on the process says that it starts.
-    ///
-    /// # Errors
-    /// [`ProcessError`]
     pub(crate) async fn start(listen: Option<SocketAddr>, memory_bytes_max: Option<u64>) -> Result<Self, ProcessError> {
         let report = Arc::new(ProcessReport { state: Mutex::new(State::Waiting("it is starting".to_owned())), memory_bytes_max });
         let (mut address, mut serving) = (None, JoinSet::new());

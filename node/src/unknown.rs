@@ -21,9 +21,6 @@ const LOOKS: u32 = 3;
 const LISTS_AT_ONCE: usize = 32;
 
 /// The first key that the log knows nothing of, though it was asked for all that it knows.
-///
-/// # Errors
-/// [`NodeError`]
 pub(crate) async fn lost(store: &dyn ObjectStore, metadata: &dyn MetadataClient) -> Result<Option<ObjectKey>, NodeError> {
     let mut before = None;
     for _ in 0..LOOKS {
@@ -39,9 +36,6 @@ pub(crate) async fn lost(store: &dyn ObjectStore, metadata: &dyn MetadataClient)
 }
 
 /// The first key that the log knows nothing of.
-///
-/// # Errors
-/// [`NodeError::Store`]
 async fn first_unknown(store: &dyn ObjectStore, manifest: &Manifest) -> Result<Option<ObjectKey>, NodeError> {
     let incarnation = manifest.incarnation;
     for kind in [PathKind::Batch, PathKind::Object] {

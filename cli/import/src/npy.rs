@@ -113,9 +113,6 @@ impl NpyRows {
     }
 
     /// The next row; `None` past the last. Numbers of 64 bits become the nearest of 32.
-    ///
-    /// # Errors
-    /// [`ImportError::Read`]
     pub fn next_row(&mut self) -> Result<Option<Vec<f32>>, ImportError> {
         if self.rows_read == self.rows {
             return Ok(None);

@@ -108,9 +108,6 @@ impl TlsArgs {
     }
 
     /// What a caller of members connects with; none where no files were named.
-    ///
-    /// # Errors
-    /// [`TlsError`]
     pub fn client(&self) -> Result<Option<ClientTls>, TlsError> {
         self.files().map(|files| files.client()).transpose()
     }

@@ -45,9 +45,6 @@ pub fn put(out: &mut Vec<u8>, mut value: u64) {
 }
 
 /// Takes a number off the front, which must be in its shortest form. After an error, nothing is taken.
-///
-/// # Errors
-/// [`VarintError`]
 #[inline]
 pub fn take(bytes: &mut &[u8]) -> Result<u64, VarintError> {
     match take_short(bytes) {

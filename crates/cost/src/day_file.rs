@@ -49,9 +49,6 @@ impl DayFile {
     }
 
     /// What stored bytes hold.
-    ///
-    /// # Errors
-    /// [`DayFileError`]
     pub fn decode(bytes: &[u8]) -> Result<Self, DayFileError> {
         let (checked, _) =
             bytes.split_last_chunk().filter(|(checked, hash)| xxh3_64(checked).to_le_bytes() == **hash).ok_or(DayFileError::Damaged)?;

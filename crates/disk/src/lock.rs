@@ -74,9 +74,6 @@ pub fn lock_dir(path: &Path) -> Result<DirLock, LockError> {
 /// Keeps writers out of a directory and changes nothing there: for whoever only reads, also from a network's file system, where a file that is open
 /// for reading can't be locked for one alone. `None` where there is no lock to take, as nobody ever
 /// held one.
-///
-/// # Errors
-/// As [`lock_dir`].
 pub fn lock_dir_to_read(path: &Path) -> Result<Option<DirLock>, LockError> {
     let mut file = match File::open(path.join(LOCK_FILE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),

@@ -139,9 +139,6 @@ impl Kind {
     }
 
     /// The value of the record at the start of `bytes`, and the bytes after it.
-    ///
-    /// # Errors
-    /// As [`Kind::decode`].
     pub fn decode_prefix<'a, T>(&self, bytes: &'a [u8]) -> Result<(T, &'a [u8]), EnvelopeError>
     where
         T: DeserializeOwned,

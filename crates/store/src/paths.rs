@@ -113,17 +113,11 @@ impl ObjectPath {
     }
 
     /// Reads a key. Only what [`ObjectPath::key`] builds is accepted.
-    ///
-    /// # Errors
-    /// [`PathError::Unknown`].
     pub fn parse(key: &ObjectKey) -> Result<Self, PathError> {
         parts(key.as_str()).ok_or_else(|| PathError::Unknown { key: key.to_string() })
     }
 
     /// Reads a key from its text.
-    ///
-    /// # Errors
-    /// [`PathError`]
     pub fn parse_str(key: &str) -> Result<Self, PathError> {
         Self::parse(&ObjectKey::parse(key)?)
     }

@@ -34,9 +34,6 @@ const TOKEN_BYTES_MIN: usize = 16;
 
 impl StaticTokens {
     /// Reads a token file.
-    ///
-    /// # Errors
-    /// [`AuthError::ReadTokens`], [`AuthError::ParseTokens`].
     pub fn from_file(path: &Path) -> Result<Self, AuthError> {
         Self::looking_every(path, LOOK_EVERY)
     }

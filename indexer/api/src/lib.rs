@@ -131,9 +131,6 @@ pub async fn bind(addr: SocketAddr) -> Result<TcpListener, ServeError> {
 }
 
 /// Serves until `stop` says true; calls under way are given a moment to end. It listens at once, and refuses calls until the indexer is there.
-///
-/// # Errors
-/// [`ServeError`]
 pub fn serve(
     config: ServeConfig,
     startup: Startup,

@@ -21,9 +21,6 @@ const ANSWER_BYTES_MAX: u64 = 1_024;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Makes sure that what answers is a server.
-///
-/// # Errors
-/// [`ClientError::Silent`], [`ClientError::SpeaksHttp1`], [`ClientError::WantsTls`], [`ClientError::Broken`].
 pub(crate) async fn greet(channel: &Channel, address: &str, speaks_tls: bool) -> Result<(), ClientError> {
     let request = HealthCheckRequest { service: String::new() };
     let answer = tokio::time::timeout(GREETING_TIMEOUT, HealthClient::new(channel.clone()).check(request)).await;

@@ -198,9 +198,6 @@ impl Ingest {
     }
 
     /// As [`write`](Self::write), for the last request of a source: it is made durable at once, without gathering more.
-    ///
-    /// # Errors
-    /// As [`write`](Self::write).
     pub async fn write_and_flush<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I) -> Result<Receipt, IngestError>
     where
         I: IntoIterator<Item = Arrival>,
@@ -279,9 +276,6 @@ impl Ingest {
     }
 
     /// Closes every open chunk and waits until all that came before is committed.
-    ///
-    /// # Errors
-    /// [`IngestError`]
     pub async fn close_all(&self) -> Result<CommitToken, IngestError> {
         self.inner.inbox.close_all().await
     }

@@ -42,9 +42,6 @@ struct State {
 
 impl JobLife {
     /// Registers a new life of a role's job, whose lease the keeper renews.
-    ///
-    /// # Errors
-    /// [`ClientError`]
     pub async fn begin(runtime: &Runtime, metrics: &JobMetrics, role: Role, job: &str) -> Result<Arc<Self>, ClientError> {
         let (metadata, keeper, rivals, patience) = (runtime.metadata.clone(), runtime.keeper.clone(), runtime.rivals.clone(), runtime.patience);
         let name = runtime.cluster.id().map_or_else(|| job.to_owned(), |member| format!("{job}@{}", member.0));
@@ -97,9 +94,6 @@ impl JobLife {
     }
 
     /// The present epoch and `count` ids that it may use.
-    ///
-    /// # Errors
-    /// [`ClientError`]
     pub async fn ids(&self, count: usize) -> Result<(Epoch, Vec<u64>), ClientError> {
         let mut state = self.living().await?;
         let mut ids = Vec::with_capacity(count);
@@ -123,18 +117,12 @@ impl JobLife {
     }
 
     /// The present epoch.
-    ///
-    /// # Errors
-    /// [`ClientError`]
     pub async fn epoch(&self) -> Result<Epoch, ClientError> {
         Ok(self.living().await?.held.epoch())
     }
 
     /// Ages are told by state time, which no wrong clock of one process can move far. It follows the group's commands, and stands still where nobody
     /// writes: `idle`, a command that changes nothing, brings it to the clock of the group's leader, by an hour each time at most.
-    ///
-    /// # Errors
-    /// [`ClientError`]
     pub async fn catch_up<F>(&self, idle: F) -> Result<(), ClientError>
     where
         F: Fn(Epoch) -> CommandBody + Send + Sync,
@@ -153,9 +141,6 @@ impl JobLife {
 
     /// Begins anew where a command's outcome says that the epoch is fenced: another process took the job over, and is gone or will be fenced by this.
     /// Whoever asks last works.
-    ///
-    /// # Errors
-    /// [`ClientError`]
     pub async fn renew_if_fenced<T>(&self, outcome: &Result<T, ClientError>) -> Result<(), ClientError> {
         if outcome.as_ref().is_err_and(|error| error.kind() == ErrorKind::Fenced) {
             let mut state = self.state.lock().await;

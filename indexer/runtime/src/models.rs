@@ -63,9 +63,6 @@ impl Models {
     }
 
     /// The model of a record, loaded if it is not. Blocks while it loads.
-    ///
-    /// # Errors
-    /// [`ModelError`]
     pub fn get(&self, record: &ModelRecord) -> Result<Arc<dyn Embedder>, ModelError> {
         if let Some(loaded) = self.loaded.lock().get(&record.id) {
             return Ok(loaded.clone());
@@ -91,9 +88,6 @@ impl Models {
 }
 
 /// Opens a model's folder; its name is the folder's.
-///
-/// # Errors
-/// [`EmbedError`]
 pub fn open(folder: &Path) -> Result<Transformer, EmbedError> {
     let name: String = folder.file_name().map_or_else(String::new, |name| name.to_string_lossy().into_owned());
     let name: String = name.chars().map(|char| if char.is_ascii_alphanumeric() || "._-".contains(char) { char } else { '-' }).take(60).collect();

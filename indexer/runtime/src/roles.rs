@@ -116,9 +116,6 @@ impl Roles {
     }
 
     /// Refuses what takes a role that is not among them.
-    ///
-    /// # Errors
-    /// [`RoleError::Absent`]
     pub const fn check(self, role: Role) -> Result<(), RoleError> {
         if self.has(role) { Ok(()) } else { Err(RoleError::Absent { role, roles: self }) }
     }

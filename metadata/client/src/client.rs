@@ -21,9 +21,6 @@ use tokio::sync::watch;
 #[async_trait]
 pub trait MetadataClient: Send + Sync + 'static {
     /// Proposes a command at the implementation's clock, and waits until it is applied. The machine's refusal is an `Ok` with [`Reply::Rejected`].
-    ///
-    /// # Errors
-    /// [`ClientError::Unavailable`], [`ClientError::UnknownOutcome`].
     async fn propose(&self, body: CommandBody) -> Result<(CommitToken, Reply), ClientError>;
 
     /// The newest manifest that was applied here. It may be behind the group; see [`MetadataClient::read_index`].
@@ -33,9 +30,6 @@ pub trait MetadataClient: Send + Sync + 'static {
     fn watch(&self) -> watch::Receiver<Manifest>;
 
     /// A position of the log that covers every command that was answered before this call: waiting for it makes a read linearizable (LN-1).
-    ///
-    /// # Errors
-    /// [`ClientError::Unavailable`].
     async fn read_index(&self) -> Result<CommitIndex, ClientError>;
 
     /// Renews the leases of these epochs, which run from now on again. The default is for groups that keep no leases: it tells which epochs are over.
@@ -57,9 +51,6 @@ pub trait MetadataClient: Send + Sync + 'static {
     }
 
     /// Waits until this position is applied here, without a bound: the caller sets one.
-    ///
-    /// # Errors
-    /// [`ClientError::Stopped`].
     async fn wait_for(&self, index: CommitIndex) -> Result<Manifest, ClientError> {
         let mut manifests = self.watch();
         let manifest = manifests.wait_for(|manifest| manifest.version >= index).await;

@@ -140,9 +140,6 @@ pub trait MetadataClientExt: MetadataClient {
     }
 
     /// Waits until a commit is covered here: what a query with `min_commit` does. The caller sets the bound.
-    ///
-    /// # Errors
-    /// [`ClientError::OtherIncarnation`], [`ClientError::Stopped`].
     async fn wait_for_commit(&self, token: CommitToken) -> Result<Manifest, ClientError> {
         // Incarnation 0 is a group that has not read its log yet: its life is known once the position is reached.
         let check = |incarnation: Incarnation| match incarnation == token.incarnation {
@@ -158,9 +155,6 @@ pub trait MetadataClientExt: MetadataClient {
     }
 
     /// The manifest, with every command that was answered before this call.
-    ///
-    /// # Errors
-    /// [`ClientError::Unavailable`], [`ClientError::Stopped`].
     async fn linearizable_manifest(&self) -> Result<Manifest, ClientError> {
         let index = self.read_index().await?;
         self.wait_for(index).await

@@ -47,9 +47,6 @@ impl BackupError {
 }
 
 /// Asks for a backup: from here on nothing is deleted that it may name. The publisher makes its root; [`backups_of`] tells when.
-///
-/// # Errors
-/// [`BackupError`]
 pub async fn ask_backup(client: &dyn MetadataClient, name: &str) -> Result<CommitIndex, BackupError> {
     if !is_backup_name(name) {
         return Err(BackupError::Name { name: name.to_owned() });
@@ -63,9 +60,6 @@ pub async fn ask_backup(client: &dyn MetadataClient, name: &str) -> Result<Commi
 }
 
 /// Removes a backup: what it alone kept is deleted from now on.
-///
-/// # Errors
-/// [`BackupError`]
 pub async fn remove_backup(client: &dyn MetadataClient, name: &str) -> Result<(), BackupError> {
     let manifest = client.linearizable_manifest().await?;
     let found = manifest.backups().find(|(other, ..)| *other == name).map(|(_, changed_at, _)| changed_at);

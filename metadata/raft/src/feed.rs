@@ -144,9 +144,6 @@ impl Deltas {
     }
 
     /// Waits until the member has applied the watcher's position: from then on the watcher lags behind the member, not the other way round.
-    ///
-    /// # Errors
-    /// [`FeedError::Ended`]
     pub async fn reached(&mut self) -> Result<(), FeedError> {
         let position = self.position;
         self.feed.end.wait_for(|end| *end >= position).await.map(drop).map_err(|_| FeedError::Ended { position })

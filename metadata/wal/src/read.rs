@@ -19,9 +19,6 @@ pub struct ReadLog {
 
 impl ReadLog {
     /// Reads the log in a directory; `None` where there is none.
-    ///
-    /// # Errors
-    /// As [`Wal::open`](crate::Wal::open).
     pub fn open(disk: &dyn Disk, dir: &Path) -> Result<Option<Self>, WalError> {
         let ids = segment_ids(disk, dir)?;
         let Some(read) = read_segments(dir, &ids, |path| disk.open_read(path))? else { return Ok(None) };

@@ -51,9 +51,6 @@ impl Wal {
     }
 
     /// As [`Wal::open`], from parts.
-    ///
-    /// # Errors
-    /// As [`Wal::open`].
     pub fn open_with(parts: WalParts) -> Result<(Self, Recovery), WalError> {
         let dir = parts.dir.clone();
         let (writer, mut wal, recovery) = Self::recovered(parts, None)?;
@@ -70,9 +67,6 @@ impl Wal {
     ///
     /// `on_work` is called, on the caller's thread, whenever there is something to write. It must not wait, and may be called more often than
     /// needed.
-    ///
-    /// # Errors
-    /// As [`Wal::open`].
     pub fn open_stepped<F>(parts: WalParts, on_work: F) -> Result<(Self, Stepper, Recovery), WalError>
     where
         F: Fn() + Send + Sync + 'static,

@@ -109,9 +109,6 @@ where
     }
 
     /// The answer to `key`, by `question` if it is not known.
-    ///
-    /// # Errors
-    /// [`AuthError::Unavailable`].
     pub(crate) async fn ask<Q>(&self, api: &Arc<ApiServer>, key: K, question: Q) -> Result<V, AuthError>
     where
         Q: Future<Output = Result<V, ReviewError>> + Send + 'static,

@@ -14,9 +14,6 @@ pub(crate) enum SpecError {
 
 /// The image of a cluster's pods. One that was chosen by the operator stays until the spec asks for something else, whatever the operator brings
 /// later.
-///
-/// # Errors
-/// [`SpecError::NoImage`]
 pub(crate) fn image_of(cluster: &SearchCluster, brought: Option<&str>) -> Result<String, SpecError> {
     let spec = &cluster.spec;
     if let Some(image) = &spec.image {

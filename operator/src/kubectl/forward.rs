@@ -27,9 +27,6 @@ impl Drop for Forward {
 
 impl Forward {
     /// Opens the way once, so that a missing right is told before anything is asked. Each further connection looks for a ready indexer anew.
-    ///
-    /// # Errors
-    /// [`KubectlError::NoIndexer`], [`KubectlError::Api`], [`KubectlError::Listen`].
     pub(crate) async fn open(client: &Client, cluster: NamespacedName) -> Result<Self, KubectlError> {
         let pods: Api<Pod> = Api::namespaced(client.clone(), &cluster.namespace);
         let first = connect(&pods, &cluster).await?;

@@ -31,9 +31,6 @@ pub struct Kubernetes {
 
 impl Kubernetes {
     /// Reads the kubeconfig and logs in. A program that gives the token (an exec plugin) runs once.
-    ///
-    /// # Errors
-    /// [`KubectlError::Kubeconfig`].
     pub async fn login(args: &KubernetesArgs) -> Result<Self, KubectlError> {
         let mut config = config_of(args).await?;
         if let (None, Some(path)) = (&config.auth_info.token, &config.auth_info.token_file) {

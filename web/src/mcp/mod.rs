@@ -78,9 +78,6 @@ async fn answer(State(backend): State<Backend>, request: Request) -> Result<Resp
 }
 
 /// Serves one assistant on standard input and output, with the rights of a client, until it hangs up.
-///
-/// # Errors
-/// [`WebError::Mcp`]
 pub async fn serve_stdio(client: &Client) -> Result<(), WebError> {
     let running = Server(Backend::new(proxy(client))).serve(rmcp::transport::stdio()).await.map_err(|error| WebError::Mcp(error.to_string()))?;
     running.waiting().await.map(drop).map_err(|error| WebError::Mcp(error.to_string()))

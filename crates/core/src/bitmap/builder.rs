@@ -40,9 +40,6 @@ impl RowSetBuilder {
     }
 
     /// Adds the row `ordinal << 11 | offset`.
-    ///
-    /// # Errors
-    /// As [`RowSetBuilder::push`], and [`BitmapError::RowTooLarge`].
     #[inline]
     pub fn push_row(&mut self, row: u64) -> Result<(), BitmapError> {
         let ordinal = u32::try_from(row / OFFSETS as u64).map_err(|_| BitmapError::RowTooLarge { row })?;
@@ -50,9 +47,6 @@ impl RowSetBuilder {
     }
 
     /// Adds the rows of `run`, whose start must not come before the last row given.
-    ///
-    /// # Errors
-    /// As [`RowSetBuilder::push`].
     pub fn push_run(&mut self, ordinal: u32, run: Run) -> Result<(), BitmapError> {
         if usize::from(run.last) >= OFFSETS {
             return Err(BitmapError::OffsetTooLarge { offset: u32::from(run.last) });
@@ -78,9 +72,6 @@ impl RowSetBuilder {
     }
 
     /// Adds a whole chunk's rows; the chunk must come after all before it. An empty block adds nothing.
-    ///
-    /// # Errors
-    /// [`BitmapError::NotAscending`].
     pub fn push_block(&mut self, ordinal: u32, block: &Block) -> Result<(), BitmapError> {
         self.begin(ordinal, BitmapError::NotAscending { ordinal, offset: 0 })?;
         if self.set.lowers.push_block(block) {
@@ -90,9 +81,6 @@ impl RowSetBuilder {
     }
 
     /// Adds a whole chunk's rows as they are held in another set; the chunk must come after all before it.
-    ///
-    /// # Errors
-    /// [`BitmapError::NotAscending`].
     pub fn push_offsets(&mut self, ordinal: u32, offsets: Offsets<'_>) -> Result<(), BitmapError> {
         self.begin(ordinal, BitmapError::NotAscending { ordinal, offset: 0 })?;
         self.set.lowers.push(offsets);

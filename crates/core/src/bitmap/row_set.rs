@@ -43,9 +43,6 @@ impl RowSet {
     }
 
     /// The rows `ordinal << 11 | offset`, given in ascending order; repeats count once.
-    ///
-    /// # Errors
-    /// [`BitmapError::NotAscending`] or [`BitmapError::RowTooLarge`].
     pub fn from_sorted<I>(rows: I) -> Result<Self, BitmapError>
     where
         I: IntoIterator<Item = u64>,

@@ -34,18 +34,12 @@ pub struct Budget {
 
 impl Budget {
     /// The budget in a manifest, and the position that a compare-and-swap of it expects.
-    ///
-    /// # Errors
-    /// [`BudgetError::Stored`]
     pub fn of(manifest: &Manifest) -> Result<(Self, CommitIndex), BudgetError> {
         let Some(setting) = manifest.settings.get(BUDGET_KEY) else { return Ok(Default::default()) };
         Ok((Self::decode(&setting.value)?, setting.changed_at))
     }
 
     /// From the stored form.
-    ///
-    /// # Errors
-    /// [`BudgetError::Stored`]
     pub fn decode(bytes: &[u8]) -> Result<Self, BudgetError> {
         Ok(RECORD.decode(bytes)?)
     }

@@ -67,18 +67,12 @@ impl PackReader {
     }
 
     /// Reads the bodies of a chunk from the bytes of its body block: all of them, or of `wanted` rows.
-    ///
-    /// # Errors
-    /// As [`PackReader::decode_patterns`].
     pub fn decode_bodies(&self, entry: &ChunkEntry, patterns: &PackPatterns, bytes: &[u8], wanted: Option<&[usize]>) -> Result<Bodies, DecodeError> {
         check_range("a pack's body block", bytes, &entry.range(Column::Body))?;
         Bodies::decode(bytes, patterns, entry.rows as usize, wanted.map_or(Wanted::All, Wanted::Rows))
     }
 
     /// Reads single variables of a chunk from the bytes of its body block: those in the `wanted` slots, each with a row that has their pattern.
-    ///
-    /// # Errors
-    /// As [`PackReader::decode_patterns`].
     pub fn decode_slots(
         &self,
         entry: &ChunkEntry,
@@ -91,27 +85,18 @@ impl PackReader {
     }
 
     /// Reads the meta block of a chunk.
-    ///
-    /// # Errors
-    /// As [`PackReader::decode_patterns`].
     pub fn decode_meta(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Meta, DecodeError> {
         check_range("a pack's meta block", bytes, &entry.range(Column::Meta))?;
         get_meta(bytes, entry.rows as usize)
     }
 
     /// Reads the timestamps of a chunk from the bytes of its meta block, and nothing else of it.
-    ///
-    /// # Errors
-    /// As [`PackReader::decode_patterns`].
     pub fn decode_timestamps(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Vec<i64>, DecodeError> {
         check_range("a pack's meta block", bytes, &entry.range(Column::Meta))?;
         get_meta_timestamps(bytes, entry.rows as usize)
     }
 
     /// Reads the attributes of a chunk. No bytes, no attributes.
-    ///
-    /// # Errors
-    /// As [`PackReader::decode_patterns`].
     pub fn decode_attributes(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Vec<AttributeColumn>, DecodeError> {
         check_range(ATTRIBUTES, bytes, &entry.range(Column::Attributes))?;
         if bytes.is_empty() {
@@ -125,9 +110,6 @@ impl PackReader {
     }
 
     /// Reads which rows of a chunk have vectors of which fields. No bytes, no vectors.
-    ///
-    /// # Errors
-    /// As [`PackReader::decode_patterns`].
     pub fn decode_vector_fields(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Vec<VectorColumn>, DecodeError> {
         check_range(FIELDS, bytes, &entry.range(Column::VectorFields))?;
         if bytes.is_empty() {
@@ -142,9 +124,6 @@ impl PackReader {
     }
 
     /// Reads the vectors of a chunk from the bytes of [`ChunkEntry::range_of_vectors`].
-    ///
-    /// # Errors
-    /// As [`PackReader::decode_patterns`].
     pub fn decode_vectors(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Vec<VectorColumn>, DecodeError> {
         let (fields, values) = split(bytes, entry.range(Column::VectorFields).len)?;
         let mut columns = self.decode_vector_fields(entry, fields)?;
@@ -162,18 +141,12 @@ impl PackReader {
     }
 
     /// Reads a whole chunk from the bytes of [`ChunkEntry::range_of_all`].
-    ///
-    /// # Errors
-    /// As [`PackReader::decode_patterns`].
     pub fn decode_rows(&self, entry: &ChunkEntry, patterns: &PackPatterns, bytes: &[u8]) -> Result<Rows, DecodeError> {
         let (bytes, vectors) = split(bytes, entry.columns_len())?;
         self.decode_columns(entry, patterns, bytes, self.decode_vectors(entry, vectors)?)
     }
 
     /// Reads a chunk from the bytes of [`ChunkEntry::range_without_vectors`]: of vectors the fields alone.
-    ///
-    /// # Errors
-    /// As [`PackReader::decode_patterns`].
     pub fn decode_rows_without_vectors(&self, entry: &ChunkEntry, patterns: &PackPatterns, bytes: &[u8]) -> Result<Rows, DecodeError> {
         let (bytes, fields) = split(bytes, entry.columns_len())?;
         self.decode_columns(entry, patterns, bytes, self.decode_vector_fields(entry, fields)?)

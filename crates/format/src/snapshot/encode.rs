@@ -38,9 +38,6 @@ pub fn encode(manifest: &Manifest) -> Result<Encoded, SnapshotError> {
 
 /// The snapshot of a manifest, given an earlier one of the same group: shards whose content is the same structure in memory are neither encoded nor
 /// among the result's `shards`, only named by its root.
-///
-/// # Errors
-/// As [`encode`].
 pub fn encode_changed(manifest: &Manifest, earlier: &Manifest, earlier_root: &SnapshotRoot) -> Result<Encoded, SnapshotError> {
     encode_shards(manifest, Some((earlier, earlier_root)))
 }

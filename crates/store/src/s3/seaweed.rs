@@ -70,9 +70,6 @@ pub enum SeaweedError {
 
 impl SeaweedServer {
     /// Starts a server and waits until it answers.
-    ///
-    /// # Errors
-    /// [`SeaweedError`]
     pub async fn start() -> Result<Self, SeaweedError> {
         let binary = binary()?;
         let mut starts = 1;
@@ -96,17 +93,11 @@ impl SeaweedServer {
     }
 
     /// Stops the process where it is: connections stay, and nothing is answered.
-    ///
-    /// # Errors
-    /// [`SeaweedError::Io`]
     pub fn freeze(&self) -> Result<(), SeaweedError> {
         self.signal("STOP")
     }
 
     /// Lets it go on.
-    ///
-    /// # Errors
-    /// [`SeaweedError::Io`]
     pub fn thaw(&self) -> Result<(), SeaweedError> {
         self.signal("CONT")
     }
@@ -117,9 +108,6 @@ impl SeaweedServer {
     }
 
     /// Kills the process and starts another one on the same data at the same address. Returns when that answers.
-    ///
-    /// # Errors
-    /// [`SeaweedError`]
     pub async fn restart(&mut self) -> Result<(), SeaweedError> {
         self.process.0.kill()?;
         self.process.0.wait()?;

@@ -24,9 +24,6 @@ pub(super) enum JsonError {
 type Object = Map<String, Value>;
 
 /// The request that a body holds.
-///
-/// # Errors
-/// [`JsonError`]
 pub(super) fn request_of(body: &[u8]) -> Result<ExportLogsServiceRequest, JsonError> {
     if body.trim_ascii().is_empty() {
         return Ok(ExportLogsServiceRequest::default());

@@ -158,9 +158,6 @@ impl EmbedJob {
     }
 
     /// Embeds until every pattern of some namespaces has a vector of each model.
-    ///
-    /// # Errors
-    /// [`EmbedJobError`]
     pub async fn embed_all(&self, assignment: &Assignment) -> Result<(), EmbedJobError> {
         self.ensure_built_in().await?;
         while self.round(assignment).await? {}

@@ -73,9 +73,6 @@ impl Merger {
     }
 
     /// Merges until no plan is left.
-    ///
-    /// # Errors
-    /// [`SealError`]
     pub(crate) async fn merge_all(&self, assignment: &Assignment) -> Result<(), SealError> {
         while self.merge_one(assignment).await? {}
         Ok(())

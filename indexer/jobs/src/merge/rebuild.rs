@@ -102,9 +102,6 @@ impl Rebuilder {
     }
 
     /// Builds until every segment is of today's version.
-    ///
-    /// # Errors
-    /// [`SealError`]
     pub(crate) async fn rebuild_all(&self, assignment: &Assignment) -> Result<(), SealError> {
         while self.rebuild_one(assignment).await? {}
         Ok(())

@@ -113,9 +113,6 @@ impl Sealer {
     }
 
     /// Seals everything that is closed now.
-    ///
-    /// # Errors
-    /// [`SealError`]
     pub(crate) async fn seal_all(&self, assignment: &Assignment) -> Result<(), SealError> {
         while self.seal_round(assignment).await? {}
         Ok(())

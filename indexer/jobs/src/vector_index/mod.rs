@@ -106,9 +106,6 @@ impl VectorIndexer {
     }
 
     /// Indexes every sealed vector, and joins the indexes of each field.
-    ///
-    /// # Errors
-    /// [`IndexError`]
     pub(crate) async fn index_all(&self, assignment: &Assignment) -> Result<(), IndexError> {
         while self.index_one(assignment, true).await? {}
         Ok(())

@@ -166,9 +166,6 @@ impl Cluster {
     }
 
     /// Calls another member. Dropping the call cancels it there; it ends when the member stops answering pings.
-    ///
-    /// # Errors
-    /// [`PeerError`]
     pub async fn call(&self, to: &Member, method: Method, request: Bytes) -> Result<Bytes, PeerError> {
         let peer = self.joined.as_ref().and_then(|joined| joined.peers.read().get(&to.id).cloned());
         let gone = || PeerError::NotSent { address: to.address.to_string(), reason: "it has left the cluster".to_owned() };

@@ -124,9 +124,6 @@ impl StorageHealth {
     }
 
     /// Refuses while the store is away.
-    ///
-    /// # Errors
-    /// [`StoreAway`]
     pub fn check(&self) -> Result<(), StoreAway> {
         self.away.borrow().clone().map_or(Ok(()), Err)
     }

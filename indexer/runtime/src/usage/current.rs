@@ -53,9 +53,6 @@ impl WorkContext {
 }
 
 /// Whether the current work is to go on.
-///
-/// # Errors
-/// [`LimitError`]
 pub fn check() -> Result<(), LimitError> {
     CURRENT.with_borrow(|(context, _)| context.check())
 }

@@ -82,9 +82,6 @@ impl Usage {
     }
 
     /// Runs a part of a peer's query. It is not queued: the query has its turn at the peer, and two full queues would wait for each other.
-    ///
-    /// # Errors
-    /// [`LimitError`]
     pub async fn run_part<F: Future>(&self, namespace: &str, time_left: Option<Duration>, part: F) -> Result<F::Output, LimitError> {
         let context = WorkContext::of_query(self, time_left);
         context.share_among([(namespace, 1)]);

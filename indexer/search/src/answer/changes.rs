@@ -35,9 +35,6 @@ pub struct Comparison {
 
 impl Answers {
     /// Patterns that are new, gone or at another rate, and the rollouts of that time.
-    ///
-    /// # Errors
-    /// [`AnswerError`]
     pub async fn changes(&self, scope: &CallerScope, ask: ChangesAsk) -> Result<Answer<Comparison>, AnswerError> {
         self.as_query(async {
             let ChangesAsk { ask, new_since_ns, limit, all_patterns } = ask;

@@ -25,9 +25,6 @@ pub struct CountByAsk {
 
 impl Answers {
     /// The most frequent values of a field. With the rows that lack it, all values add up to the count (CT-1).
-    ///
-    /// # Errors
-    /// [`AnswerError`]
     pub async fn count_by(&self, scope: &CallerScope, ask: CountByAsk) -> Result<Answer<ValueCounts>, AnswerError> {
         self.as_query(async {
             let CountByAsk { ask, field, limit, step_ns } = ask;
@@ -53,9 +50,6 @@ impl Answers {
     }
 
     /// The names of tags, attributes and fields of lines.
-    ///
-    /// # Errors
-    /// [`AnswerError`]
     pub async fn fields(&self, scope: &CallerScope, ask: Ask) -> Result<Answer<BTreeSet<String>>, AnswerError> {
         self.as_query(async {
             let (mut answer, _) = self.ask(&self.asked(scope, ask, false)?, |views, _| query::field_names(views), |_| false).await?;

@@ -31,9 +31,6 @@ impl Answers {
     }
 
     /// The newest view of these namespaces, of which there may be none.
-    ///
-    /// # Errors
-    /// [`AnswerError`]
     pub(crate) async fn open(&self, scope: &CallerScope, names: Vec<String>) -> Result<OpenedView, AnswerError> {
         if names.len() > NAMESPACES_MAX {
             return Err(AnswerError::TooManyNamespaces);
@@ -47,9 +44,6 @@ impl Answers {
     }
 
     /// The patterns of a view that are nearest to what a text means, by rising hash.
-    ///
-    /// # Errors
-    /// [`AnswerError`]
     pub(crate) async fn nearest_patterns(&self, opened: &Arc<OpenedView>, text: &str, count: usize) -> Result<Arc<[PatternHash]>, AnswerError> {
         let meaning = Meaning { text: text.to_owned(), words: None };
         let near = self.near(&opened.view, None, &meaning, false).await?.ok_or(AnswerError::NoModel)?;

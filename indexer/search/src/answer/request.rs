@@ -81,25 +81,16 @@ impl From<Ask> for SearchAsk {
 }
 
 /// The commit that a text names; `None` for an empty one.
-///
-/// # Errors
-/// [`AnswerError::CommitToken`]
 pub fn commit_token_of(text: &str) -> Result<Option<CommitToken>, AnswerError> {
     if text.is_empty() { Ok(None) } else { Ok(Some(text.parse()?)) }
 }
 
 /// The model that a text names; `None` for an empty one.
-///
-/// # Errors
-/// [`AnswerError::ModelId`]
 pub fn model_id_of(text: &str) -> Result<Option<ModelId>, AnswerError> {
     if text.is_empty() { Ok(None) } else { Ok(Some(ModelId::new(text)?)) }
 }
 
 /// What entries are to be like, of which exactly one is given: numbers, or an entry's address.
-///
-/// # Errors
-/// [`AnswerError::Like`]
 pub fn like_of(values: Vec<f32>, address: Option<u64>) -> Result<Like, AnswerError> {
     match (values.is_empty(), address) {
         (false, None) => Ok(Like::Vector(values)),

@@ -31,9 +31,6 @@ struct RowsAsked {
 
 impl Answers {
     /// The first rows of an order: by meaning, by vectors of entries, by words, or by time.
-    ///
-    /// # Errors
-    /// [`AnswerError`]
     pub async fn search(&self, scope: &CallerScope, ask: SearchAsk) -> Result<Answer<Vec<FoundRow>>, AnswerError> {
         self.as_query(async {
             let rows = self.rows_asked(scope, ask, None)?;
@@ -46,9 +43,6 @@ impl Answers {
     }
 
     /// One page of the same rows. All pages are of one view, as long as this server remembers it; else those by time still go on behind the last row.
-    ///
-    /// # Errors
-    /// [`AnswerError`]
     pub async fn search_page(&self, scope: &CallerScope, ask: SearchAsk, page: PageAsk) -> Result<Answer<Page>, AnswerError> {
         self.as_query(async {
             let mut rows = self.rows_asked(scope, ask, page.after)?;

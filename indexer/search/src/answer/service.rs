@@ -68,9 +68,6 @@ impl Answers {
     }
 
     /// How many rows match: as many as a search without a limit finds (CT-1).
-    ///
-    /// # Errors
-    /// [`AnswerError`]
     pub async fn count(&self, scope: &CallerScope, ask: Ask) -> Result<Answer<Counts>, AnswerError> {
         self.as_query(async {
             let asked = self.asked(scope, ask, false)?;
@@ -86,9 +83,6 @@ impl Answers {
     }
 
     /// How many rows match in each step of time.
-    ///
-    /// # Errors
-    /// [`AnswerError`]
     pub async fn histogram(&self, scope: &CallerScope, ask: HistogramAsk) -> Result<Answer<Histogram>, AnswerError> {
         self.as_query(async {
             let HistogramAsk { ask, step_ns } = ask;
@@ -107,9 +101,6 @@ impl Answers {
     }
 
     /// The patterns of matching rows: the most frequent ones, or those that are most like what is asked.
-    ///
-    /// # Errors
-    /// [`AnswerError`]
     pub async fn patterns(&self, scope: &CallerScope, ask: PatternsAsk) -> Result<Answer<Patterns>, AnswerError> {
         self.as_query(async {
             let PatternsAsk { ask, limit } = ask;
@@ -135,9 +126,6 @@ impl Answers {
     }
 
     /// How a query is understood and would be answered.
-    ///
-    /// # Errors
-    /// [`AnswerError`]
     pub async fn explain(&self, scope: &CallerScope, ask: Ask) -> Result<Answer<Explanation>, AnswerError> {
         self.as_query(async {
             let asked = self.asked(scope, Ask { max_cost: None, ..ask }, true)?;

@@ -105,9 +105,6 @@ impl LogQlAnswers {
     }
 
     /// Lines or numbers of a range of time. `limit` is for lines.
-    ///
-    /// # Errors
-    /// [`LogQlError`]
     #[allow(clippy::too_many_arguments, reason = "they are what Loki's API has")]
     pub async fn query_range(
         &self,
@@ -152,9 +149,6 @@ impl LogQlAnswers {
     }
 
     /// How a query would be answered.
-    ///
-    /// # Errors
-    /// [`LogQlError`]
     pub async fn explain(&self, scope: &CallerScope, tenants: Option<Vec<String>>, query: &Query) -> Result<Vec<LogQlPlan>, LogQlError> {
         let near = match query {
             Query::Log(log) => near_of(log),
@@ -165,9 +159,6 @@ impl LogQlAnswers {
     }
 
     /// The names of labels.
-    ///
-    /// # Errors
-    /// [`LogQlError`]
     pub async fn labels(
         &self,
         scope: &CallerScope,
@@ -182,9 +173,6 @@ impl LogQlAnswers {
     }
 
     /// The values of a label.
-    ///
-    /// # Errors
-    /// [`LogQlError`]
     pub async fn label_values(
         &self,
         scope: &CallerScope,
@@ -200,9 +188,6 @@ impl LogQlAnswers {
     }
 
     /// The labels of all streams that one of the selectors selects.
-    ///
-    /// # Errors
-    /// [`LogQlError`]
     pub async fn series(
         &self,
         scope: &CallerScope,
@@ -217,9 +202,6 @@ impl LogQlAnswers {
     }
 
     /// How much a selector selects.
-    ///
-    /// # Errors
-    /// [`LogQlError`]
     pub async fn stats(
         &self,
         scope: &CallerScope,
@@ -234,9 +216,6 @@ impl LogQlAnswers {
     }
 
     /// Bytes by the labels that the selector names, the most first.
-    ///
-    /// # Errors
-    /// [`LogQlError`]
     pub async fn volume(
         &self,
         scope: &CallerScope,
@@ -252,9 +231,6 @@ impl LogQlAnswers {
     }
 
     /// The most frequent patterns of lines, over time.
-    ///
-    /// # Errors
-    /// [`LogQlError`]
     pub async fn patterns(
         &self,
         scope: &CallerScope,
@@ -270,9 +246,6 @@ impl LogQlAnswers {
     }
 
     /// The fields of the newest lines of a query, of which `lines_max` are looked at.
-    ///
-    /// # Errors
-    /// [`LogQlError`]
     pub async fn fields(
         &self,
         scope: &CallerScope,

@@ -80,9 +80,6 @@ struct Group {
 type Ranked = (f64, Verdict, Group);
 
 /// Finds the `limit` most surprising changes; with `all_patterns`, the most frequent patterns of the window, changed or not.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &Periods, all_patterns: bool, limit: usize) -> Result<Changes, QueryError> {
     let filter = RowFilter { expr: expr.clone(), range: TimeRange { start_ns: periods.baseline_ns, end_ns: periods.end_ns } };
     // Two threads take the namespaces, the largest first, so that they end at about the same time.

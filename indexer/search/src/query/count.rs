@@ -21,9 +21,6 @@ impl Counts {
 }
 
 /// Counts the rows that match: as many as `search` without a limit gives at the same view (CT-1).
-///
-/// # Errors
-/// [`QueryError`]
 pub fn count(views: &[NamespaceView], filter: &RowFilter) -> Result<Counts, QueryError> {
     let mut counts = Counts::default();
     for view in views {

@@ -61,9 +61,6 @@ fn columns_of(field: &str) -> Vec<Column> {
 }
 
 /// Counts the matching rows by a field; with a step, of which 0 is chosen here, by time too.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn count_by(views: &[NamespaceView], filter: &RowFilter, field: &str, step_ns: Option<u64>, limit: usize) -> Result<ValueCounts, QueryError> {
     let asked: Vec<_> = views.iter().map(|view| (view, filter.for_namespace(view.name()))).collect();
     let mut found = ValueCounts::default();

@@ -9,9 +9,6 @@ use std::fmt::Write;
 const PLANS_MAX: usize = 2;
 
 /// The plan, a line a node.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn explain(views: &[NamespaceView], filter: &RowFilter) -> Result<String, QueryError> {
     let mut text = String::new();
     let mut line = |line: String| writeln!(text, "{line}").expect("a String takes everything");

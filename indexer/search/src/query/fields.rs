@@ -10,9 +10,6 @@ use std::collections::BTreeSet;
 const ASKED_MAX: usize = 100;
 
 /// Whether an entry has an attribute or a field of this name.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn has_field(views: &[NamespaceView], name: &str) -> Result<bool, QueryError> {
     is_there(views, &Expr::Field(Field::Attribute(name.to_owned()), Predicate::Exists))
 }
@@ -30,9 +27,6 @@ fn is_there(views: &[NamespaceView], expr: &Expr) -> Result<bool, QueryError> {
 }
 
 /// The names of attributes and fields. Some may be missing where there are very many.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn field_names(views: &[NamespaceView]) -> Result<BTreeSet<String>, QueryError> {
     let mut names = BTreeSet::new();
     for view in views {
@@ -45,9 +39,6 @@ pub fn field_names(views: &[NamespaceView]) -> Result<BTreeSet<String>, QueryErr
 }
 
 /// The first text or value of a query that no entry has, whatever else the query asks; `None` where each is there, or none must be.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn missing_part(views: &[NamespaceView], filter: &RowFilter) -> Result<Option<Expr>, QueryError> {
     let parts = match &filter.expr {
         Expr::And(parts) => parts.as_slice(),
@@ -62,9 +53,6 @@ pub fn missing_part(views: &[NamespaceView], filter: &RowFilter) -> Result<Optio
 }
 
 /// What entries have instead of a part that none has: a field with the word that was `written`, or a value that begins so or has other capitals.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn meant_instead(views: &[NamespaceView], part: &Expr, written: Option<&str>) -> Result<Option<Expr>, QueryError> {
     let equals = |text: String| Predicate::Equals(Literal::bare(text));
     let candidates: Vec<Expr> = match (part, written) {

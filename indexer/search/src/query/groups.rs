@@ -53,9 +53,6 @@ pub(super) fn severity_of(value: Option<&str>) -> Severity {
 
 /// Columns of the rows of a namespace that match, source by source; `None` where they are too many. The selection is left with the room that they
 /// did not take.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn select(view: &NamespaceView, filter: &RowFilter, selection: &mut Selection) -> Result<Option<Vec<SelectedRows>>, QueryError> {
     let (expr, mut found) = (filter.for_namespace(view.name()), Vec::new());
     for source in view.sources().iter().filter(|source| !source.is_outside(&filter.range)) {
@@ -82,9 +79,6 @@ pub fn extent<'v>(views: impl Iterator<Item = &'v NamespaceView>, range: &TimeRa
 }
 
 /// The names of all attributes; `None` where there are too many.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn attribute_names(views: &[NamespaceView]) -> Result<Option<BTreeSet<String>>, QueryError> {
     let mut names = BTreeSet::new();
     for view in views {
@@ -100,9 +94,6 @@ pub fn attribute_names(views: &[NamespaceView]) -> Result<Option<BTreeSet<String
 }
 
 /// The patterns of the rows of a namespace that match, as `siltstone_core::pattern` writes them.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn pattern_bytes(view: &NamespaceView, expr: &Expr) -> Result<FxHashMap<PatternHash, Box<[u8]>>, QueryError> {
     let mut patterns = FxHashMap::default();
     for source in view.sources() {

@@ -31,9 +31,6 @@ pub struct Histogram {
 
 /// Counts matches by time. A step of 0 chooses one that gives some 40 buckets over the time of the matches. A step that would give more buckets with
 /// matches than an answer has room for gets longer.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn histogram(views: &[NamespaceView], filter: &RowFilter, step_ns: u64) -> Result<Histogram, QueryError> {
     let asked: Vec<_> = views.iter().map(|view| (view, filter.for_namespace(view.name()))).filter(|(_, expr)| *expr != Expr::Nothing).collect();
     let (step_ns, buckets_max) = match step_ns {

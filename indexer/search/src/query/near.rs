@@ -74,9 +74,6 @@ pub struct NearRows {
 }
 
 /// Finds the `limit` rows that are most like what is asked.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn search_near(views: &[NamespaceView], filter: &RowFilter, near: &Near, limit: usize) -> Result<NearRows, QueryError> {
     let mut answer = NearRows::default();
     let mut best: Vec<(usize, ScoredRow, Ranks)> = Vec::new();

@@ -14,9 +14,6 @@ use siltstone_vector::fusion::Fusion;
 const CANDIDATES_FACTOR: usize = 10;
 
 /// Finds the `count` patterns with rows that are most like what is asked, by rising hash.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn nearest_patterns(views: &[NamespaceView], near: &Near, count: usize) -> Result<Vec<PatternHash>, QueryError> {
     let mut by_hash: FxHashMap<PatternHash, f32> = FxHashMap::default();
     for sets in &near.sets {

@@ -56,9 +56,6 @@ struct Joined {
 }
 
 /// Finds the `limit` most frequent patterns of the matching rows, or those that are most like what is asked.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&Near>, limit: usize) -> Result<Patterns, QueryError> {
     let mut sources: Vec<Asked<'_>> = Vec::new();
     let mut parts: Vec<Part> = Vec::new();

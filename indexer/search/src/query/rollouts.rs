@@ -36,9 +36,6 @@ pub struct Rollouts {
 }
 
 /// Finds the rollouts of all deployments: the one that causes trouble may log none.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn rollouts(views: &[NamespaceView], periods: &Periods) -> Result<Rollouts, QueryError> {
     let mut found = Rollouts::default();
     for view in views.iter().filter(|_| periods.has_baseline()) {

@@ -95,18 +95,12 @@ pub struct Given {
 }
 
 /// Finds the first `limit` rows in the order, and reads them.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn search(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: usize) -> Result<Vec<FoundRow>, QueryError> {
     find(views, filter, order, limit, None)?.iter().map(|hit| hit.read(views)).collect()
 }
 
 /// Finds the first `limit` rows in the order, without those that are `given`. Where the order is by time they go on behind the last of those,
 /// whatever has come since.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn find(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: usize, given: Option<Given>) -> Result<Vec<Hit>, QueryError> {
     let sorting = order.sorting(&ScoringTerms::of(&filter.expr));
     let (limit, skipped, after) = match (sorting, given) {
@@ -187,9 +181,6 @@ pub(super) fn first_in(
 }
 
 /// The matching rows of one source of a view, oldest first: what a tail shows.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn rows_of(view: &NamespaceView, source: &dyn Source, expr: &Expr) -> Result<Vec<FoundRow>, QueryError> {
     if *expr == Expr::Nothing {
         return Ok(Vec::new());

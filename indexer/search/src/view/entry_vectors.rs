@@ -30,9 +30,6 @@ impl NamespaceView {
     }
 
     /// The vectors of the entry at an address, with their numbers. Blocks when they are not in memory.
-    ///
-    /// # Errors
-    /// [`ViewError`]
     pub fn entry_vectors_of(&self, address: RowAddress) -> Result<Vec<EntryVector>, ViewError> {
         if !self.live_slices_of(address.chunk()).is_empty() {
             return Ok(self.entry(address)?.0.vectors);

@@ -164,18 +164,12 @@ impl Views {
     }
 
     /// The newest view of these namespaces that covers a commit.
-    ///
-    /// # Errors
-    /// [`ViewError`]
     pub async fn open(&self, names: &[String], min_commit: Option<CommitToken>) -> Result<View, ViewError> {
         let manifest = self.manifest(min_commit).await?;
         self.open_at(&manifest, names).await
     }
 
     /// The view of these namespaces at one version.
-    ///
-    /// # Errors
-    /// [`ViewError`]
     pub async fn open_at(&self, manifest: &Manifest, names: &[String]) -> Result<View, ViewError> {
         let (mut known, mut unknown) = (Vec::new(), Vec::new());
         for (at, name) in names.iter().enumerate() {
@@ -240,9 +234,6 @@ impl Views {
     }
 
     /// The vectors that a model gave to the patterns of one namespace of a view.
-    ///
-    /// # Errors
-    /// [`ViewError`]
     pub async fn pattern_vectors(&self, view: &View, namespace: &NamespaceView, model: &ModelId) -> Result<Vec<VectorSet>, ViewError> {
         let records = namespace.manifest().vectors.values().filter(|record| record.model == *model);
         let opening: Vec<_> = records.map(|record| self.inner.vector_sets.open_named(&view.manifest, record)).collect();

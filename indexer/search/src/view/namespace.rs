@@ -99,9 +99,6 @@ impl NamespaceView {
     }
 
     /// The entry at an address; of its vectors the fields alone where it is sealed. Blocks when its columns are not in memory.
-    ///
-    /// # Errors
-    /// [`ViewError`]
     pub fn entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ViewError> {
         let (entry, flags) = self.read_entry(address)?;
         self.pinned.read(&entry)?;

@@ -54,85 +54,46 @@ pub trait Source: Send + Sync {
     fn rows(&self, expr: &Expr) -> Result<Matches, SegmentError>;
 
     /// How many rows match: always as many as [`rows`](Self::rows) gives (CT-1).
-    ///
-    /// # Errors
-    /// As [`rows`](Self::rows).
     fn count(&self, expr: &Expr) -> Result<u64, SegmentError>;
 
     /// What BM25 needs to know of this source. The caller adds up over all sources of (namespace, index, view) before it scores (RK-1).
-    ///
-    /// # Errors
-    /// As [`rows`](Self::rows).
     fn statistics(&self, terms: &ScoringTerms) -> Result<TextStatistics, SegmentError>;
 
     /// The best `limit` rows by BM25, best first; equal scores newest first, then by higher address. `statistics` are those of the whole view.
-    ///
-    /// # Errors
-    /// As [`rows`](Self::rows).
     fn top_k(&self, expr: &Expr, terms: &ScoringTerms, statistics: &TextStatistics, limit: usize) -> Result<Vec<ScoredRow>, SegmentError>;
 
     /// The first `limit` matching rows of an order by time; with `after`, of those that stand behind it.
-    ///
-    /// # Errors
-    /// As [`rows`](Self::rows).
     fn by_time(&self, expr: &Expr, order: TimeOrder, limit: usize, after: Option<Position>) -> Result<Vec<Position>, SegmentError>;
 
     /// The patterns of the matching rows.
-    ///
-    /// # Errors
-    /// As [`rows`](Self::rows).
     fn patterns(&self, expr: &Expr) -> Result<SourcePatterns<'_>, SegmentError>;
 
     /// The pattern of a row; `None` where no row of this source has the address.
-    ///
-    /// # Errors
-    /// As [`rows`](Self::rows).
     fn pattern_of(&self, address: RowAddress) -> Result<Option<PatternHash>, SegmentError>;
 
     /// [`pattern_of`](Self::pattern_of) for each of some rows: one call where the source is in another process.
-    ///
-    /// # Errors
-    /// As [`rows`](Self::rows).
     fn patterns_of(&self, addresses: &[RowAddress]) -> Result<Vec<Option<PatternHash>>, SegmentError> {
         addresses.iter().map(|address| self.pattern_of(*address)).collect()
     }
 
     /// Counts the matching rows in their buckets.
-    ///
-    /// # Errors
-    /// As [`rows`](Self::rows).
     fn histogram(&self, expr: &Expr, buckets: &mut TimeBuckets) -> Result<(), SegmentError>;
 
     /// Counts the matching rows by what they have, and by time. It may stop where there are too many groups.
-    ///
-    /// # Errors
-    /// As [`rows`](Self::rows).
     fn count_groups(&self, expr: &Expr, counts: &mut GroupCounts) -> Result<(), SegmentError>;
 
     /// Some columns of the matching rows; `None` where they are too many, or can't be had but by reading each.
-    ///
-    /// # Errors
-    /// As [`rows`](Self::rows).
     fn select(&self, _expr: &Expr, _selection: &Selection) -> Result<Option<SelectedRows>, SegmentError> {
         Ok(None)
     }
 
     /// The names of all attributes; `None` where there are some thousand.
-    ///
-    /// # Errors
-    /// As [`rows`](Self::rows).
     fn attribute_names(&self) -> Result<Option<BTreeSet<String>>, SegmentError>;
 
     /// The names of attributes and of fields of bodies. Some thousand at most: some are missing where there are more, or very many patterns.
-    ///
-    /// # Errors
-    /// As [`rows`](Self::rows).
     fn field_names(&self) -> Result<BTreeSet<String>, SegmentError>;
 
     /// How the expression would be answered, with what each part costs.
-    ///
-    /// # Errors
-    /// As [`rows`](Self::rows).
     fn explain(&self, expr: &Expr) -> Result<Plan, SegmentError>;
 
     /// Whether no row can lie in a time range, by what is known without looking at rows.

@@ -63,9 +63,6 @@ impl Group {
     }
 
     /// What a member says of itself, and the way to it.
-    ///
-    /// # Errors
-    /// [`AdminError::Unreachable`]
     pub async fn ask(&self, address: &str) -> Result<(Client, pb::StatusResponse), AdminError> {
         let mut client = self.connect(address).await?;
         match timeout(ANSWER_TIMEOUT, client.status(pb::StatusRequest {})).await {

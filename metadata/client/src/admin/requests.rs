@@ -16,9 +16,6 @@ pub struct Setting {
 
 impl Group {
     /// Adds a member that learns and has no vote yet.
-    ///
-    /// # Errors
-    /// [`AdminError`]
     pub async fn add_learner(&self, id: u64, address: &str) -> Result<pb::MembershipResponse, AdminError> {
         let request = pb::AddLearnerRequest { id, address: address.to_owned() };
         self.leader(|mut client| {
@@ -29,9 +26,6 @@ impl Group {
     }
 
     /// Makes exactly these members the voters.
-    ///
-    /// # Errors
-    /// [`AdminError`]
     pub async fn change_voters(&self, voters: &[u64]) -> Result<pb::MembershipResponse, AdminError> {
         let request = pb::ChangeVotersRequest { voters: voters.to_vec() };
         self.leader(|mut client| {
@@ -42,9 +36,6 @@ impl Group {
     }
 
     /// Says where a member is reached from now on.
-    ///
-    /// # Errors
-    /// [`AdminError`]
     pub async fn move_member(&self, id: u64, address: &str) -> Result<pb::MembershipResponse, AdminError> {
         let request = pb::MoveMemberRequest { id, address: address.to_owned() };
         self.leader(|mut client| {
@@ -55,17 +46,11 @@ impl Group {
     }
 
     /// Removes a member for good.
-    ///
-    /// # Errors
-    /// [`AdminError`]
     pub async fn remove_member(&self, id: u64) -> Result<pb::MembershipResponse, AdminError> {
         self.leader(|mut client| async move { client.remove_member(pb::RemoveMemberRequest { id }).await }).await
     }
 
     /// Hands the lead over, and says who leads then.
-    ///
-    /// # Errors
-    /// [`AdminError`]
     pub async fn transfer_lead(&self) -> Result<u64, AdminError> {
         // A member that does not lead has nothing to hand over, so the leader is asked for first.
         let answer = self.leader(|mut client| async move {
@@ -76,9 +61,6 @@ impl Group {
     }
 
     /// Makes the leader take a snapshot; answers with the position of the one before.
-    ///
-    /// # Errors
-    /// [`AdminError`]
     pub async fn take_snapshot(&self) -> Result<u64, AdminError> {
         let answer = self.leader(|mut client| async move {
             client.read_index(pb::ReadIndexRequest {}).await?;
@@ -88,9 +70,6 @@ impl Group {
     }
 
     /// Asks for a backup. [`Group::backups`] tells when it is made.
-    ///
-    /// # Errors
-    /// [`AdminError`]
     pub async fn take_backup(&self, name: &str) -> Result<(), AdminError> {
         let request = pb::TakeBackupRequest { name: name.to_owned() };
         self.leader(|mut client| {
@@ -102,17 +81,11 @@ impl Group {
     }
 
     /// The backups that the group knows, by name.
-    ///
-    /// # Errors
-    /// [`AdminError`]
     pub async fn backups(&self) -> Result<Vec<pb::Backup>, AdminError> {
         Ok(self.leader(|mut client| async move { client.list_backups(pb::ListBackupsRequest {}).await }).await?.backups)
     }
 
     /// Removes a backup: what it alone kept is deleted from now on.
-    ///
-    /// # Errors
-    /// [`AdminError`]
     pub async fn remove_backup(&self, name: &str) -> Result<(), AdminError> {
         let request = pb::RemoveBackupRequest { name: name.to_owned() };
         self.leader(|mut client| {

@@ -42,9 +42,6 @@ pub struct RemoteMetadata {
 impl RemoteMetadata {
     /// Begins to follow a group; see [`RemoteMetadata::wait_ready`]. Clients of one group need different seeds, or they all come back at once after
     /// it was away. Must run within a tokio runtime.
-    ///
-    /// # Errors
-    /// [`FollowError::Address`].
     pub fn start(config: RemoteConfig, seed: u64) -> Result<Self, FollowError> {
         let call_timeout = config.call_timeout();
         let members = Arc::new(Members::new(config, seed)?);

@@ -18,9 +18,6 @@ const LAG_ENTRIES_MAX: u64 = 1_000;
 
 impl MetadataNode {
     /// Adds a member that learns and has no vote. It must answer, so that the group knows its directory. Repeated, it changes nothing.
-    ///
-    /// # Errors
-    /// [`MembershipError`].
     pub async fn add_learner(&self, id: u64, address: &str) -> Result<(), MembershipError> {
         self.inner.check_leads()?;
         if let Some(known) = self.inner.member(id) {
@@ -50,9 +47,6 @@ impl MetadataNode {
     }
 
     /// Tells the group that a member is at another address now. It must answer there, on the same directory.
-    ///
-    /// # Errors
-    /// [`MembershipError`].
     pub async fn move_member(&self, id: u64, address: &str) -> Result<(), MembershipError> {
         let inner = &self.inner;
         inner.check_leads()?;
@@ -72,9 +66,6 @@ impl MetadataNode {
     }
 
     /// Makes exactly these members the voters. Those that have no vote yet must have caught up. Others keep learning until they are removed.
-    ///
-    /// # Errors
-    /// [`MembershipError`].
     pub async fn change_voters(&self, voters: &BTreeSet<u64>) -> Result<(), MembershipError> {
         let inner = &self.inner;
         inner.check_leads()?;
@@ -101,9 +92,6 @@ impl MetadataNode {
     }
 
     /// Removes a member that has no vote, for good.
-    ///
-    /// # Errors
-    /// [`MembershipError`].
     pub async fn remove_member(&self, id: u64) -> Result<(), MembershipError> {
         let inner = &self.inner;
         inner.check_leads()?;

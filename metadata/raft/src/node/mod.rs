@@ -148,17 +148,11 @@ impl MetadataNode {
     }
 
     /// Answers another member: the serving side of a [`Transport`]. `directory` is [`Peer::directory`](crate::Peer) as the other one meant it.
-    ///
-    /// # Errors
-    /// [`PeerError`].
     pub async fn handle(&self, directory: u64, request: PeerRequest) -> Result<PeerResponse, PeerError> {
         self.inner.handle(directory, request).await
     }
 
     /// Refuses what is meant for another directory, as [`MetadataNode::handle`] does, before the whole of a long request is there.
-    ///
-    /// # Errors
-    /// [`PeerError::OtherDirectory`].
     pub fn check_directory(&self, directory: u64) -> Result<(), PeerError> {
         self.inner.check_directory(directory)
     }

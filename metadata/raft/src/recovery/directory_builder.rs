@@ -47,9 +47,6 @@ pub fn earlier_attempt(disk: &dyn Disk, dir: &Path) -> Result<Option<u64>, Direc
 impl DirectoryBuilder {
     /// Begins to make a directory, or goes on with one that an earlier attempt left: under that one's number, or this one where there is none. Blocks
     /// on the disk.
-    ///
-    /// # Errors
-    /// [`DirectoryError`]
     pub fn begin(disk: Arc<dyn Disk>, dir: &Path, number: u64) -> Result<Self, DirectoryError> {
         let number = earlier_attempt(disk.as_ref(), dir)?.unwrap_or(number);
         note(disk.as_ref(), dir, number).map_err(failed("begin the directory", dir))?;
@@ -64,9 +61,6 @@ impl DirectoryBuilder {
     }
 
     /// Finishes the directory: a member starts on it from now on. Blocks on the disk.
-    ///
-    /// # Errors
-    /// [`DirectoryError::Io`]
     pub fn finish(self) -> Result<(), DirectoryError> {
         let finished = self.disk.remove_file(&self.dir.join(UNFINISHED_FILE)).and_then(|()| self.disk.sync_dir(&self.dir));
         finished.map_err(failed("finish the directory", &self.dir))

@@ -60,9 +60,6 @@ pub enum ServeError {
 }
 
 /// Serves a member until `stop` says true.
-///
-/// # Errors
-/// [`ServeError`]
 pub fn serve(config: ServeConfig, node: MetadataNode, stop: watch::Receiver<bool>) -> BoxFuture<'static, Result<(), ServeError>> {
     // Boxed, so that it is compiled here once: an `async fn` is compiled anew in every crate that awaits it, and this one with all of its services.
     Box::pin(serve_here(config, node, stop))

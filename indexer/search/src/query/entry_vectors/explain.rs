@@ -12,9 +12,6 @@ use siltstone_vector::IndexKind;
 use std::fmt::Write;
 
 /// The plan, a line a step.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn explain_entry_vectors(
     views: &[NamespaceView],
     filter: &RowFilter,

@@ -94,9 +94,6 @@ pub struct EntryVectorRows {
 }
 
 /// The `limit` nearest matching rows.
-///
-/// # Errors
-/// [`QueryError`]
 pub fn search_entry_vectors(
     views: &[NamespaceView],
     filter: &RowFilter,
@@ -124,9 +121,6 @@ pub fn search_entry_vectors(
 }
 
 /// Counts the matching rows whose vector is nearer than asked, or that have one: as many as [`search_entry_vectors`] without a limit gives (CT-1).
-///
-/// # Errors
-/// [`QueryError`]
 pub fn count_entry_vectors(views: &[NamespaceView], filter: &RowFilter, ask: &EntryVectorAsk) -> Result<Counts, QueryError> {
     let asked = ask.resolve(views)?;
     let mut counts = Counts::default();

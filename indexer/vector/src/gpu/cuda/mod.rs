@@ -52,9 +52,6 @@ struct Table {
 
 impl CudaBackend {
     /// Loads the driver's library by its name or path, and the kernel onto the first device.
-    ///
-    /// # Errors
-    /// [`GpuError`]
     pub fn open(driver: &str) -> Result<Self, GpuError> {
         let device = Device::open(driver, &CString::new(PTX).expect("PTX is text"), c"scan")?;
         Ok(Self {
