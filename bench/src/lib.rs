@@ -1,6 +1,6 @@
-//! What benches have in common: the real logs, parsed.
+//! Shared benchmark support: loads and parses the real log corpus.
 //!
-//! What is deliberately not here: any measuring; each bench shows what it measures and how.
+//! Measurement code is not shared, so that each benchmark shows what it measures and how.
 
 use anyhow::Context;
 use flate2::read::GzDecoder;
@@ -14,7 +14,7 @@ use std::path::PathBuf;
 pub struct Line {
     /// Nanoseconds since the Unix epoch; 9 % of the lines have none.
     pub timestamp_ns: Option<i64>,
-    /// A logger's word.
+    /// The severity as the logger wrote it.
     pub severity: String,
     /// The namespace.
     pub namespace: String,
@@ -28,7 +28,12 @@ pub struct Line {
     pub body: String,
 }
 
-/// The folder of the test material.
+/// Returns the test data directory, or an error if it is missing.
+pub fn shared_data() -> anyhow::Result<PathBuf> {
+    siltstone_testdata::find_shared_data().context("log corpus not found: put it in `shared` next to the repository, or set SILTSTONE_SHARED")
+}
+
+/// Returns all lines of the corpus, in file order.
 ///
 /// # Errors
 /// When there is none.
@@ -42,7 +47,7 @@ pub fn shared_data() -> anyhow::Result<PathBuf> {
 /// When the test material is not there or not whole.
 pub fn real_lines() -> anyhow::Result<Vec<Line>> {
     let path = shared_data()?.join("logs.jsonl.gz");
-    let file = File::open(&path).with_context(|| format!("open {}", path.display()))?;
+    let file = File::open(&path).with_context(|| format!("failed to open {}", path.display()))?;
     let mut lines = Vec::new();
     for line in BufReader::new(GzDecoder::new(file)).lines() {
         let entry: Value = serde_json::from_str(&line?)?;

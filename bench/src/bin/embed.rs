@@ -1,7 +1,8 @@
-//! Embedding the real logs by patterns: how many times fewer embeddings than lines, and lines a second end to end (split, pattern text, embedding),
-//! for the built-in model and, where `SILTSTONE_TEST_MODEL` names a folder, a transformer. One embedding for each pattern of each namespace.
+//! Benchmarks embedding the real logs by pattern: the ratio of lines to embeddings, and end-to-end lines per second (split, pattern text,
+//! embedding). Runs the built-in model and, if `SILTSTONE_TEST_MODEL` names a directory, a transformer. Each pattern is embedded once per
+//! namespace.
 //!
-//! A number as the first argument bounds how many patterns the transformer embeds, spread evenly over all; the rest is reckoned at the same rate.
+//! An optional first argument limits how many patterns the transformer embeds. They are sampled evenly, and the total time is extrapolated.
 
 use anyhow::Context;
 use siltstone_bench::real_lines;
@@ -10,11 +11,11 @@ use siltstone_embedder::{Embedder, StaticModel, Transformer, pattern_text};
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
-/// Texts that are given to a model at once.
+/// Texts per call to the model.
 const AT_ONCE: usize = 1_024;
 
 fn main() -> anyhow::Result<()> {
-    let most = std::env::args().nth(1).map(|most| most.parse::<usize>()).transpose().context("the argument is a number of patterns")?;
+    let most = std::env::args().nth(1).map(|most| most.parse::<usize>()).transpose().context("the argument must be a number of patterns")?;
     let lines = real_lines()?;
 
     let started = Instant::now();
@@ -32,7 +33,7 @@ fn main() -> anyhow::Result<()> {
     let splitting = started.elapsed();
     let distinct: HashSet<&str> = texts.iter().map(String::as_str).collect();
     println!(
-        "{} lines, {} patterns of a namespace ({} distinct texts): {:.1} times fewer embeddings than lines; split in {:.2} s",
+        "{} lines, {} per-namespace patterns ({} distinct texts): {:.1} times fewer embeddings than lines; split in {:.2} s",
         lines.len(),
         texts.len(),
         distinct.len(),
@@ -50,10 +51,10 @@ fn main() -> anyhow::Result<()> {
     for bodies in bodies.chunks(AT_ONCE) {
         built_in.embed(bodies)?;
     }
-    println!("    whole lines instead of patterns: {:.0} lines a second", lines.len() as f64 / started.elapsed().as_secs_f64());
+    println!("    whole lines instead of patterns: {:.0} lines/s", lines.len() as f64 / started.elapsed().as_secs_f64());
 
     match std::env::var_os("SILTSTONE_TEST_MODEL") {
-        None => println!("the transformer was not measured: name its folder in SILTSTONE_TEST_MODEL"),
+        None => println!("transformer skipped: set SILTSTONE_TEST_MODEL to its directory"),
         Some(folder) => measure(&Transformer::open("transformer", folder.as_ref())?, &texts, most, lines.len(), splitting)?,
     }
     Ok(())
@@ -72,7 +73,7 @@ where
     let rate = chosen.len() as f64 / started.elapsed().as_secs_f64();
     let seconds = splitting.as_secs_f64() + texts.len() as f64 / rate;
     println!(
-        "{}: {rate:.0} patterns a second ({} embedded); end to end {seconds:.1} s, {:.0} lines a second",
+        "{}: {rate:.0} patterns/s ({} embedded); end to end {seconds:.1} s, {:.0} lines/s",
         model.id(),
         chosen.len(),
         lines as f64 / seconds

@@ -1,11 +1,11 @@
-//! Fields of JSON lines beside DuckDB, in one run: how many lines have a field in a range, or with a value.
+//! Compares queries on JSON fields with DuckDB in one run: counts of lines whose field is in a range or has a value.
 //!
-//! `cargo run --release -p siltstone-bench --bin fields [-- LINES]`; 1,000,000 generated lines unless said otherwise.
+//! `cargo run --release -p siltstone-bench --bin fields [-- LINES]`. Default: 1,000,000 generated lines.
 //!
-//! Nobody tells Siltstone of any field: each line is the body of an entry. DuckDB is told the type of each, and is asked twice: on the file of lines,
-//! and on a table that it made of them before. All must count the same. `bench/peers/bench-duckdb.sh` installs it.
+//! Siltstone gets no schema: each line is the body of an entry. DuckDB is given the type of each field and is queried twice: on the NDJSON file,
+//! and on a table loaded from it beforehand. All counts must agree. `bench/peers/bench-duckdb.sh` installs DuckDB.
 //!
-//! Beside that, how long the most frequent patterns of all lines take, and those of an hour.
+//! Also measures the time to list the most frequent patterns, over all lines and over one hour.
 
 use anyhow::{Context, ensure};
 use serde_json::Value;
@@ -27,22 +27,22 @@ use tokio::task::JoinSet;
 
 const NAMESPACE: &str = "bench";
 
-/// The time after the last line.
+/// The end of the generated time range (exclusive).
 const END_MS: i64 = 1_767_323_045_000;
 
-/// Entries of one client request, as `siltstone import` sends them.
+/// Entries per request, as in `siltstone import`.
 const REQUEST_ENTRIES: u64 = 2_000;
 
-/// Requests on their way at once.
+/// Maximum number of requests in flight.
 const REQUESTS_AT_ONCE: usize = 48;
 
-/// Patterns that are shown, as `siltstone patterns` does.
+/// Number of patterns to return, as in `siltstone patterns`.
 const PATTERNS_SHOWN: usize = 20;
 
-/// Runs of each query; the first one reads what the others find in memory.
+/// Runs per query. The first run is cold; the others are served from memory.
 const ROUNDS: usize = 6;
 
-/// A question to both: a query; the field, its type and the condition.
+/// Each case is a Siltstone query and, for DuckDB, the field, its type and the condition.
 const QUESTIONS: [(&str, [&str; 3]); 4] = [
     ("latency_ms>1000", ["latency_ms", "BIGINT", "latency_ms > 1000"]),
     ("timestamp_ms>=1767280000000", ["timestamp_ms", "BIGINT", "timestamp_ms >= 1767280000000"]),
@@ -57,7 +57,7 @@ struct Measured {
 }
 
 fn main() -> anyhow::Result<()> {
-    let lines = std::env::args().nth(1).map_or(Ok(1_000_000), |lines| lines.parse::<u64>()).context("LINES is a number")?;
+    let lines = std::env::args().nth(1).map_or(Ok(1_000_000), |lines| lines.parse::<u64>()).context("LINES must be a number")?;
     let folder = tempfile::tempdir()?;
     let path = folder.path().join("lines.ndjson");
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
@@ -65,8 +65,8 @@ fn main() -> anyhow::Result<()> {
     println!("{lines} lines, {:.0} MB", path.metadata()?.len() as f64 / 1e6);
     println!("{:30} {:>9} | {:>9} {:>9} | {:>9} {:>7} | {:>9} {:>7}", "ms", "lines", "first", "again", "file", "ratio", "table", "ratio");
     for (((query, _), ours), theirs) in QUESTIONS.iter().zip(ours).zip(with_duckdb(&path)?) {
-        let seconds = |name: &str| theirs[name].as_f64().context("a peer's seconds");
-        ensure!(theirs["count"].as_u64() == Some(ours.count), "{query}: {} lines, and {} of the peer", ours.count, theirs["count"]);
+        let seconds = |name: &str| theirs[name].as_f64().context("DuckDB's result has no timing");
+        ensure!(theirs["count"].as_u64() == Some(ours.count), "{query}: counted {} lines, but DuckDB counted {}", ours.count, theirs["count"]);
         let (file_s, table_s) = (seconds("on_file_s")?, seconds("in_table_s")?);
         println!(
             "{query:30} {:>9} | {:>9.2} {:>9.2} | {:>9.2} {:>6.1}x | {:>9.2} {:>6.1}x",
@@ -82,7 +82,7 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes the lines to `path` and to a server's data under `data`, and asks all questions.
+/// Writes the lines to `path`, ingests them into a server with the data directory `data`, and runs all queries.
 async fn with_siltstone(lines: u64, data: &Path, path: &Path) -> anyhow::Result<Vec<Measured>> {
     std::fs::create_dir(data)?;
     let on_fatal = Arc::new(|cause| panic!("{cause}"));
@@ -136,13 +136,13 @@ async fn with_siltstone(lines: u64, data: &Path, path: &Path) -> anyhow::Result<
         let view = node.indexer().views().open(&[NAMESPACE.to_owned()], Some(settled)).await?;
         let ask = move || measure(|| Ok(patterns(&view.namespaces, &filter, None, PATTERNS_SHOWN)?.patterns_total));
         let Measured { count, first_s, best_s } = tokio::task::spawn_blocking(ask).await??;
-        println!("{count} patterns of {lines}: {:.1} ms at first, {:.1} ms again", first_s * 1e3, best_s * 1e3);
+        println!("{count} patterns of {lines}: {:.1} ms cold, {:.1} ms warm", first_s * 1e3, best_s * 1e3);
     }
     node.shutdown().await;
     Ok(measured)
 }
 
-/// Asks several times.
+/// Times several runs of a query.
 fn measure<F>(mut ask: F) -> anyhow::Result<Measured>
 where
     F: FnMut() -> anyhow::Result<u64>,
@@ -157,14 +157,14 @@ where
     Ok(Measured { count, first_s: seconds[0], best_s: seconds.into_iter().fold(f64::INFINITY, f64::min) })
 }
 
-/// What DuckDB says to each question.
+/// Returns DuckDB's result for each query.
 fn with_duckdb(path: &Path) -> anyhow::Result<Vec<Value>> {
-    let installed = Command::new("bench/peers/bench-duckdb.sh").stderr(Stdio::inherit()).output().context("run bench/peers/bench-duckdb.sh")?;
-    ensure!(installed.status.success(), "install the peer: bench/peers/bench-duckdb.sh failed");
+    let installed = Command::new("bench/peers/bench-duckdb.sh").stderr(Stdio::inherit()).output().context("failed to run bench/peers/bench-duckdb.sh")?;
+    ensure!(installed.status.success(), "failed to install DuckDB with bench/peers/bench-duckdb.sh");
     let python = String::from_utf8(installed.stdout)?;
     let questions = QUESTIONS.iter().flat_map(|(_, question)| question);
     let asked = Command::new(python.trim()).arg("bench/peers/fields.py").arg(path).args(questions).stderr(Stdio::inherit()).output()?;
-    ensure!(asked.status.success(), "the peer failed");
+    ensure!(asked.status.success(), "the DuckDB benchmark failed");
     let answers = String::from_utf8(asked.stdout)?;
-    answers.lines().map(|line| serde_json::from_str(line).context("the peer's answer")).collect()
+    answers.lines().map(|line| serde_json::from_str(line).context("failed to parse DuckDB's result")).collect()
 }

@@ -1,10 +1,10 @@
-//! Ingest beside tantivy, in one run on the same entries: MB of bodies a second until all is sealed, merged and durable, and bytes stored.
+//! Compares ingestion with tantivy on the same entries: body MB/s until everything is sealed, merged and durable, and the stored size.
 //!
 //! `cargo run --release -p siltstone-bench --features tantivy --bin ingest [-- --threads N --repeat N]`
 //!
-//! Both sides start from parsed entries in memory, keep the body, index the same fields (body with positions, namespace, deployment, pod, container,
-//! severity, timestamp) and end when nothing is left to do: tantivy has committed and its merges have ended; Siltstone has acknowledged every entry,
-//! sealed every chunk, merged what its policy merges, and synced it all.
+//! Both start from parsed entries in memory, store the body, index the same fields (body with positions, namespace, deployment, pod, container,
+//! severity, timestamp) and stop when no work is left: tantivy has committed and finished its merges; Siltstone has acknowledged every entry,
+//! sealed every chunk, run the merges that its policy selects, and synced everything.
 
 use siltstone_bench::{Line, real_lines};
 use siltstone_core::{CallerScope, Entry, NamespaceSet, Principal, Severity, SystemClock};
@@ -19,18 +19,18 @@ use std::time::Instant;
 use tantivy::schema::{FAST, INDEXED, STORED, STRING, Schema, TEXT};
 use tantivy::{Index, TantivyDocument};
 
-/// Entries of one client request, as `siltstone import` sends them.
+/// Entries per request, as in `siltstone import`.
 const REQUEST_ENTRIES: usize = 2_000;
 
-/// Requests on their way at once, as `siltstone import --in-flight 48` has them.
+/// Maximum number of requests in flight, as with `siltstone import --in-flight 48`.
 const REQUESTS_AT_ONCE: usize = 48;
 
-/// What tantivy's writer may hold in memory, all threads together.
+/// Memory budget of tantivy's writer, across all threads.
 const TANTIVY_HEAP_BYTES: usize = 512 << 20;
 
 struct Measured {
     seconds: f64,
-    /// When the last entry was acknowledged; what follows is sealing and merging.
+    /// Time until the last entry was acknowledged. The remainder is sealing and merging.
     acknowledged_s: f64,
     stored_bytes: u64,
 }
@@ -44,7 +44,7 @@ fn main() -> anyhow::Result<()> {
         match flag.as_str() {
             "--threads" => threads = value,
             "--repeat" => repeat = value,
-            other => anyhow::bail!("unknown flag {other}; there are --threads N and --repeat N"),
+            other => anyhow::bail!("unknown flag {other}; expected --threads N or --repeat N"),
         }
     }
     let lines = real_lines()?;
@@ -122,7 +122,7 @@ fn with_siltstone(lines: &[Line], threads: usize) -> anyhow::Result<Measured> {
         let node = Node::start(NodeConfig::dev(dir.path().to_owned()), parts).await?;
         let all = || NamespaceSet::All;
         let scope = Arc::new(CallerScope::from_authenticator(Principal("bench".to_owned()), all(), all(), all()));
-        // Namespaces are there, as tantivy's index and schema are: making one is a commit of its own, once in its life.
+        // Create the namespaces before timing starts, like tantivy's index and schema. Creating one is a separate, one-time commit.
         let names: BTreeSet<&str> = lines.iter().map(|line| line.namespace.as_str()).collect();
         for name in names {
             node.indexer().views().metadata().create_namespace(name).await?;

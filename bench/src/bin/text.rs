@@ -1,8 +1,8 @@
-//! Text search beside tantivy, on the real logs, one thread: COUNT and the best ten per kind of query, the time to build, the bytes of the index.
+//! Compares text search with tantivy on the real logs, single-threaded: count and top 10 per query kind, build time, and index size.
 //!
-//! Both engines index the bodies alone, with positions and frequencies, in one segment, in memory. A figure is the mean over a kind's queries of
-//! the best of several runs, in microseconds; both must count the same, or the run fails. Run with `--release`; `SILTSTONE_SHARED` names the
-//! folder of the test material.
+//! Both engines index only the bodies, with positions and frequencies, in one in-memory segment. Each result is the best of several runs,
+//! averaged over the queries of a kind, in microseconds. The run fails if the counts differ. Run with `--release`. `SILTSTONE_SHARED` names the
+//! test data directory.
 
 use anyhow::{Context, bail, ensure};
 use bytes::Bytes;
@@ -22,10 +22,10 @@ use tantivy::schema::{Field, IndexRecordOption, Schema, TextFieldIndexing, TextO
 use tantivy::tokenizer::{LowerCaser, SimpleTokenizer, TextAnalyzer};
 use tantivy::{Index, IndexWriter, Searcher, TantivyDocument, Term};
 
-/// Runs of each query, of which the best counts.
+/// Runs per query. The fastest is reported.
 const ROUNDS: usize = 9;
 const LIMIT: usize = 10;
-/// Prefixes are cut from the term queries: so many of them, so long.
+/// Number and length of the prefix queries, which are derived from the term queries.
 const PREFIXES: usize = 60;
 const PREFIX_CHARS: usize = 3;
 
@@ -74,7 +74,7 @@ fn main() -> anyhow::Result<()> {
         let peer_query = peer.query(asked)?;
         let count = source.count(&asked.expr)?;
         let peer_count = peer.searcher.search(&peer_query, &Count)? as u64;
-        ensure!(count == peer_count, "{}: {count} rows, and {peer_count} of the peer", asked.expr);
+        ensure!(count == peer_count, "{}: counted {count} rows, but tantivy counted {peer_count}", asked.expr);
         let terms = ScoringTerms::of(&asked.expr);
         let figures = by_kind.entry(&asked.kind).or_default();
         *counts.entry(&asked.kind).or_default() += 1;
@@ -119,12 +119,12 @@ where
 }
 
 fn read_lines(path: &std::path::Path) -> anyhow::Result<Vec<Line>> {
-    let file = File::open(path).with_context(|| format!("open {}", path.display()))?;
+    let file = File::open(path).with_context(|| format!("failed to open {}", path.display()))?;
     let mut lines = Vec::new();
     for (number, line) in BufReader::new(GzDecoder::new(file)).lines().enumerate() {
         let line: serde_json::Value = serde_json::from_str(&line?)?;
         let time_ms = line["timestamp_ms"].as_i64().unwrap_or(1_700_000_000_000 + number as i64);
-        // The peer knows no escapes: it would find another word behind each.
+        // tantivy's tokenizer does not handle escapes, so it would produce a different token after each.
         let body = line["body"].as_str().unwrap_or_default().replace('\\', "/");
         lines.push(Line { body: body.into(), timestamp_ns: time_ms * 1_000_000 });
     }
@@ -134,10 +134,10 @@ fn read_lines(path: &std::path::Path) -> anyhow::Result<Vec<Line>> {
 fn read_queries(path: &std::path::Path) -> anyhow::Result<Vec<Asked>> {
     let mut queries = Vec::new();
     let mut prefixes = BTreeSet::new();
-    for line in BufReader::new(File::open(path).with_context(|| format!("open {}", path.display()))?).lines() {
+    for line in BufReader::new(File::open(path).with_context(|| format!("failed to open {}", path.display()))?).lines() {
         let line: serde_json::Value = serde_json::from_str(&line?)?;
-        let kind = line["kind"].as_str().context("a kind")?;
-        let terms: Vec<String> = line["terms"].as_array().context("terms")?.iter().filter_map(|term| Some(term.as_str()?.to_owned())).collect();
+        let kind = line["kind"].as_str().context("query has no kind")?;
+        let terms: Vec<String> = line["terms"].as_array().context("no terms")?.iter().filter_map(|term| Some(term.as_str()?.to_owned())).collect();
         let term = |term: &String| Expr::Text(Text::Term(term.clone()));
         let (name, expr) = match kind {
             "term" => (kind.to_owned(), term(&terms[0])),
@@ -148,7 +148,7 @@ fn read_queries(path: &std::path::Path) -> anyhow::Result<Vec<Asked>> {
                 (kind.to_owned(), Expr::And(std::iter::once(term(&terms[0])).chain(excluded).collect()))
             }
             "phrase" => (format!("phrase{}", terms.len()), Expr::Text(Text::Phrase(terms.clone()))),
-            other => bail!("a kind of query that is not known: {other}"),
+            other => bail!("unknown query kind: {other}"),
         };
         if kind == "term" && terms[0].chars().count() > PREFIX_CHARS {
             prefixes.insert(terms[0].chars().take(PREFIX_CHARS).collect::<String>());
@@ -185,7 +185,7 @@ fn chunks_of(lines: &[Line]) -> anyhow::Result<BTreeMap<ChunkId, ChunkRows>> {
     Ok(chunks)
 }
 
-/// Columns in memory, as a cache of packs would have them.
+/// Columns held in memory, standing in for the pack cache.
 struct Memory {
     chunks: BTreeMap<ChunkId, ChunkRows>,
     times: BTreeMap<ChunkId, Arc<[i64]>>,
@@ -231,10 +231,10 @@ impl Peer {
         Ok(Self { index, searcher, body })
     }
 
-    /// The bytes of its one segment.
+    /// Returns the size of the single segment.
     fn bytes(&self) -> anyhow::Result<u64> {
         let usage = self.searcher.space_usage()?;
-        ensure!(self.index.searchable_segment_ids()?.len() == 1, "the peer has one segment");
+        ensure!(self.index.searchable_segment_ids()?.len() == 1, "the tantivy index must have exactly one segment");
         Ok(usage.total().get_bytes())
     }
 
@@ -253,10 +253,10 @@ impl Peer {
                 Box::new(BooleanQuery::new(clauses))
             }
             Expr::And(_) => Box::new(BooleanQuery::new(with(Occur::Must))),
-            other => bail!("a query that the peer does not have: {other}"),
+            other => bail!("query has no tantivy equivalent: {other}"),
         })
     }
 }
 
-/// The analyzers agree on the text that both index, as equal counts show; this keeps the version in sight.
+/// Equal counts show that both analyzers agree on the corpus. Check that again when the analyzer version changes.
 const _: () = assert!(analyze::ANALYZER_VERSION == 2, "compare the analyzers again");

@@ -1,4 +1,4 @@
-//! The command line: what `--help` teaches.
+//! Command-line arguments. The doc comments are the `--help` text.
 
 use crate::metadata::address::member_address;
 use crate::metadata::gpu_pool::GpuPoolCommand;
@@ -11,42 +11,43 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use tokio::runtime::Builder;
 
-/// A member of the metadata group, and what people do with the group.
+/// Run and administer the metadata group.
 #[derive(Subcommand, Debug)]
 pub enum MetadataCommand {
-    /// Runs a member of the group on a directory, until it is told to stop. A member that leads hands the lead over first.
+    /// Run a member of the group until it is stopped. A leader transfers leadership before it exits.
     Serve(ServeArgs),
-    /// Shows the group: who leads, who lags, whose disk stalls.
+    /// Show the group's leader, and each member's replication lag and disk stalls.
     Status(StatusArgs),
-    /// Adds members, gives and takes votes, moves and removes members.
+    /// Add, move and remove members, and choose the voters.
     #[command(subcommand)]
     Members(MembersCommand),
-    /// Hands the lead over to the member with the longest log.
+    /// Transfer leadership to the member with the longest log.
     TransferLead(GroupArgs),
-    /// Makes the leader take a snapshot now.
+    /// Make the leader take a snapshot now.
     Snapshot(GroupArgs),
-    /// Takes a backup: publishes what the group knows to the object store, and keeps all that it names from being deleted.
+    /// Take a backup: publish the group's state to the object store and protect the objects it references from deletion.
     Backup(BackupArgs),
-    /// Lists backups, or removes one.
+    /// List or remove backups.
     Backups(BackupsArgs),
-    /// Shows or sets the schedule and the budget of the GPU pool.
+    /// Show or set the schedule and budget of the GPU pool.
     #[command(subcommand)]
     GpuPool(GpuPoolCommand),
-    /// Prints what a member's files hold, record by record. Changes nothing.
+    /// Print the records in a member's data directory. Read-only.
     Dump(DumpArgs),
-    /// Begins a new life of a group that is lost, from a backup on the object store: makes the directory of its first member. Says what is lost, and
-    /// whether the old group may live still, and asks for --yes: exit code 4. If the old group comes back, it finds itself superseded.
+    /// Restore a lost group from a backup on the object store, by creating the data directory of its first member. Without --yes, reports what
+    /// would be lost and whether the old group may still be running, and exits with code 4. If the old group returns, it detects that it is
+    /// superseded.
     Restore(RestoreArgs),
-    /// Begins a new life of a group from the directory of one member, where the others are lost for good: makes the directory of the new group's
-    /// first member. Says what may be lost, and asks for --yes: exit code 4. The old directory is only read.
+    /// Recover a group from one surviving member when the others are permanently lost, by creating the data directory of the new group's first
+    /// member. Without --yes, reports what may be lost and exits with code 4. The old directory is not modified.
     Recover(RecoverArgs),
 }
 
 impl MetadataCommand {
-    /// The runtime that it wants.
+    /// Returns the runtime builder for this command.
     ///
-    /// A member with one thread gets a runtime without a scheduler among threads, not one with a single worker: that is a third more commits a
-    /// second, and tasks run in the order in which they were woken. Figures: `docs/decisions/0012-metadata-group.md`.
+    /// A single-threaded member uses the current-thread runtime instead of a multi-thread runtime with one worker. It commits a third more per
+    /// second, and tasks run in the order in which they were woken. See `docs/decisions/0012-metadata-group.md` for measurements.
     #[must_use]
     pub fn runtime(&self) -> Builder {
         match self {
@@ -61,42 +62,42 @@ impl MetadataCommand {
     }
 }
 
-/// What is done with members.
+/// Membership changes.
 #[derive(Subcommand, Debug)]
 pub enum MembersCommand {
-    /// Adds a member that learns and has no vote yet. It must be running: siltstone metadata serve --join, on an empty directory.
+    /// Add a member as a non-voting learner. Start it first with `siltstone metadata serve --join` on an empty directory.
     Add(AddArgs),
-    /// Makes exactly these members the voters. New ones must have caught up; the others keep learning.
+    /// Make exactly these members the voters. New voters must have caught up. All other members become or remain learners.
     Vote(VoteArgs),
-    /// Says where a member is reached from now on. It must be running there, on its own directory.
+    /// Change a member's address. It must already be running at the new address, with its own data directory.
     Move(MoveArgs),
-    /// Removes a member without a vote for good. Its number is never used again.
+    /// Permanently remove a non-voting member. Its ID is never reused.
     Remove(RemoveArgs),
 }
 
-/// Where the group is.
+/// How to connect to the group.
 #[derive(Args, Debug, Clone)]
 pub struct GroupArgs {
-    /// Members of the group: HOST:PORT, several with commas. Any that lives will do.
+    /// Comma-separated HOST:PORT addresses of group members. Any reachable member is sufficient.
     #[arg(long, env = "SILTSTONE_METADATA", default_value = "127.0.0.1:7401", value_name = "ADDRS", value_delimiter = ',')]
     pub group: Vec<String>,
     #[command(flatten)]
     pub tls: TlsArgs,
 }
 
-/// Mutual TLS: all three files, or none.
+/// Mutual TLS. Specify all three files or none.
 #[derive(Args, Debug, Clone, Default)]
 pub struct TlsArgs {
-    /// The authority that the other side's certificate must come from, in PEM.
+    /// CA certificate used to verify the peer, in PEM format.
     #[arg(long, env = "SILTSTONE_TLS_CA", value_name = "FILE", requires_all = ["tls_cert", "tls_key"])]
     pub tls_ca: Option<PathBuf>,
-    /// This side's certificate, in PEM.
+    /// Certificate to present to the peer, in PEM format.
     #[arg(long, env = "SILTSTONE_TLS_CERT", value_name = "FILE", requires_all = ["tls_ca", "tls_key"])]
     pub tls_cert: Option<PathBuf>,
-    /// This side's key, in PEM.
+    /// Private key of the certificate, in PEM format.
     #[arg(long, env = "SILTSTONE_TLS_KEY", value_name = "FILE", requires_all = ["tls_ca", "tls_cert"])]
     pub tls_key: Option<PathBuf>,
-    /// The name that members' certificates carry, where it is not the host that is dialled.
+    /// Server name to expect in members' certificates. Default: the host of the member's address.
     #[arg(long, env = "SILTSTONE_TLS_NAME", value_name = "NAME")]
     pub tls_name: Option<String>,
 }
@@ -107,43 +108,43 @@ impl TlsArgs {
         Some(TlsFiles { authority, certificate, key, server_name: self.tls_name.clone() })
     }
 
-    /// What a caller of members connects with; none where no files were named.
+    /// Returns the client TLS configuration, or `None` if no files were specified.
     pub fn client(&self) -> Result<Option<ClientTls>, TlsError> {
         self.files().map(|files| files.client()).transpose()
     }
 }
 
-/// What a member runs with.
+/// Options for running a member.
 #[derive(Args, Debug)]
 pub struct ServeArgs {
-    /// Where its log and snapshots are kept. A directory belongs to one member for ever.
+    /// Directory for the member's log and snapshots. A directory belongs to one member permanently.
     #[arg(long, env = "SILTSTONE_DATA", value_name = "DIR")]
     pub data: PathBuf,
-    /// Its number in the group, above 0. A member that is replaced by an empty one needs a new number.
+    /// Member ID, greater than 0. A replacement that starts with an empty directory needs a new ID.
     #[arg(long, env = "SILTSTONE_MEMBER", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub id: u64,
-    /// Where it listens.
+    /// Address to listen on.
     #[arg(long, env = "SILTSTONE_LISTEN", default_value = "127.0.0.1:7401", value_name = "ADDR")]
     pub listen: SocketAddr,
-    /// Where metrics (/metrics, for Prometheus) and health (/healthz) are served over HTTP. Left out: nowhere.
+    /// HTTP address for Prometheus metrics (/metrics) and health checks (/healthz). Default: disabled.
     #[arg(long, env = "SILTSTONE_LISTEN_METRICS", value_name = "ADDR")]
     pub listen_metrics: Option<SocketAddr>,
-    /// The members of a new group, this one included: 1=HOST:PORT,2=HOST:PORT,3=HOST:PORT. A group that lives keeps the members in its log, so a
-    /// directory that was used, restored or recovered needs neither this nor --join.
+    /// Initial members of a new group, including this one: 1=HOST:PORT,2=HOST:PORT,3=HOST:PORT. An existing group stores its membership in its
+    /// log, so a previously used, restored or recovered directory needs neither this nor --join.
     #[arg(long, env = "SILTSTONE_MEMBERS", value_name = "MEMBERS", value_delimiter = ',', conflicts_with = "join")]
     pub members: Vec<String>,
-    /// Waits for a group that lives to take this member in: siltstone metadata members add.
+    /// Wait to be added to an existing group with `siltstone metadata members add`.
     #[arg(long, env = "SILTSTONE_JOIN", value_parser = BoolishValueParser::new())]
     pub join: bool,
-    /// Listens on an address that others can reach without TLS. Whoever reaches it can change everything.
+    /// Allow listening on a non-loopback address without TLS. Anyone who can connect has full access.
     #[arg(long, env = "SILTSTONE_INSECURE", value_parser = BoolishValueParser::new())]
     pub insecure: bool,
-    /// The object store of the cluster, the same for all members: a directory, or s3://BUCKET/PREFIX?endpoint=URL&region=NAME. The leader claims it,
-    /// publishes what the group knows to it, and takes backups there. Left out: none of this.
+    /// Object store of the cluster, the same for all members: a directory or s3://BUCKET/PREFIX?endpoint=URL&region=NAME. The leader claims the
+    /// store, publishes the group's state to it, and writes backups there. Default: no publishing and no backups.
     #[arg(long, env = "SILTSTONE_STORE", value_name = "URL")]
     pub store: Option<String>,
-    /// Threads that answer and agree; syncs and snapshots have their own. One does some ten thousand commits a second, and more of them wake each
-    /// other for every commit.
+    /// Threads for requests and consensus. Syncs and snapshots use separate threads. One thread handles about ten thousand commits per second;
+    /// additional threads add wake-ups to every commit.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=64))]
     pub threads: u16,
     #[command(flatten)]
@@ -152,126 +153,127 @@ pub struct ServeArgs {
     pub times: TimesArgs,
 }
 
-/// How patient members are with each other, in milliseconds. The defaults suit one region.
+/// Timeouts and intervals. The defaults are suitable for a single region.
 #[derive(Args, Debug)]
 pub struct TimesArgs {
-    /// How often a leader tells that it lives.
+    /// Interval between leader heartbeats.
     #[arg(long, default_value_t = 100, value_name = "MS")]
     pub heartbeat_ms: u64,
-    /// The shortest silence of the leader after which a member stands for election.
+    /// Minimum election timeout: time without a heartbeat before a member starts an election.
     #[arg(long, default_value_t = 800, value_name = "MS")]
     pub election_ms_min: u64,
-    /// The longest such silence.
+    /// Maximum election timeout.
     #[arg(long, default_value_t = 1_200, value_name = "MS")]
     pub election_ms_max: u64,
-    /// A leader whose disk has not answered for so long gives up the lead.
+    /// Disk stall duration after which a leader steps down.
     #[arg(long, default_value_t = 400, value_name = "MS")]
     pub stall_ms_yield: u64,
-    /// A process whose disk has not answered for so long ends.
+    /// Disk stall duration after which the process exits.
     #[arg(long, default_value_t = 10_000, value_name = "MS")]
     pub stall_ms_fatal: u64,
-    /// A snapshot is taken after so many entries, or when the log takes 64 MiB.
+    /// Take a snapshot after this many log entries, or when the log reaches 64 MiB.
     #[arg(long, default_value_t = 50_000, value_name = "N")]
     pub snapshot_entries: u64,
-    /// What the group knows is published after so many entries,
+    /// Publish the group's state after this many log entries.
     #[arg(long, default_value_t = 50_000, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub publish_entries: u64,
-    /// or after so many seconds, if anything changed.
+    /// Publish the group's state after this many seconds, if it has changed.
     #[arg(long, default_value_t = 600, value_name = "S")]
     pub publish_every_s: u64,
-    /// For tests: a file with the milliseconds by which every sync is slowed down, or the word hang.
+    /// For tests: a file that contains a delay in milliseconds to add to every sync, or the word `hang`.
     #[arg(long, hide = true, value_name = "FILE")]
     pub sync_delay_file: Option<PathBuf>,
-    /// For tests: the newest version of commands that this member reads, as if its program were an older one.
+    /// For tests: the highest command version that this member supports, to simulate an older binary.
     #[arg(long, hide = true, value_name = "N")]
     pub command_version_max: Option<u16>,
-    /// For benches: one sync an operation, as if the log did not gather.
+    /// For benchmarks: sync after every operation, disabling group commit.
     #[arg(long, hide = true)]
     pub sync_each: bool,
 }
 
-/// Shows the group.
+/// Options for showing the group's status.
 #[derive(Args, Debug)]
 pub struct StatusArgs {
     #[command(flatten)]
     pub group: GroupArgs,
-    /// One JSON object a member, for scripts.
+    /// Print one JSON object per member.
     #[arg(long)]
     pub json: bool,
 }
 
-/// Adds a member.
+/// Options for adding a member.
 #[derive(Args, Debug)]
 pub struct AddArgs {
-    /// Its number: one that was never used in this group.
+    /// Member ID. Must never have been used in this group.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub id: u64,
-    /// Where the others reach it: HOST:PORT.
+    /// HOST:PORT at which the other members can reach it.
     #[arg(long, value_name = "ADDR", value_parser = member_address)]
     pub address: String,
     #[command(flatten)]
     pub group: GroupArgs,
 }
 
-/// Moves a member.
+/// Options for moving a member.
 #[derive(Args, Debug)]
 pub struct MoveArgs {
-    /// Its number.
+    /// Member ID.
     #[arg(long, value_name = "N")]
     pub id: u64,
-    /// Where the others reach it: HOST:PORT.
+    /// New HOST:PORT at which the other members can reach it.
     #[arg(long, value_name = "ADDR", value_parser = member_address)]
     pub address: String,
     #[command(flatten)]
     pub group: GroupArgs,
 }
 
-/// Sets the voters.
+/// Options for setting the voters.
 #[derive(Args, Debug)]
 pub struct VoteArgs {
-    /// The numbers of all members that have a vote from now on.
+    /// IDs of all members that should be voters.
     #[arg(value_name = "N", required = true)]
     pub voters: Vec<u64>,
     #[command(flatten)]
     pub group: GroupArgs,
 }
 
-/// Removes a member.
+/// Options for removing a member.
 #[derive(Args, Debug)]
 pub struct RemoveArgs {
-    /// Its number.
+    /// Member ID.
     #[arg(long, value_name = "N")]
     pub id: u64,
     #[command(flatten)]
     pub group: GroupArgs,
 }
 
-/// Prints what a member's files hold.
+/// Options for printing a member's data directory.
 #[derive(Args, Debug)]
 pub struct DumpArgs {
-    /// The member's directory.
+    /// The member's data directory.
     #[arg(long, value_name = "DIR")]
     pub data: PathBuf,
 }
 
-/// Takes a backup.
+/// Options for taking a backup.
 #[derive(Args, Debug)]
 pub struct BackupArgs {
-    /// Its name: 1 to 128 of A-Z a-z 0-9 . _ - that no backup of this group has. Left out: the time, as in 20260131T235900Z.
+    /// Backup name, unique within the group: 1 to 128 characters from A-Z a-z 0-9 . _ -. Default: the current time, such as 20260131T235900Z.
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
     #[command(flatten)]
     pub group: GroupArgs,
 }
 
-/// Lists backups, or removes one.
+/// Options for listing or removing backups.
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct BackupsArgs {
-    /// One JSON object a backup, for scripts.
+    /// Print one JSON object per backup.
     #[arg(long)]
     pub json: bool,
-    /// Asks this object store instead of the group, which may be lost: a directory, or s3://BUCKET/PREFIX?endpoint=URL&region=NAME.
+    /// Read from this object store instead of the group, for example if the group is lost: a directory or
+    /// s3://BUCKET/PREFIX?endpoint=URL&region=NAME.
     #[arg(long, value_name = "URL")]
     pub store: Option<String>,
     #[command(flatten)]
@@ -280,87 +282,87 @@ pub struct BackupsArgs {
     pub command: Option<BackupsCommand>,
 }
 
-/// What is done with backups.
+/// Backup operations.
 #[derive(Subcommand, Debug)]
 pub enum BackupsCommand {
-    /// Removes a backup: what it alone kept is deleted from now on.
+    /// Remove a backup. Objects that only this backup retained will be deleted.
     Remove(RemoveBackupArgs),
 }
 
-/// Removes a backup.
+/// Options for removing a backup.
 #[derive(Args, Debug)]
 pub struct RemoveBackupArgs {
-    /// Its name.
+    /// Backup name.
     #[arg(value_name = "NAME")]
     pub name: String,
     #[command(flatten)]
     pub group: GroupArgs,
 }
 
-/// The first member of a group that begins a new life.
+/// The first member of a restored or recovered group.
 #[derive(Args, Debug)]
 pub struct FirstMemberArgs {
-    /// The member's number, above 0.
+    /// Member ID, greater than 0.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub id: u64,
-    /// Where others will reach it: HOST:PORT.
+    /// HOST:PORT at which the other members will reach it.
     #[arg(long, value_name = "ADDR", value_parser = member_address)]
     pub address: String,
 }
 
-/// What an operator knows and accepts.
+/// Confirmation of a restore or recovery.
 #[derive(Args, Debug)]
 pub struct AgreementArgs {
-    /// Does it. Without, it is only told what would be done and what may be lost.
+    /// Proceed. Without this flag, only report what would be done and what may be lost.
     #[arg(long)]
     pub yes: bool,
-    /// Does it only where this incarnation owns the object store, as was told: nobody who restored or recovered meanwhile is superseded.
+    /// Proceed only if this incarnation still owns the object store. Protects a group that was restored or recovered in the meantime.
     #[arg(long, value_name = "INCARNATION", value_parser = incarnation)]
     pub owner: Option<Incarnation>,
 }
 
 fn incarnation(text: &str) -> Result<Incarnation, String> {
-    u64::from_str_radix(text, 16).map(Incarnation).map_err(|_| "it has up to 16 digits, 0 to 9 and a to f".to_owned())
+    u64::from_str_radix(text, 16).map(Incarnation).map_err(|_| "expected up to 16 hexadecimal digits".to_owned())
 }
 
-/// Begins a new life from a backup.
+/// Options for restoring a group from a backup.
 #[derive(Args, Debug)]
 #[group(id = "from", required = true, multiple = false, args = ["backup", "newest"])]
 pub struct RestoreArgs {
-    /// The object store that holds the backup: a directory, or s3://BUCKET/PREFIX?endpoint=URL&region=NAME.
+    /// Object store that contains the backup: a directory or s3://BUCKET/PREFIX?endpoint=URL&region=NAME.
     #[arg(long, value_name = "URL")]
     pub store: String,
-    /// The backup's name.
+    /// Name of the backup to restore.
     #[arg(long, value_name = "NAME")]
     pub backup: Option<String>,
-    /// The newest state that the group has published there.
+    /// Restore the latest state that the group published to the store.
     #[arg(long)]
     pub newest: bool,
     #[command(flatten)]
     pub member: FirstMemberArgs,
-    /// The directory to make: empty, not there, or left by an attempt that failed, which then goes on.
+    /// Data directory to create. Must be empty, nonexistent, or left by a failed attempt, which is then resumed.
     #[arg(long, value_name = "DIR")]
     pub data: PathBuf,
     #[command(flatten)]
     pub agreement: AgreementArgs,
 }
 
-/// Begins a new life from one member.
+/// Options for recovering a group from one member.
 #[derive(Args, Debug)]
 #[group(id = "claimed", required = true, multiple = false, args = ["store", "no_store"])]
 pub struct RecoverArgs {
-    /// The directory of the member that is left. No member may be running on it.
+    /// Data directory of the surviving member. No process may be using it.
     #[arg(long, value_name = "DIR")]
     pub data: PathBuf,
     #[command(flatten)]
     pub member: FirstMemberArgs,
-    /// The directory to make: empty, not there, or left by an attempt that failed, which then goes on.
+    /// Data directory to create. Must be empty, nonexistent, or left by a failed attempt, which is then resumed.
     #[arg(long, value_name = "DIR")]
     pub into: PathBuf,
-    /// The object store that the group owns: a directory, or s3://BUCKET/PREFIX?endpoint=URL&region=NAME.
+    /// Object store that the group owns: a directory or s3://BUCKET/PREFIX?endpoint=URL&region=NAME.
     #[arg(long, value_name = "URL")]
     pub store: Option<String>,
-    /// The group has no object store. Nothing then keeps two recoveries apart, nor the old members, if they come back.
+    /// The group has no object store. Nothing then guards against a second recovery, or against the old members returning.
     #[arg(long)]
     pub no_store: bool,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! `backup`, `backups`.
+//! The `backup` and `backups` commands.
 
 use crate::metadata::args::{BackupArgs, BackupsArgs, RemoveBackupArgs};
 use crate::metadata::client::{administer, leader};
@@ -13,7 +13,7 @@ use std::io::Write;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// How long a backup is waited for: a manifest of a gigabyte is put in less, unless the store is in trouble.
+/// Timeout for a backup. A healthy object store accepts a one-gigabyte manifest in less time.
 const WAIT: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(200);
 
@@ -27,7 +27,7 @@ pub(crate) async fn take(args: &BackupArgs, out: &mut (dyn Write + Send)) -> Res
         if let Some((backup, token)) = backups.iter().find(|backup| backup.name == name).and_then(|backup| Some((backup, backup.token?))) {
             return Ok(writeln!(
                 out,
-                "backup {name} stands at log position {}: it keeps {} objects of {}, and the snapshot takes {}",
+                "created backup {name} at log position {}: retains {} objects totaling {}, snapshot size {}",
                 token.index,
                 backup.objects,
                 size(backup.object_bytes),
@@ -48,7 +48,7 @@ pub(crate) async fn take(args: &BackupArgs, out: &mut (dyn Write + Send)) -> Res
 
 pub(crate) async fn remove(args: &RemoveBackupArgs, out: &mut (dyn Write + Send)) -> Result<(), CommandError> {
     administer(&args.group, |group| async move { group.remove_backup(&args.name).await }).await?;
-    Ok(writeln!(out, "backup {} is removed: what it alone kept will be deleted", args.name)?)
+    Ok(writeln!(out, "removed backup {}: objects that only it retained will be deleted", args.name)?)
 }
 
 pub(crate) async fn list(args: &BackupsArgs, out: &mut (dyn Write + Send)) -> Result<(), CommandError> {
@@ -62,7 +62,7 @@ pub(crate) async fn list(args: &BackupsArgs, out: &mut (dyn Write + Send)) -> Re
 async fn in_store(text: &str) -> Result<Vec<pb::Backup>, CommandError> {
     let store = open_store(text).await?;
     let backups = list_backups(store.as_ref()).await?;
-    // No group has this incarnation: whoever owns the store supersedes it.
+    // No group has incarnation 0, so the check reports either an owner or an unclaimed store.
     if backups.is_empty()
         && let Err(OwnerError::Unclaimed { place, .. }) = check_owner(store.as_ref(), Incarnation(0)).await
     {
@@ -80,7 +80,7 @@ fn table(backups: &[pb::Backup], out: &mut (dyn Write + Send)) -> Result<(), Com
     )?;
     for backup in backups {
         let Some(token) = backup.token else {
-            writeln!(out, "{:<width$}  is being made", backup.name)?;
+            writeln!(out, "{:<width$}  in progress", backup.name)?;
             continue;
         };
         let when = time(backup.at_ms);
@@ -97,7 +97,7 @@ fn table(backups: &[pb::Backup], out: &mut (dyn Write + Send)) -> Result<(), Com
     Ok(())
 }
 
-/// Whether it is known what a backup takes: a store does not tell of its newest one. Every snapshot has bytes.
+/// Whether the backup's size is known. A store does not record it for its newest backup. A real snapshot is never empty.
 const fn is_measured(backup: &pb::Backup) -> bool {
     backup.snapshot_bytes > 0
 }
@@ -116,7 +116,7 @@ fn json(backups: &[pb::Backup], out: &mut (dyn Write + Send)) -> Result<(), Comm
     Ok(())
 }
 
-/// A time as a name: it has no colons, and sorts as time does.
+/// Formats a time as a backup name, which has no colons and sorts chronologically.
 fn name_of_time(now_ms: i64) -> String {
     Timestamp::from_millisecond(now_ms).map_or_else(|_| now_ms.to_string(), |time| time.strftime("%Y%m%dT%H%M%SZ").to_string())
 }
@@ -125,7 +125,7 @@ pub(crate) fn time(at_ms: i64) -> String {
     Timestamp::from_millisecond(at_ms).map_or_else(|_| at_ms.to_string(), |time| time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string())
 }
 
-/// Bytes in the greatest unit of which there is one at least.
+/// Formats a size in the largest unit that gives a value of at least 1.
 fn size(bytes: u64) -> String {
     let units = ["B", "kB", "MB", "GB", "TB"];
     let (mut value, mut unit) = (bytes as f64, 0);

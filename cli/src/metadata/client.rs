@@ -1,4 +1,4 @@
-//! Calls to the group, with the options of a command: what a member says of itself, and what the leader does.
+//! Calls to the group using a command's connection options: member status, and requests to the leader.
 
 use crate::metadata::args::GroupArgs;
 use crate::metadata::error::{Away, CommandError};
@@ -11,12 +11,12 @@ fn group(members: Vec<String>, tls: Option<&TlsFiles>) -> Result<Group, CommandE
     Ok(Group::new(members, tls.map(TlsFiles::client).transpose()?))
 }
 
-/// What a member says of itself, and the way to it.
+/// Returns a client for a member, and the member's status.
 pub(crate) async fn ask(address: &str, tls: Option<&TlsFiles>) -> Result<(Client, pb::StatusResponse), CommandError> {
     group(vec![address.to_owned()], tls)?.ask(address).await.map_err(|error| told(error, tls.is_some()))
 }
 
-/// Calls the group by one of its functions.
+/// Runs an operation on the group's admin client.
 pub(crate) async fn administer<T, F, Fut>(args: &GroupArgs, call: F) -> Result<T, CommandError>
 where
     F: FnOnce(Group) -> Fut,
@@ -26,7 +26,7 @@ where
     call(group(args.group.clone(), tls.as_ref())?).await.map_err(|error| told(error, tls.is_some()))
 }
 
-/// Calls the leader for what the group has no function for.
+/// Sends the leader a raw request, for operations that the admin client does not wrap.
 pub(crate) async fn leader<T, F, Fut>(args: &GroupArgs, call: F) -> Result<T, CommandError>
 where
     F: Fn(Client) -> Fut,
@@ -35,7 +35,7 @@ where
     administer(args, |group| async move { group.leader(call).await }).await
 }
 
-/// With the options that likely mend it.
+/// Converts an admin error, adding a hint about the flags that are likely to fix it.
 fn told(error: AdminError, speaks_tls: bool) -> CommandError {
     match error {
         AdminError::Unreachable(members) => {
@@ -50,9 +50,9 @@ fn told(error: AdminError, speaks_tls: bool) -> CommandError {
     }
 }
 
-/// No member was reached: why each was not.
+/// Builds the error for when no member was reachable, with the reason for each.
 pub(crate) fn none_answers(away: Vec<Away>) -> CommandError {
-    if away.is_empty() { CommandError::Usage("say where the group is with --group".to_owned()) } else { CommandError::Unreachable(away) }
+    if away.is_empty() { CommandError::Usage("specify the group's addresses with --group".to_owned()) } else { CommandError::Unreachable(away) }
 }
 
 #[cfg(test)]
@@ -61,7 +61,7 @@ mod tests {
     use tokio::io::AsyncWriteExt;
     use tokio::net::TcpListener;
 
-    /// What a server with TLS says to bytes that are no handshake: the fatal alert `unexpected_message` (RFC 8446, sections 5.1 and 6).
+    /// A TLS server's response to plaintext: the fatal alert `unexpected_message` (RFC 8446, sections 5.1 and 6).
     const ALERT: [u8; 7] = [21, 3, 3, 0, 2, 2, 10];
 
     #[tokio::test]
@@ -78,7 +78,7 @@ mod tests {
         });
         let error = ask(&address, None).await.unwrap_err();
         let text = error.to_string();
-        assert!(text.starts_with(&format!("reach the metadata group at {address}: ")) && text.contains("give --tls-ca"), "{text}");
+        assert!(text.starts_with(&format!("failed to reach the metadata group at {address}: ")) && text.contains("give --tls-ca"), "{text}");
         member.abort();
     }
 }

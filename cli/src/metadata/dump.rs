@@ -1,4 +1,4 @@
-//! `dump`: what a member's files hold. It may be running; then the last records may look broken.
+//! `dump`: prints the contents of a member's files. If the member is running, the last records may appear corrupt.
 
 use crate::metadata::args::DumpArgs;
 use crate::metadata::error::CommandError;
@@ -12,7 +12,7 @@ pub(crate) fn dump(args: &DumpArgs, out: &mut (dyn Write + Send)) -> Result<(), 
     let log = args.data.join("wal");
     let cannot = |what: &str, error: &dyn std::error::Error| {
         CommandError::Usage(format!(
-            "{what} {}: {}\n  help: --data names a member's directory",
+            "failed to {what} {}: {}\n  help: --data must be a member's data directory",
             args.data.display(),
             siltstone_core::with_causes(error)
         ))
@@ -31,7 +31,7 @@ pub(crate) fn dump(args: &DumpArgs, out: &mut (dyn Write + Send)) -> Result<(), 
                 header.first_sequence,
                 header.next_index
             )?,
-            Err(reason) => writeln!(out, "{}  {} bytes, no segment: {reason}", segment.file.display(), segment.file_bytes)?,
+            Err(reason) => writeln!(out, "{}  {} bytes, invalid segment: {reason}", segment.file.display(), segment.file_bytes)?,
         }
         for record in &segment.records {
             let state = match record.state {
@@ -55,7 +55,7 @@ pub(crate) fn dump(args: &DumpArgs, out: &mut (dyn Write + Send)) -> Result<(), 
     let snapshots = args.data.join("snapshots");
     for entry in disk.list_dir(&snapshots).map_err(|error| cannot("list the snapshots in", &error))? {
         let path = snapshots.join(&entry.name);
-        let what = describe_snapshot(&disk, &path).unwrap_or_else(|error| format!("not read: {error}"));
+        let what = describe_snapshot(&disk, &path).unwrap_or_else(|error| format!("unreadable: {error}"));
         writeln!(out, "{}  {} bytes: {what}", path.display(), entry.len)?;
     }
     Ok(())

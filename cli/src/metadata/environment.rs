@@ -1,20 +1,20 @@
-//! The command line with the environment behind it. Templates of pods cannot leave a variable out, so what says nothing sets nothing.
+//! Command-line parsing with environment variables. Pod templates cannot omit a variable, so an empty value is treated as unset.
 
 use clap::{Arg, ArgAction, Command, Parser};
 use std::env;
 use std::ffi::{OsStr, OsString};
 
-/// What switches a flag off, as clap's parser of switches reads it.
+/// The values that clap's boolean parser reads as false.
 const OFF: [&str; 6] = ["false", "f", "no", "n", "off", "0"];
 
-/// As [`Parser::parse_from`], but a variable that is set and empty counts as not set, and so does a switch that is off.
+/// Like [`Parser::parse_from`], but treats an environment variable as unset if it is empty, or if it sets a boolean flag to false.
 #[must_use]
 pub fn parse<P: Parser>(args: impl IntoIterator<Item = OsString>) -> P {
     let mut matches = without_unsaid(P::command()).get_matches_from(args);
     P::from_arg_matches_mut(&mut matches).unwrap_or_else(|error| error.format(&mut P::command()).exit())
 }
 
-/// Left in place, an empty variable would be an empty value, and a switch that is off would contradict what excludes it.
+/// Otherwise an empty variable would be parsed as an empty value, and a false flag would still trigger `conflicts_with`.
 fn without_unsaid(command: Command) -> Command {
     command.mut_args(|arg| if is_unsaid(&arg) { arg.env(None::<&'static str>) } else { arg }).mut_subcommands(without_unsaid)
 }

@@ -1,4 +1,4 @@
-//! How a command ends when it does not end well.
+//! Errors of the metadata commands, and their exit codes.
 
 use siltstone_core::{Incarnation, text_with_causes, with_causes};
 use siltstone_disk::LockError;
@@ -16,126 +16,126 @@ use tonic::Status;
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CommandError {
-    /// The command line was wrong.
+    /// The command line is invalid.
     #[error("{0}")]
     Usage(String),
     /// The directory is in use, or not writable.
     #[error("{}", locked(.0))]
     Lock(#[from] LockError),
-    /// The directory can't be made.
-    #[error("make data directory {}: {source}; choose another with --data", path.display())]
+    /// The data directory could not be created.
+    #[error("failed to create data directory {}: {source}; choose another with --data", path.display())]
     Data {
         /// The directory.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The address is not there, or in use.
-    #[error("listen on {addr}: {source}; choose another with {flag}, or stop what uses it")]
+    /// The address is unavailable or in use.
+    #[error("failed to listen on {addr}: {source}; choose another address with {flag}, or stop the process that uses it")]
     Bind {
         /// The address.
         addr: SocketAddr,
-        /// Where it comes from.
+        /// The flag that set the address.
         flag: &'static str,
-        /// Why not.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The member does not start.
+    /// The member failed to start.
     #[error("{}{}", with_causes(.0), .0.help().map_or_else(String::new, |help| format!("\n  help: {help}")))]
     Start(#[from] StartError),
-    /// The store is another's, or was taken meanwhile.
+    /// Another group owns the store, or claimed it in the meantime.
     #[error(transparent)]
     Owner(#[from] OwnerError),
-    /// The new life can't begin.
+    /// The new incarnation could not be started.
     #[error(transparent)]
     Life(#[from] LifeError),
-    /// The new member's directory is not made.
+    /// The new member's data directory could not be created.
     #[error("{}", with_causes(.0))]
     Directory(#[from] DirectoryError),
-    /// What would be done was told, and not agreed to.
-    #[error("nothing was done: give {add} to do it, and to accept what is lost")]
+    /// The plan was printed, but not confirmed.
+    #[error("no changes made: pass {add} to proceed and accept the data loss")]
     Unconfirmed {
-        /// What to add to the command line.
+        /// The flags to add to the command line.
         add: String,
     },
-    /// The store belongs to a life that the operator does not know of.
+    /// The store is owned by a different incarnation than the user expected.
     #[error(
-        "nothing was done: {told}\n  help: the group was restored or recovered meanwhile, and this would supersede it ({known:016x} was to own the store): \
-         use the group that lives. Where there is none, as after an attempt that failed and was removed, give --yes --owner {owner:016x}",
+        "no changes made: {told}\n  help: the group was restored or recovered in the meantime, and this would supersede it (expected owner \
+         {known:016x}); use the current group. If there is none, for example because a failed attempt was deleted, pass --yes --owner {owner:016x}",
         known = .known.0, owner = .owner.0
     )]
     OtherOwner {
-        /// The owner.
+        /// The actual owner.
         owner: Incarnation,
-        /// Who was to be it.
+        /// The expected owner.
         known: Incarnation,
-        /// What is known of the owner.
+        /// A description of the actual owner.
         told: String,
     },
-    /// TLS is not set up.
+    /// TLS could not be configured.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// Serving ended.
+    /// The server failed.
     #[error(transparent)]
     Serve(#[from] ServeError),
-    /// The object store is not one, or not the group's.
-    #[error("look for backups in {place}: {what}\n  help: give the --store that the group's members are started with")]
+    /// The object store does not exist, or no group has used it.
+    #[error("failed to find backups in {place}: {what}\n  help: pass the same --store that the group's members use")]
     NoStore {
         /// The store.
         place: String,
-        /// What is wrong.
+        /// The reason.
         what: &'static str,
     },
-    /// The object store's directory can't be looked at.
-    #[error("look for object store {}: {source}", path.display())]
+    /// The object store's directory could not be accessed.
+    #[error("failed to access object store {}: {source}", path.display())]
     StoreDirectory {
         /// The directory.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The object store is not named well.
+    /// The object store URL is invalid.
     #[error("{0}")]
     StoreName(#[from] ConfigError),
-    /// The object store can't be used.
-    #[error("open the object store: {0}")]
+    /// The object store could not be opened.
+    #[error("failed to open the object store: {0}")]
     Store(#[from] StoreError),
-    /// The backups in a store can't be learnt.
+    /// The backups in a store could not be read.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// A backup was asked for and not made in time.
+    /// A requested backup did not complete in time.
     #[error(
-        "take backup {name:?}: it was asked for, and is not made after {waited_s} s{}; it will be once the object store takes it\n  help: look at \
-         siltstone metadata backups, and at the leader's log",
+        "backup {name:?} was requested but has not completed after {waited_s} s{}; it will complete once the object store accepts it\n  help: check \
+         siltstone metadata backups and the leader's log",
         if reason.is_empty() { String::new() } else { format!(": {reason}") }
     )]
     BackupWaits {
-        /// Its name.
+        /// The backup's name.
         name: String,
-        /// How long it was waited for.
+        /// The time waited, in seconds.
         waited_s: u64,
-        /// What the leader says, if it says anything.
+        /// The failure reported by the leader, if any.
         reason: String,
     },
-    /// No member was reached.
-    #[error("reach the metadata group {}", away(.0))]
+    /// No member was reachable.
+    #[error("failed to reach the metadata group {}", away(.0))]
     Unreachable(Vec<Away>),
-    /// The group refused.
+    /// The group rejected the request.
     #[error("{}", text_with_causes(.0.message().to_owned(), std::error::Error::source(.0)))]
     Refused(#[from] Status),
-    /// The answer could not be written.
-    #[error("write the answer: {0}")]
+    /// The output could not be written.
+    #[error("failed to write output: {0}")]
     Output(#[from] io::Error),
 }
 
-/// A member that was not reached.
+/// A member that could not be reached.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Away {
-    /// Where it was looked for.
+    /// The address that was tried.
     pub address: String,
-    /// What is known of the cause.
+    /// The cause, as far as it is known.
     pub reason: String,
-    /// What that likely means, and which flag mends it.
+    /// The likely explanation, and the flag that fixes it.
     pub hint: Option<&'static str>,
 }
 
@@ -148,7 +148,7 @@ impl fmt::Display for Away {
     }
 }
 
-/// Where members were looked for, why they were not found, and what to do.
+/// Formats the addresses that were tried, why each failed, and a hint.
 fn away(members: &[Away]) -> String {
     let mut reasons = Vec::<(&str, Vec<&str>)>::new();
     for member in members {
@@ -158,18 +158,18 @@ fn away(members: &[Away]) -> String {
         }
     }
     let reasons: Vec<String> = reasons.iter().map(|(reason, addresses)| format!("at {}: {reason}", addresses.join(", "))).collect();
-    let hint = members.iter().find_map(|member| member.hint).unwrap_or("start its members, or say where they are with --group");
+    let hint = members.iter().find_map(|member| member.hint).unwrap_or("start its members, or specify their addresses with --group");
     format!("{}\n  help: {hint}", reasons.join("; "))
 }
 
-/// A directory that is in use wants another advice than one that can't be written.
+/// A directory that is in use needs a different hint than one that is not writable.
 fn locked(error: &LockError) -> String {
     match error {
-        LockError::InUse { .. } => format!("{error}; a directory belongs to one member: stop the other process, or choose another with --data"),
+        LockError::InUse { .. } => format!("{error}; members cannot share a directory: stop the other process, or choose another with --data"),
         LockError::Io { path, source } if source.kind() == io::ErrorKind::PermissionDenied => {
             let path = path.display();
             format!(
-                "write in data directory {path}: {source}\n  help: give it to the user that this process runs as (chown -R), or choose another with --data"
+                "failed to write to data directory {path}: {source}\n  help: chown -R it to the user that runs this process, or choose another with --data"
             )
         }
         LockError::Io { .. } => with_causes(error),
@@ -177,7 +177,7 @@ fn locked(error: &LockError) -> String {
 }
 
 impl CommandError {
-    /// 1 failed, 2 usage, 4 told what would be done and waits for --yes. 3 is that of a member whose storage failed.
+    /// Returns 1 for a failure, 2 for a usage error, and 4 if --yes is required. A member whose storage failed exits with 3.
     #[must_use]
     pub const fn exit_code(&self) -> u8 {
         match self {
@@ -208,7 +208,7 @@ mod tests {
         let away = |address: &str, reason: &str, hint| Away { address: address.to_owned(), reason: reason.to_owned(), hint };
         let members = vec![away("a:1", "refused", None), away("b:1", "timed out", None), away("c:1", "refused", None)];
         let text = CommandError::Unreachable(members.clone()).to_string();
-        assert!(text.starts_with("reach the metadata group at a:1, c:1: refused; at b:1: timed out\n  help: start its members"), "{text}");
+        assert!(text.starts_with("failed to reach the metadata group at a:1, c:1: refused; at b:1: timed out\n  help: start its members"), "{text}");
         let text = CommandError::Unreachable([members, vec![away("d:1", "frame", Some("give --tls-ca"))]].concat()).to_string();
         assert!(text.ends_with("help: give --tls-ca"), "{text}");
     }

@@ -1,4 +1,4 @@
-//! What restoring and recovering a group have in common: its new life, and its first member's directory.
+//! Code shared by restore and recover: starting a new incarnation and creating its first member's data directory.
 
 use crate::metadata::args::FirstMemberArgs;
 use crate::metadata::error::CommandError;
@@ -14,25 +14,25 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-/// A number that nobody else draws.
+/// Returns a random number that is unique in practice.
 pub(crate) fn random() -> u64 {
     RandomState::new().build_hasher().finish()
 }
 
-/// The store that a group used.
+/// Opens an existing object store.
 pub(crate) async fn open_store(text: &str) -> Result<Arc<dyn ObjectStore>, CommandError> {
     let config: ObjectStoreConfig = text.parse()?;
-    // Opening a directory makes it, and a mistyped one would look like a store that nobody ever used.
+    // Opening a directory store creates it, so a mistyped path would look like an unused store.
     if let ObjectStoreConfig::Directory { path } = &config
         && !path.try_exists().map_err(|source| CommandError::StoreDirectory { path: path.clone(), source })?
     {
-        return Err(CommandError::NoStore { place: path.display().to_string(), what: "there is no such directory" });
+        return Err(CommandError::NoStore { place: path.display().to_string(), what: "no such directory" });
     }
     Ok(config.open(&StoreOptions::new(random())).await?)
 }
 
-/// Makes the first member's directory of the life that is next, and claims that life. `claim` is given the attempt's number, and asked last, when
-/// little can fail any more: it supersedes whoever lived before. An attempt that fails all the same is repeated with the same directory.
+/// Creates the first member's directory for the next incarnation, and claims that incarnation. `claim` receives the attempt number. It is called
+/// last, when little can still fail, because it supersedes the previous incarnation. A failed attempt is retried with the same directory.
 pub(crate) async fn begin<F>(
     mut machine: Machine,
     member: &FirstMemberArgs,
@@ -54,24 +54,24 @@ where
     attempt.fill(&FirstMember { node_id: *id, address: address.clone(), directory: random().max(1), term }, &machine)?;
     claim(attempt.number()).await?;
     attempt.finish()?;
-    writeln!(out, "life {} of the group begins, as incarnation {:016x}", next.life, next.incarnation.0)?;
+    writeln!(out, "created incarnation number {} of the group, with ID {:016x}", next.life, next.incarnation.0)?;
     let shown = dir.display();
-    // A member listens on an address of its own host, whatever name others reach it by.
+    // A member must listen on a local address, whatever name it advertises.
     let port = address.rsplit_once(':').map_or("7401", |(_, port)| port);
     let listen = address.parse::<SocketAddr>().map_or_else(|_| format!("0.0.0.0:{port}"), |address| address.to_string());
-    writeln!(out, "{shown} is the directory of member {id} now, which alone is the group. What to do next:")?;
+    writeln!(out, "{shown} is now the data directory of member {id}, the group's only member. Next steps:")?;
     writeln!(out, "  siltstone metadata serve --id {id} --data {shown} --listen {listen}")?;
-    writeln!(out, "  siltstone metadata serve --id OTHER --data DIR --listen ADDR --join      # on an empty directory each, for two others")?;
+    writeln!(out, "  siltstone metadata serve --id OTHER --data DIR --listen ADDR --join      # for two more members, on empty directories")?;
     writeln!(out, "  siltstone metadata members add --id OTHER --address ADDR --group {address}")?;
     writeln!(out, "  siltstone metadata members vote {id} OTHER OTHER --group {address}")?;
-    writeln!(out, "The old members' directories are of no use any more: never start a member on them again.")?;
+    writeln!(out, "The old members' directories are obsolete: never start a member on them again.")?;
     Ok(out.flush()?)
 }
 
-/// What a state holds, in one line.
+/// Summarizes a manifest in one line.
 pub(crate) fn describe(manifest: &Manifest, now_ms: i64) -> String {
     format!(
-        "log position {} of incarnation {:016x} (life {}), whose newest change was made {}: {} namespaces, {} rows, {} batches, {} objects, {} settings",
+        "log position {} of incarnation {:016x} (number {}), last changed {}: {} namespaces, {} rows, {} batches, {} objects, {} settings",
         manifest.version,
         manifest.incarnation.0,
         manifest.lives.number(),
@@ -84,7 +84,7 @@ pub(crate) fn describe(manifest: &Manifest, now_ms: i64) -> String {
     )
 }
 
-/// How long ago something was, in the largest unit of which there are two.
+/// Formats an age in the largest unit that gives a value of at least 2.
 pub(crate) fn ago(ms: i64) -> String {
     let units = [(86_400_000, "days"), (3_600_000, "hours"), (60_000, "minutes"), (1_000, "seconds"), (1, "ms")];
     match units.iter().find(|(unit, _)| ms >= 2 * unit) {

@@ -1,4 +1,4 @@
-//! What restoring and recovering tell of the life that owns the store: whether it may live still, and what is lost when another takes its place.
+//! Reports on the incarnation that owns the store before a restore or recovery: whether it may still be running, and what replacing it loses.
 
 use crate::metadata::backups::time;
 use crate::metadata::error::CommandError;
@@ -9,16 +9,16 @@ use siltstone_metadata_publish::{Claim, Owner, OwnerError, PublishConfig, find_o
 use siltstone_store::ObjectStore;
 use std::io::Write;
 
-/// A group that takes anything in publishes every ten minutes, unless it was told otherwise. Half as long again is no sign of death yet.
+/// By default, a group that receives writes publishes every ten minutes. Silence for 1.5 times that long does not yet suggest that it is down.
 const FRESH_MS: i64 = 900_000;
 
-/// The life that owns a store, and the last that the store knows of it.
+/// The incarnation that owns a store, and its last known activity.
 pub(crate) struct Former {
     pub(crate) owner: Owner,
     place: String,
-    /// An earlier attempt at the same directory claimed it, so no member ever ran in this life.
+    /// Whether an earlier attempt on the same directory made the claim, in which case no member ever ran in this incarnation.
     is_ours: bool,
-    /// The position and time of the newest change that it published.
+    /// The log position and time of its latest published change.
     newest: Option<(u64, i64)>,
 }
 
@@ -30,7 +30,7 @@ impl Former {
         Ok(Self { owner, place: store.place(), is_ours, newest })
     }
 
-    /// That it is the one which the operator knows of.
+    /// Checks that the owner is the one that the user expects.
     pub(crate) fn check_known(&self, known: Option<Incarnation>, now_ms: i64) -> Result<(), CommandError> {
         match known {
             Some(known) if known != self.owner.claim.incarnation && !self.is_ours => {
@@ -40,13 +40,13 @@ impl Former {
         }
     }
 
-    /// The life that takes its place.
+    /// Returns the claim of the incarnation that replaces it.
     pub(crate) fn next(&self, store: &dyn ObjectStore) -> Result<Claim, CommandError> {
         let used_up = || OwnerError::UsedUp { place: store.place(), incarnation: self.owner.claim.incarnation };
         Ok(self.owner.successor().ok_or_else(used_up)?)
     }
 
-    /// What is to be added to the command line to supersede this life and no other.
+    /// Returns the flags that confirm superseding exactly this incarnation.
     pub(crate) fn agreement(&self) -> String {
         format!("--yes --owner {:016x}", self.owner.claim.incarnation.0)
     }
@@ -56,20 +56,20 @@ impl Former {
         let since = owner.claimed_at_ms.map_or_else(String::new, |at_ms| format!(", which claimed it {}", ago(now_ms - at_ms)));
         let published = match newest {
             Some((position, at_ms)) => {
-                format!("the newest change that this life published there, at log position {position}, was made {}", ago(now_ms - at_ms))
+                format!("its latest published change, at log position {position}, was made {}", ago(now_ms - at_ms))
             }
-            None => "this life has published nothing there: its group was not started yet, or the attempt to make it failed".to_owned(),
+            None => "it has published nothing: its group has not been started yet, or the attempt to create it failed".to_owned(),
         };
-        format!("{place} belongs to incarnation {:016x} (life {}){since}; {published}", owner.claim.incarnation.0, owner.claim.life)
+        format!("{place} is owned by incarnation {:016x} (number {}){since}; {published}", owner.claim.incarnation.0, owner.claim.life)
     }
 
-    /// Tells of it, and of what it means to go on from this state in its place.
+    /// Prints the owner's state, and the consequences of replacing it with `kept`.
     pub(crate) fn tell(&self, kept: &Manifest, now_ms: i64, out: &mut (dyn Write + Send)) -> Result<(), CommandError> {
         let Claim { incarnation, life } = self.owner.claim;
         if self.is_ours {
             writeln!(
                 out,
-                "an earlier attempt claimed life {life} (incarnation {:016x}) and did not finish: this one takes the next life",
+                "an earlier attempt claimed incarnation number {life} (ID {:016x}) and did not finish: this attempt uses the next number",
                 incarnation.0
             )?;
             return Ok(out.flush()?);
@@ -77,26 +77,26 @@ impl Former {
         writeln!(out, "{}", self.describe(now_ms))?;
         let newest = self.newest.map(|(_, at_ms)| at_ms).max(self.owner.claimed_at_ms);
         if newest.is_some_and(|at_ms| now_ms - at_ms < FRESH_MS) {
-            writeln!(out, "IT MAY WELL LIVE: look at its members with siltstone metadata status, and stop them before you go on")?;
+            writeln!(out, "IT MAY STILL BE RUNNING: check its members with siltstone metadata status, and stop them before you continue")?;
         } else {
             writeln!(
                 out,
-                "that it is silent proves nothing: a group that takes nothing in publishes nothing. Make sure that its members are stopped"
+                "it may still be running, because a group that receives no writes publishes nothing. Make sure that its members are stopped"
             )?;
         }
-        writeln!(out, "WILL BE LOST: all that was acknowledged after log position {} of incarnation {:016x},", kept.version, kept.incarnation.0)?;
-        writeln!(out, "and what former members that still run go on to acknowledge until they notice")?;
+        writeln!(out, "WILL BE LOST: all writes acknowledged after log position {} of incarnation {:016x},", kept.version, kept.incarnation.0)?;
+        writeln!(out, "and any writes that old members acknowledge before they detect that they are superseded")?;
         Ok(out.flush()?)
     }
 }
 
-/// Tells from when on nothing more is lost, once the next life has claimed the store.
+/// Prints the time after which no more writes can be lost, once the new incarnation has claimed the store.
 pub(crate) fn tell_end(now_ms: i64, out: &mut (dyn Write + Send)) -> Result<(), CommandError> {
     let noticed_at_ms = now_ms + i64::try_from(PublishConfig::NOTICED_WITHIN.as_millis()).unwrap_or_default();
     writeln!(
         out,
-        "Former members that still run take in nothing more from {} on, where their leader reaches the store. One that does not goes on until it does:\n\
-         stop it. What they acknowledge meanwhile is lost.",
+        "Old members that are still running stop accepting writes by {}, provided that their leader can reach the object store.\n\
+         Otherwise they continue until it can, so stop them. Writes that they acknowledge in the meantime are lost.",
         time(noticed_at_ms)
     )?;
     Ok(out.flush()?)

@@ -1,4 +1,4 @@
-//! `siltstone metadata gpu-pool`: the schedule, price and caps of the GPU pool, and what it has spent.
+//! `siltstone metadata gpu-pool`: the schedule, price, caps and spending of the GPU pool.
 
 use crate::metadata::args::GroupArgs;
 use crate::metadata::client::administer;
@@ -9,42 +9,42 @@ use siltstone_core::{Clock, SystemClock};
 use siltstone_cost::budget::{Account, Budget, HARD_QUERY_MS_DEFAULT, Money, Policy, Schedule, Spending};
 use std::io::{self, Write};
 
-/// What is done with the GPU pool.
+/// GPU pool operations.
 #[derive(Subcommand, Debug)]
 pub enum GpuPoolCommand {
-    /// Shows the next peak, and what today and this month have cost.
+    /// Show the next peak, and the spending for today and this month.
     Show {
-        /// One JSON object an account and period, with amounts in millionths.
+        /// Print one JSON object per account and period, with amounts in millionths.
         #[arg(long)]
         json: bool,
         #[command(flatten)]
         group: GroupArgs,
     },
-    /// Sets schedule, price and caps. In Kubernetes, spec.gpuPool of the SearchCluster does this.
+    /// Set the schedule, price and caps. On Kubernetes, use spec.gpuPool of the SearchCluster instead.
     Set(SetArgs),
-    /// Sends no more queries to the pool. What it has spent is remembered.
+    /// Stop sending queries to the pool. Its spending history is retained.
     Off(GroupArgs),
 }
 
 /// The policy of the pool.
 #[derive(Args, Debug)]
 pub struct SetArgs {
-    /// Peak hours, as "Mon-Fri 09:00-18:00". May be given several times.
+    /// Peak hours, such as "Mon-Fri 09:00-18:00". Can be repeated.
     #[arg(long, required = true, value_name = "HOURS")]
     peak: Vec<String>,
-    /// The time zone of peaks, days and months, as Europe/Berlin.
+    /// Time zone for peaks, days and months, such as Europe/Berlin.
     #[arg(long, value_name = "NAME")]
     time_zone: String,
-    /// What one worker costs an hour, as 4.10.
+    /// Hourly price of one worker, such as 4.10.
     #[arg(long, value_name = "AMOUNT")]
     price_per_hour: Money,
-    /// The most that a day may cost.
+    /// Maximum spending per day.
     #[arg(long, value_name = "AMOUNT")]
     daily_cap: Money,
-    /// The most that a month may cost.
+    /// Maximum spending per month.
     #[arg(long, value_name = "AMOUNT")]
     monthly_cap: Money,
-    /// A search is hard when the CPU is expected to take so long for it.
+    /// Estimated CPU time at which a search counts as hard and is eligible for the GPU pool.
     #[arg(long, default_value_t = HARD_QUERY_MS_DEFAULT, value_name = "MS")]
     hard_query_ms: u32,
     #[command(flatten)]
@@ -71,11 +71,11 @@ async fn update(group: &GroupArgs, change: impl Fn(&mut Budget)) -> Result<Budge
 
 fn print(budget: &Budget, is_json: bool, now_ms: i64, out: &mut (dyn Write + Send)) -> io::Result<()> {
     let Some(Policy { schedule, price_per_hour, daily_cap, monthly_cap, .. }) = &budget.policy else {
-        return if is_json { Ok(()) } else { writeln!(out, "there is no GPU pool") };
+        return if is_json { Ok(()) } else { writeln!(out, "no GPU pool is configured") };
     };
     let (peak, day) = (schedule.peak_ms(now_ms), schedule.day(now_ms));
     if !is_json {
-        writeln!(out, "peak from {} to {}; a worker costs {price_per_hour} an hour", schedule.format(peak.start), schedule.format(peak.end))?;
+        writeln!(out, "peak from {} to {}; a worker costs {price_per_hour} per hour", schedule.format(peak.start), schedule.format(peak.end))?;
         writeln!(out, "ACCOUNT  PERIOD  {:>14}  {:>14}  {:>14}", "SETTLED", "RESERVED", "CAP")?;
     }
     for account in Account::ALL {

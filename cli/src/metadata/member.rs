@@ -1,4 +1,4 @@
-//! `serve`: a member as a process.
+//! `serve`: runs a member.
 
 use crate::metadata::address::member_list;
 use crate::metadata::args::{ServeArgs, TimesArgs};
@@ -21,22 +21,22 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
-/// How a process ends whose storage failed: what it acknowledged is safe, and nothing more is.
+/// The exit code after a storage failure. Acknowledged writes are safe; others may not be.
 const EXIT_FATAL: i32 = 3;
 
-/// Sent to who writes past a limit on the size of files, as of `ulimit -f`. The number is that of Linux and macOS on all that this runs on.
+/// Sent to a process that exceeds its file size limit (`ulimit -f`). The number is the same on all supported Linux and macOS platforms.
 const SIGXFSZ: i32 = 25;
 
 pub(crate) async fn serve(args: &ServeArgs, out: &mut (dyn Write + Send)) -> Result<(), CommandError> {
-    let members = member_list(&args.members, args.id).map_err(|wrong| CommandError::Usage(format!("read --members: {wrong}")))?;
-    // It ends a process without a word, unless somebody listens: then the write fails, and goes the way of all errors of the disk.
+    let members = member_list(&args.members, args.id).map_err(|wrong| CommandError::Usage(format!("invalid --members: {wrong}")))?;
+    // By default this signal kills the process silently. With a handler, the write fails and is treated like any other disk error.
     drop(signal(SignalKind::from_raw(SIGXFSZ))?);
     let store = args.store.as_deref().map(str::parse::<ObjectStoreConfig>).transpose()?;
     let tls = args.tls.files();
     if tls.is_none() && !args.listen.ip().is_loopback() && !args.insecure {
         return Err(CommandError::Usage(format!(
-            "listen on {}: others could reach it, and without TLS whoever does can change everything\n  help: give --tls-ca, --tls-cert and \
-             --tls-key, or --insecure where the network itself keeps others out",
+            "cannot listen on {} without TLS: anyone who can connect would have full access\n  help: pass --tls-ca, --tls-cert and --tls-key, or \
+             --insecure if the network already restricts access",
             args.listen
         )));
     }
@@ -46,13 +46,13 @@ pub(crate) async fn serve(args: &ServeArgs, out: &mut (dyn Write + Send)) -> Res
     };
     if members.is_empty() && !args.join && check_empty(disk.as_ref(), &args.data).is_ok() {
         return Err(CommandError::Usage(format!(
-            "start on {}: it is empty\n  help: --members begins a new group, --join waits to be taken into one that lives",
+            "failed to start: data directory {} is empty\n  help: pass --members to create a group, or --join to join an existing one",
             args.data.display()
         )));
     }
     create_dir_durable(disk.as_ref(), &args.data).map_err(|source| CommandError::Data { path: args.data.clone(), source })?;
     let _lock = lock_dir(&args.data)?;
-    // Bound before the data is opened: an address in use is found at once.
+    // Bind before opening the data, so that an address in use is reported immediately.
     let listener = TcpListener::bind(args.listen).await.map_err(|source| CommandError::Bind { addr: args.listen, flag: "--listen", source })?;
     let addr = listener.local_addr()?;
     let metrics_listener = match args.listen_metrics {
@@ -103,11 +103,11 @@ pub(crate) async fn serve(args: &ServeArgs, out: &mut (dyn Write + Send)) -> Res
         node.shutdown().await;
         return Ok(outcome.map_err(std::io::Error::other)??);
     }
-    // Its successor need not find out by waiting.
+    // Transfer leadership, so that the group does not have to wait for an election timeout.
     node.transfer_leadership().await;
-    // An error means that it has stopped serving already.
+    // An error means that the server has already stopped.
     let _ = stop.send(true);
-    // A disk that hangs would hold the process up for ever, now that nothing is fatal any more.
+    // Stalls are no longer fatal during shutdown, so a hung disk would otherwise block the process forever.
     let limit = Duration::from_millis(args.times.stall_ms_fatal);
     if tokio::time::timeout(limit, node.shutdown()).await.is_err() {
         end_at_once(&FatalError::Stalled { stall: limit });
@@ -133,10 +133,10 @@ fn config(id: u64, members: BTreeMap<u64, String>, times: &TimesArgs) -> NodeCon
     config
 }
 
-/// The state of the medium is unknown: nothing may be said any more, not even goodbye.
+/// Exits immediately. The state of the disk is unknown, so the member must not send any more messages.
 fn end_at_once(error: &FatalError) {
-    let help = if error.may_start_again() { "\n  help: what was acknowledged is safe; mend the cause and start again" } else { "" };
-    // Where standard error is a file, it may be on the disk that is full.
+    let help = if error.may_start_again() { "\n  help: acknowledged writes are safe; fix the cause and restart" } else { "" };
+    // Stderr may be a file on the full disk.
     let _ = writeln!(std::io::stderr(), "error: {}{help}", with_causes(error));
     std::process::exit(EXIT_FATAL);
 }

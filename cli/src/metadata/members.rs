@@ -1,4 +1,4 @@
-//! `members`, `transfer-lead`, `snapshot`.
+//! The `members`, `transfer-lead` and `snapshot` commands.
 
 use crate::metadata::args::{AddArgs, GroupArgs, MoveArgs, RemoveArgs, VoteArgs};
 use crate::metadata::client::administer;
@@ -28,12 +28,12 @@ pub(crate) async fn remove(args: &RemoveArgs, out: &mut (dyn Write + Send)) -> R
 
 pub(crate) async fn transfer_lead(args: &GroupArgs, out: &mut (dyn Write + Send)) -> Result<(), CommandError> {
     let leader = administer(args, |group| async move { group.transfer_lead().await }).await?;
-    Ok(writeln!(out, "member {leader} leads now")?)
+    Ok(writeln!(out, "member {leader} is now the leader")?)
 }
 
 pub(crate) async fn snapshot(args: &GroupArgs, out: &mut (dyn Write + Send)) -> Result<(), CommandError> {
     let before = administer(args, |group| async move { group.take_snapshot().await }).await?;
-    Ok(writeln!(out, "the leader takes a snapshot; the one before it stands at log position {before}")?)
+    Ok(writeln!(out, "the leader is taking a snapshot; the previous one is at log position {before}")?)
 }
 
 fn print(answer: &pb::MembershipResponse, out: &mut (dyn Write + Send)) -> Result<(), CommandError> {

@@ -1,4 +1,4 @@
-//! What a member says of itself on its port for metrics.
+//! A member's metrics and health endpoints.
 
 use async_trait::async_trait;
 use siltstone_metadata_publish::PublishInsight;
@@ -22,7 +22,7 @@ impl Report for MemberReport {
         self.node.not_ready().await.map(|reason| reason.to_string())
     }
 
-    /// Released members answer so: `/healthz` is no reason to restart one.
+    /// Matches released versions: `/healthz` reports readiness, so a failure is not a reason to restart the member.
     async fn not_well(&self) -> Option<String> {
         self.not_ready().await
     }

@@ -1,6 +1,6 @@
-//! `siltstone metadata`: a member of the metadata group as a process, and what people do with the group.
+//! `siltstone metadata`: runs a member of the metadata group, and administers the group.
 //!
-//! What is deliberately not here: Raft, the protocol, and what the commands of the group do.
+//! Not handled here: Raft, the protocol, and the state machine.
 
 mod address;
 mod args;
@@ -29,12 +29,12 @@ use args::{BackupsCommand, MembersCommand};
 use std::io::Write;
 use std::pin::Pin;
 
-/// Runs a command; what it answers goes to `out`.
+/// Runs a command and writes its output to `out`.
 ///
 /// # Errors
 /// [`CommandError`], to be printed after "error: ".
 pub fn run<'a>(command: &'a MetadataCommand, out: &'a mut (dyn Write + Send)) -> Pin<Box<dyn Future<Output = Result<(), CommandError>> + 'a>> {
-    // Boxed, so that it is compiled here, and as fast as a member must be: an `async fn` is compiled anew in every crate that awaits it.
+    // Boxed so that it is compiled with this crate's optimization level. An `async fn` is compiled again in every crate that awaits it.
     Box::pin(run_here(command, out))
 }
 

@@ -1,4 +1,4 @@
-//! The publisher of a member: it begins when the member first leads, and a store that is away then is tried again.
+//! A member's publisher. It starts when the member first becomes leader, and retries while the object store is unavailable.
 
 use siltstone_core::{SystemClock, Troubles};
 use siltstone_metadata_publish::{Lead, PublishConfig, PublishInsight, Publisher};
@@ -7,10 +7,10 @@ use siltstone_store::{ObjectStore, ObjectStoreConfig, StoreOptions};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How often a member that does not lead looks whether it does.
+/// How often a follower checks whether it has become leader.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// The pause after a store could not be opened. Opening has tries of its own.
+/// The delay after a failure to open the store, in addition to the store's own retries.
 const OPEN_PAUSE: Duration = Duration::from_secs(5);
 
 struct NodeLead(MetadataNode);
@@ -46,13 +46,13 @@ async fn open(node: &MetadataNode, config: &ObjectStoreConfig, seed: u64, insigh
         match config.open(&StoreOptions::new(seed)).await {
             Ok(store) => {
                 if let Some(lasted) = troubles.end(&(), Instant::now()) {
-                    tracing::warn!(lasted_s = lasted.as_secs(), "the object store is open now");
+                    tracing::warn!(lasted_s = lasted.as_secs(), "opened the object store after earlier failures");
                 }
                 return store;
             }
             Err(error) => {
                 if let Some(lasts) = troubles.note((), &error.to_string(), Instant::now()) {
-                    tracing::warn!(%error, lasts_s = lasts.as_secs(), "the object store is not opened, so nothing is published; it is tried again");
+                    tracing::warn!(%error, lasts_s = lasts.as_secs(), "failed to open the object store, so publishing is paused; retrying");
                 }
                 insight.note_failure(&error.into());
                 tokio::time::sleep(OPEN_PAUSE).await;

@@ -1,4 +1,4 @@
-//! `recover`: a new life of a group, from the one member that is left.
+//! `recover`: starts a new incarnation of a group from its one surviving member.
 
 use crate::metadata::args::RecoverArgs;
 use crate::metadata::error::CommandError;
@@ -26,7 +26,7 @@ pub(crate) async fn recover(args: &RecoverArgs, out: &mut (dyn Write + Send)) ->
             let store = open_store(store).await?;
             check_claimed(store.as_ref(), incarnation).await?;
             let former = Former::look(store.as_ref(), earlier).await?;
-            // A group that was restored elsewhere meanwhile has gone on without what this directory holds.
+            // A group that was restored elsewhere in the meantime has moved on without this directory's data.
             former.check_known(Some(args.agreement.owner.unwrap_or(incarnation)), now_ms)?;
             former.tell(survivor.machine.manifest(), now_ms, out)?;
             Some((store, former))
@@ -50,26 +50,26 @@ pub(crate) async fn recover(args: &RecoverArgs, out: &mut (dyn Write + Send)) ->
     if former.is_some() { tell_end(SystemClock.now_ms(), out) } else { Ok(()) }
 }
 
-/// The life after the present one, as far as the group itself knows.
+/// Returns the next incarnation according to the group's own state.
 const fn next_life(manifest: &Manifest) -> Claim {
-    // At the very last number the new life is refused for not being later.
+    // If the number saturates, the new incarnation is rejected for not being later.
     Claim { incarnation: Incarnation(manifest.incarnation.0.saturating_add(1)), life: manifest.lives.number().saturating_add(1) }
 }
 
-/// The old directory is never changed, so the new one is not made inside it.
+/// Checks that the new directory is not inside the old one, which must not be modified.
 fn check_apart(old: &Path, new: &Path) -> Result<(), CommandError> {
     let full = |path: &Path| std::path::absolute(path).and_then(|path| existing(&path));
     let inside = full(new).and_then(|new| Ok(new.starts_with(full(old)?)));
     match inside {
         Ok(false) => Ok(()),
         Ok(true) => {
-            Err(CommandError::Usage(format!("recover into {}: it lies in {}, which is only read; choose another", new.display(), old.display())))
+            Err(CommandError::Usage(format!("cannot recover into {}: it is inside the source {}; choose another path", new.display(), old.display())))
         }
         Err(source) => Err(CommandError::Data { path: new.to_owned(), source }),
     }
 }
 
-/// A path without symbolic links, as far as it exists.
+/// Resolves symbolic links in the existing part of a path.
 fn existing(path: &Path) -> std::io::Result<PathBuf> {
     match (path.canonicalize(), path.parent(), path.file_name()) {
         (Err(error), Some(parent), Some(name)) if error.kind() == std::io::ErrorKind::NotFound => Ok(existing(parent)?.join(name)),
@@ -83,29 +83,29 @@ fn tell(survivor: &SurvivingMember, now_ms: i64, out: &mut (dyn Write + Send)) -
     writeln!(out, "member {node_id} holds {}", describe(manifest, now_ms))?;
     match committed_index {
         Some(committed) if committed < index => {
-            writeln!(out, "up to position {committed} the group is known to have decided; the entries after it, up to {index} of term {term}, may")?;
-            writeln!(out, "have been acknowledged too, so they are kept")?;
+            writeln!(out, "entries up to position {committed} are known to be committed; later entries, up to {index} of term {term}, may")?;
+            writeln!(out, "also have been acknowledged, so they are retained")?;
         }
         _ => writeln!(out, "its log ends at position {index} of term {term}")?,
     }
     if let Some((file, bytes)) = torn {
-        writeln!(out, "{bytes} bytes at the end of {} were never written to their end: they are left out", file.display())?;
+        writeln!(out, "ignoring {bytes} bytes of an incomplete write at the end of {}", file.display())?;
     }
     let others: Vec<String> = members.iter().filter(|(id, ..)| id != node_id).map(|(id, address, _)| format!("{id} ({address})")).collect();
     if others.is_empty() {
-        writeln!(out, "it was alone in its group: nothing else can have been acknowledged")?;
+        writeln!(out, "it was the group's only member, so no other writes can have been acknowledged")?;
     } else {
         writeln!(
             out,
-            "MAY BE LOST: what the others acknowledged without it, members {}. Its newest change was made {};",
+            "MAY BE LOST: writes that members {} acknowledged without it. Its latest change was made {};",
             others.join(", "),
             ago(now_ms - manifest.state_time_ms)
         )?;
         writeln!(
             out,
-            "whether there were later ones, it can't know. If another directory can still be read, compare first, and take the one that reaches"
+            "there may have been later ones. If another member's directory is still readable, compare them first and use the one with"
         )?;
-        writeln!(out, "the higher term, and within it the higher position")?;
+        writeln!(out, "the higher term or, for equal terms, the higher position")?;
     }
     Ok(out.flush()?)
 }

@@ -1,4 +1,4 @@
-//! `restore`: a new life of a group, from a backup.
+//! `restore`: starts a new incarnation of a group from a backup.
 
 use crate::metadata::args::RestoreArgs;
 use crate::metadata::error::CommandError;
@@ -11,18 +11,18 @@ use siltstone_raft::Machine;
 use siltstone_raft::earlier_attempt;
 use std::io::Write;
 
-/// The term in which the log of a restored group begins. The old group's terms are not in a backup, and don't matter: its members are of another
-/// incarnation, and nobody takes their votes or entries.
+/// The first term of a restored group. A backup does not contain the old group's terms, and they do not matter: its members belong to another
+/// incarnation, so their votes and entries are rejected.
 const FIRST_TERM: u64 = 1;
 
 pub(crate) async fn restore(args: &RestoreArgs, out: &mut (dyn Write + Send)) -> Result<(), CommandError> {
-    // Before anything else: it costs nothing, and is the likeliest mistake.
+    // Check this first: it is cheap, and the most likely mistake.
     let earlier = earlier_attempt(&RealDisk, &args.data)?;
     let store = open_store(&args.store).await?;
     let manifest = load_backup(store.as_ref(), args.backup.as_deref()).await?;
     let now_ms = SystemClock.now_ms();
-    let what = args.backup.as_ref().map_or_else(|| "the newest published state".to_owned(), |name| format!("backup {name}"));
-    writeln!(out, "read {what} from {}: {}", store.place(), describe(&manifest, now_ms))?;
+    let what = args.backup.as_ref().map_or_else(|| "the latest published state".to_owned(), |name| format!("backup {name}"));
+    writeln!(out, "loaded {what} from {}: {}", store.place(), describe(&manifest, now_ms))?;
     let former = Former::look(store.as_ref(), earlier).await?;
     former.check_known(args.agreement.owner, now_ms)?;
     former.tell(&manifest, now_ms, out)?;

@@ -17,7 +17,7 @@ pub(crate) async fn status(args: &StatusArgs, out: &mut (dyn Write + Send)) -> R
             Err(error) => last = Some(error),
         }
     }
-    // One that was removed, or waits to be taken in, knows less than the others.
+    // A member that was removed, or is waiting to join, has less information than the others.
     let newest = answers.iter().max_by_key(|answer| (!answer.members.is_empty(), answer.term, answer.last_index)).cloned();
     let Some(first) = newest else { return Err(last.unwrap_or_else(|| none_answers(away))) };
     let mut rows = Vec::new();
@@ -37,13 +37,13 @@ type Row = (pb::Member, Result<pb::StatusResponse, CommandError>);
 
 fn table(first: &pb::StatusResponse, rows: &[Row], out: &mut (dyn Write + Send)) -> Result<(), CommandError> {
     let leader = if first.leader == 0 { "none".to_owned() } else { format!("member {}", first.leader) };
-    let change = if first.is_changing { ", a change of the members is under way" } else { "" };
+    let change = if first.is_changing { ", membership change in progress" } else { "" };
     let version = rows.iter().filter_map(|(_, answer)| answer.as_ref().ok()).map(|status| status.command_version).max().unwrap_or(0);
-    let commands = if version == 0 { String::new() } else { format!(", commands of version {version}") };
+    let commands = if version == 0 { String::new() } else { format!(", command version {version}") };
     writeln!(out, "incarnation {:016x}, term {}, leader {leader}{commands}{change}", first.incarnation, first.term)?;
     if rows.is_empty() {
-        let reason = if first.not_ready.is_empty() { "waits to be taken in" } else { &first.not_ready };
-        return Ok(writeln!(out, "member {} belongs to no group yet: {reason}", first.node_id)?);
+        let reason = if first.not_ready.is_empty() { "waiting to be added" } else { &first.not_ready };
+        return Ok(writeln!(out, "member {} is not in a group yet: {reason}", first.node_id)?);
     }
     let newest = rows.iter().filter_map(|(_, answer)| answer.as_ref().ok()).map(|status| status.command_version_max).max().unwrap_or(0);
     let end = rows.iter().filter_map(|(_, answer)| answer.as_ref().ok()).map(|status| status.last_index).max().unwrap_or(0);
@@ -59,7 +59,7 @@ fn table(first: &pb::StatusResponse, rows: &[Row], out: &mut (dyn Write + Send))
             Ok(status) => {
                 let mut state = if status.not_ready.is_empty() { "ready".to_owned() } else { status.not_ready.clone() };
                 if status.command_version_max < newest {
-                    state = format!("{state}; reads commands up to version {}, others {newest}: upgrade it", status.command_version_max);
+                    state = format!("{state}; supports command version {}, others {newest}: upgrade it", status.command_version_max);
                 }
                 writeln!(
                     out,
@@ -88,13 +88,13 @@ fn table(first: &pb::StatusResponse, rows: &[Row], out: &mut (dyn Write + Send))
             writeln!(out, "member {} has published log position {}", member.id, status.published_index)?;
         }
         if !status.publish_failure.is_empty() {
-            writeln!(out, "member {} can't publish: {}", member.id, status.publish_failure)?;
+            writeln!(out, "member {} failed to publish: {}", member.id, status.publish_failure)?;
         }
     }
     Ok(())
 }
 
-/// Why one member is away. Its address stands in the row.
+/// Formats why a member is unreachable, without its address, which is already in the row.
 fn in_one_line(error: &CommandError) -> String {
     match error {
         CommandError::Unreachable(away) => away.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "),

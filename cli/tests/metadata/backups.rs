@@ -1,4 +1,4 @@
-//! What a group of processes keeps on its object store: the claim, published roots, backups, and the end when another life took the store over.
+//! Tests a group's use of its object store: the claim, published roots, backups, and being superseded by another incarnation.
 
 use crate::metadata::support;
 use crate::metadata::support::Group;
@@ -26,7 +26,7 @@ async fn a_group_publishes_and_keeps_backups_whoever_leads_until_it_is_supersede
     published(&group, leader, index).await;
 
     let (done, text) = group.cli(&["backup", "--name", "monday"]);
-    assert!(done && text.contains("backup monday stands at log position"), "{text}");
+    assert!(done && text.contains("created backup monday at log position"), "{text}");
     let (done, text) = group.cli(&["backup", "--name", "monday"]);
     assert!(!done && text.contains("there is one of this name"), "{text}");
     let (done, table) = group.cli(&["backups"]);
@@ -74,7 +74,7 @@ async fn a_group_without_a_store_goes_on_and_says_that_it_takes_no_backups() {
     assert!(!done && text.contains("--store"), "{text}");
     drop(group);
 
-    // A store that can't be used: a file stands where the directory should be.
+    // An unusable store: there is a file where the directory should be.
     let file = objects.path().join("file");
     std::fs::write(&file, "").unwrap();
     let group = Group::start(&[1], &["--store", file.to_str().unwrap()]).await;
@@ -85,5 +85,5 @@ async fn a_group_without_a_store_goes_on_and_says_that_it_takes_no_backups() {
     }
     group.put_at_leader("still", b"v").await;
     let (done, status) = group.cli(&["status"]);
-    assert!(done && status.contains("can't publish"), "{status}");
+    assert!(done && status.contains("failed to publish"), "{status}");
 }

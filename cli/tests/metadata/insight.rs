@@ -1,4 +1,4 @@
-//! What people and Prometheus see of a group: status, metrics, health, the dump of a member's files.
+//! Tests a group's observability: status, metrics, health, and the dump of a member's files.
 
 use crate::metadata::support;
 use crate::metadata::support::Group;
@@ -27,13 +27,13 @@ async fn metrics_health_status_and_dump_tell_of_the_same_group() {
     for number in 0..60 {
         group.put_at_leader(&format!("k{number}"), b"v").await;
     }
-    // A restart with a port for metrics; the others carry on.
+    // Restart one member with a metrics port while the others keep running.
     let follower = {
         let leader = group.leader(None).await;
         *group.members.keys().find(|id| **id != leader).unwrap()
     };
     group.kill(follower);
-    // With an object store, so that it tells of publishing.
+    // Give it an object store, so that it reports publishing metrics.
     let store = tempfile::tempdir().unwrap();
     let store_flag = store.path().to_str().unwrap().to_owned();
     group.flags.extend(["--listen-metrics".to_owned(), "127.0.0.1:0".to_owned(), "--store".to_owned(), store_flag]);
@@ -54,10 +54,10 @@ async fn metrics_health_status_and_dump_tell_of_the_same_group() {
     assert_eq!(metric(&text, "siltstone_metadata_voters"), 3.0);
     assert!(metric(&text, "siltstone_metadata_disk_stall_seconds") < 60.0);
     assert!(metric(&text, "siltstone_metadata_wal_sync_seconds_count") > 0.0, "it has synced what it was sent");
-    // Without it `histogram_quantile` is not a number.
+    // Without the +Inf bucket, `histogram_quantile` returns NaN.
     let ends = |name: &str| text.lines().any(|line| line.starts_with(&format!("{name}_bucket{{")) && line.contains("le=\"+Inf\""));
     assert!(ends("siltstone_metadata_wal_sync_seconds") && ends("siltstone_metadata_proposal_seconds"), "{text}");
-    // Names, types, labels and units of 6dd1771, which scrapers of it rely on.
+    // The names, types, labels and units released in 6dd1771, which existing scrapers rely on.
     for line in include_str!("released_metrics.txt").lines() {
         let is_there = |now: &str| if line.starts_with('#') { now == line } else { now.rsplit_once(' ').is_some_and(|(now, _)| now == line) };
         assert!(text.lines().any(is_there), "no {line} in\n{text}");
@@ -82,5 +82,5 @@ async fn metrics_health_status_and_dump_tell_of_the_same_group() {
     assert!(done && dump.contains("put_setting") && dump.contains("vote") && !dump.contains("BROKEN"), "{dump}");
     assert!(dump.lines().any(|line| line.contains(".snapshot") && line.contains("settings")), "{dump}");
     let (done, text) = support::cli(&["dump", "--data", "/nowhere"], &[]);
-    assert!(!done && text.contains("--data names a member's directory"), "{text}");
+    assert!(!done && text.contains("--data must be a member's data directory"), "{text}");
 }

@@ -1,11 +1,11 @@
-//! Membership over processes: replacing a lost member, leaving in peace, what is refused.
+//! Tests membership with real processes: replacing a lost member, leaving gracefully, and rejected changes.
 
 use crate::metadata::support;
 use crate::metadata::support::Group;
 use rustix::process::Signal;
 use std::time::{Duration, Instant};
 
-/// Gives these members their votes, as soon as those that are new have caught up.
+/// Makes these members the voters, once the new ones have caught up.
 async fn vote(group: &Group, voters: &str) -> String {
     let begun = Instant::now();
     loop {
@@ -42,7 +42,7 @@ async fn a_lost_member_is_replaced_by_an_empty_one() {
     assert!(done, "{text}");
     group.members.remove(&lost);
 
-    // The new member counts: with another one gone, it makes the quorum.
+    // The new member counts towards the quorum: the group survives losing another member.
     let gone = *stay.iter().map(|id| id.parse().unwrap()).collect::<Vec<u64>>().iter().find(|id| **id != 4).unwrap();
     group.kill(gone);
     let index = group.put_at_leader("after", b"v").await;
@@ -92,7 +92,7 @@ async fn what_would_harm_a_group_is_refused_with_a_reason() {
     let (done, text) = serve("1", "member-1");
     assert!(!done && text.contains("stop the other process"), "{text}");
     let (done, text) = support::cli(&["status"], &["--group", "127.0.0.1:1"]);
-    assert!(!done && text.contains("reach the metadata group at 127.0.0.1:1"), "{text}");
+    assert!(!done && text.contains("failed to reach the metadata group at 127.0.0.1:1"), "{text}");
     group.spawn(3, &[]);
     group.put_at_leader("after", b"v").await;
 }
@@ -106,15 +106,15 @@ async fn a_directory_that_was_emptied_takes_no_part() {
     group.kill(emptied);
     std::fs::remove_dir_all(group.data(emptied)).unwrap();
 
-    // As a member of the group that its flags name, it ends by itself, and so it does the next time.
+    // Started with the original --members, it exits, and does so again on the next start.
     for _ in 0..2 {
-        // It may end before it says where it listens.
+        // It may exit before it prints its address.
         let (child, _) = group.try_spawn(emptied, &[]);
         group.members.get_mut(&emptied).unwrap().child = Some(child);
         assert_eq!(group.ended(emptied).await, Some(3), "{}", group.log(emptied));
         assert!(group.log(emptied).contains("was emptied or replaced"), "{}", group.log(emptied));
     }
-    // As one that joins, under the number that it had, the group leaves it out: its vote could make others forget what they acknowledged (WA-1).
+    // Started with --join under its old ID, it is excluded: its vote could make the group lose acknowledged writes (WA-1).
     group.spawn(emptied, &["--join"]);
     let other = *group.members.keys().find(|id| **id != leader && **id != emptied).unwrap();
     group.kill(other);
@@ -147,11 +147,11 @@ async fn a_member_that_moved_is_told_to_the_group_and_a_copy_of_it_ends() {
     group.applied(moved, index).await;
 
     let term = group.status(leader).await.unwrap().term;
-    // The old directory comes to life again, elsewhere. It knows the member by the address that it had.
+    // Start the old directory elsewhere. It still has the member's previous address.
     let text = run_to_its_end(moved, &old, Duration::from_secs(3)).await;
     assert!(text.starts_with("None") || text.contains("another process answers as this member"), "{text}");
     assert_eq!(group.status(leader).await.unwrap().term, term, "it disturbed nobody");
-    // And a copy of what the member has now knows where the member is.
+    // A copy of the current directory has the member's new address.
     group.kill(moved);
     let copy = group.dir.path().join("copy");
     copy_dir(&group.data(moved), &copy);
@@ -163,7 +163,7 @@ async fn a_member_that_moved_is_told_to_the_group_and_a_copy_of_it_ends() {
     assert_eq!(group.status(leader).await.unwrap().term, term, "it disturbed nobody");
 }
 
-/// Runs a member on another directory, at a port of its own, until it ends by itself or some time has passed. What it said.
+/// Runs a member on another directory and port until it exits or `limit` passes. Returns its output.
 async fn run_to_its_end(id: u64, data: &std::path::Path, limit: Duration) -> String {
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_siltstone"));
     command.args(["metadata", "serve", "--id", &id.to_string(), "--listen", "127.0.0.1:0", "--join", "--data"]).arg(data);
@@ -174,7 +174,7 @@ async fn run_to_its_end(id: u64, data: &std::path::Path, limit: Duration) -> Str
         tokio::time::sleep(Duration::from_millis(50)).await;
         code = child.try_wait().unwrap();
     }
-    // Where it lives on, nobody speaks to it and nobody votes for it.
+    // If it is still running, no member contacts it or votes for it.
     let _ = child.kill();
     let output = child.wait_with_output().unwrap();
     format!("{code:?}: {}", String::from_utf8_lossy(&output.stderr))

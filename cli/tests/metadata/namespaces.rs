@@ -1,4 +1,4 @@
-//! Three members on three hosts (network namespaces), one of which loses its link: packets vanish, and nobody is told.
+//! Tests three members on three hosts (network namespaces), one of which loses its link and drops packets silently.
 
 use crate::metadata::support::load::{Load, check_nothing_lost};
 use crate::metadata::support::namespaces::{Hosts, address, is_inside, run_inside};

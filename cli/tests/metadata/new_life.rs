@@ -1,4 +1,4 @@
-//! Restoring and recovering in this process: what is asked before, and attempts that failed at the worst moment and are repeated.
+//! In-process tests of restore and recover: confirmation, and retries of attempts that failed at the worst moment.
 
 use clap::Parser;
 use siltstone::metadata::{CommandError, MetadataCommand, run};
@@ -21,7 +21,7 @@ struct Cli {
     command: MetadataCommand,
 }
 
-/// Runs a command as its process would: whether it succeeded, its exit code, and all that it said.
+/// Runs a command as the binary would. Returns its exit code and all of its output.
 async fn cli(args: &[&str]) -> (u8, String) {
     let command = match Cli::try_parse_from([&["metadata"], args].concat()) {
         Ok(cli) => cli.command,
@@ -43,7 +43,7 @@ impl Lead for Leads {
     fn refuse(&self, _: &str) {}
 }
 
-/// A group's store, which holds a published state, and the directory of its only member.
+/// A lost group: its store, with a published state, and the directory of its only member.
 struct Lost {
     dir: TempDir,
     store: Arc<dyn ObjectStore>,
@@ -70,7 +70,7 @@ impl Lost {
         lost
     }
 
-    /// A group of this life runs, and publishes once.
+    /// Runs a group of this incarnation and publishes once.
     async fn publish(&self, life: Incarnation) {
         let group = Arc::new(LocalMetadata::new(life, Arc::new(SystemClock)));
         Publisher::new(PublishConfig::default(), self.store.clone(), group, Arc::new(SystemClock), Arc::new(Leads)).round().await.unwrap();
@@ -98,7 +98,7 @@ impl Lost {
         (claim.incarnation.0, claim.life)
     }
 
-    /// An attempt that claimed the store and broke off then.
+    /// Simulates an attempt that claimed the store and then crashed.
     async fn break_off(&self, into: &str, number: u64) {
         let disk: Arc<dyn Disk> = Arc::new(RealDisk);
         let attempt = DirectoryBuilder::begin(disk, &self.path(into), number).unwrap();
@@ -117,22 +117,22 @@ async fn nothing_is_superseded_unless_the_operator_says_yes() {
     let lost = Lost::new().await;
     let (code, text) = lost.restore("new", &[]).await;
     assert_eq!((code, lost.owner().await), (4, (0x700, 0)), "{text}");
-    assert!(text.contains("IT MAY WELL LIVE") && text.contains("WILL BE LOST"), "{text}");
-    assert!(text.contains("give --yes --owner 0000000000000700") && !lost.path("new").exists(), "{text}");
+    assert!(text.contains("IT MAY STILL BE RUNNING") && text.contains("WILL BE LOST"), "{text}");
+    assert!(text.contains("pass --yes --owner 0000000000000700") && !lost.path("new").exists(), "{text}");
     let (code, text) = lost.recover("new", &[]).await;
     assert_eq!((code, lost.owner().await), (4, (0x700, 0)), "{text}");
-    assert!(text.contains("IT MAY WELL LIVE") && !lost.path("new").exists(), "{text}");
+    assert!(text.contains("IT MAY STILL BE RUNNING") && !lost.path("new").exists(), "{text}");
 
     let (code, text) = lost.restore("new", &["--yes", "--owner", "700"]).await;
     assert_eq!((code, lost.owner().await), (0, (0x701, 1)), "{text}");
     assert!(
-        text.contains("life 1 of the group begins") && text.contains("take in nothing more from 20") && holds_member(&lost.path("new")),
+        text.contains("created incarnation number 1 of the group") && text.contains("stop accepting writes by 20") && holds_member(&lost.path("new")),
         "{text}"
     );
-    // Another operator was told of the same owner, and is as quick.
+    // Another administrator saw the same owner and confirms at about the same time.
     let (code, text) = lost.restore("other", &["--yes", "--owner", "700"]).await;
     assert_eq!((code, lost.owner().await), (1, (0x701, 1)), "{text}");
-    assert!(text.contains("was restored or recovered meanwhile") && !lost.path("other").exists(), "{text}");
+    assert!(text.contains("was restored or recovered in the meantime") && !lost.path("other").exists(), "{text}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -141,7 +141,7 @@ async fn an_attempt_that_failed_after_its_claim_is_simply_repeated() {
     lost.break_off("new", 9).await;
     assert_eq!(lost.owner().await, (0x701, 1));
     let (code, text) = lost.recover("new", &[]).await;
-    assert!(code == 4 && text.contains("an earlier attempt claimed life 1"), "{text}");
+    assert!(code == 4 && text.contains("an earlier attempt claimed incarnation number 1"), "{text}");
     let (code, text) = lost.recover("new", &["--yes"]).await;
     assert_eq!((code, lost.owner().await), (0, (0x702, 2)), "{text}");
     assert!(holds_member(&lost.path("new")) && !lost.path("new/snapshots/half.tmp").exists(), "{text}");
@@ -155,7 +155,7 @@ async fn an_attempt_that_failed_after_its_claim_is_simply_repeated() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_address_that_nobody_reaches_is_refused_before_anything_is_done() {
     let lost = Lost::new().await;
-    for (address, reason) in [("10.0.0.1", "no port"), ("http://10.0.0.1:7401", "scheme"), ("0.0.0.0:7401", "nobody reaches")] {
+    for (address, reason) in [("10.0.0.1", "missing port"), ("http://10.0.0.1:7401", "scheme"), ("0.0.0.0:7401", "wildcard address")] {
         let (store, data) = (lost.path("store").display().to_string(), lost.path("new").display().to_string());
         let old = lost.path("old").display().to_string();
         let restore = ["restore", "--newest", "--id", "1", "--yes", "--address", address, "--store", &store, "--data", &data];
@@ -164,13 +164,13 @@ async fn an_address_that_nobody_reaches_is_refused_before_anything_is_done() {
         let serve = ["serve", "--id", "1", "--data", &data, "--listen", "127.0.0.1:0", "--members", &listed];
         for args in [&restore[..], &recover, &serve] {
             let (code, text) = cli(args).await;
-            assert!(code == 2 && text.contains(reason) && text.contains("write HOST:PORT"), "{args:?}: {text}");
+            assert!(code == 2 && text.contains(reason) && text.contains("use the HOST:PORT"), "{args:?}: {text}");
         }
     }
     assert!(lost.owner().await == (0x700, 0) && !lost.path("new").exists());
 }
 
-/// Who removed what an attempt left must say that nobody uses the life that it claimed: it may as well be another's group.
+/// A user who deleted a failed attempt's directory must confirm that the claimed incarnation is unused, since it could be a running group.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_recovery_supersedes_a_later_life_only_where_it_is_named() {
     let lost = Lost::new().await;
@@ -178,10 +178,10 @@ async fn a_recovery_supersedes_a_later_life_only_where_it_is_named() {
     std::fs::remove_dir_all(lost.path("new")).unwrap();
     let (code, text) = lost.recover("new", &["--yes"]).await;
     assert_eq!((code, lost.owner().await), (1, (0x701, 1)), "{text}");
-    assert!(text.contains("has published nothing there") && text.contains("give --yes --owner 0000000000000701"), "{text}");
+    assert!(text.contains("it has published nothing") && text.contains("pass --yes --owner 0000000000000701"), "{text}");
     let (code, text) = lost.recover("new", &["--yes", "--owner", "701"]).await;
     assert_eq!((code, lost.owner().await), (0, (0x702, 2)), "{text}");
     lost.publish(Incarnation(0x702)).await;
     let (code, text) = lost.recover("other", &["--yes"]).await;
-    assert!(code == 1 && text.contains("the newest change that this life published there") && !lost.path("other").exists(), "{text}");
+    assert!(code == 1 && text.contains("its latest published change") && !lost.path("other").exists(), "{text}");
 }

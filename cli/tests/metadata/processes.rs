@@ -1,4 +1,4 @@
-//! Three members as real processes: killed, paused, cut off, on slow and stuck disks.
+//! Tests three members as real processes: killed, paused, partitioned, and on slow or stuck disks.
 
 use crate::metadata::support::Group;
 use crate::metadata::support::load::{Load, check_nothing_lost};
@@ -19,7 +19,7 @@ async fn nothing_acknowledged_is_lost_when_leaders_are_killed_again_and_again() 
         load.progress().await;
     }
     println!("after kill -9 of the leader, writes went on within {} ms at the longest of 5", longest.as_millis());
-    // All at once.
+    // Kill all members together.
     for id in [1, 2, 3] {
         group.kill(id);
     }
@@ -41,7 +41,7 @@ async fn a_paused_leader_is_replaced_and_acknowledges_nothing_when_it_wakes() {
     let second = group.leader(Some(paused)).await;
     assert_ne!(second, paused);
     load.progress().await;
-    // It takes connections, and would hold up whoever asks it first.
+    // A paused member still accepts connections, and would block a client that tries it first.
     let (is_shown, table) = group.cli(&["status"]);
     assert!(is_shown && table.contains("does not answer within"), "{table}");
     let (is_taken, told) = group.cli(&["snapshot"]);
@@ -58,12 +58,12 @@ async fn a_member_that_is_cut_off_comes_back_without_an_election() {
     let group = Group::start(&[1, 2, 3], &[]).await;
     let leader = group.leader(None).await;
     let cut = *group.members.keys().find(|id| **id != leader).unwrap();
-    // From here on the group has heard from each member which commands it reads.
+    // After this write, the group knows each member's command version.
     group.put_at_leader("before", b"0").await;
     let term = group.status(leader).await.unwrap().term;
     group.proxies[&cut].set_cut(true);
     group.put_at_leader("during", b"1").await;
-    // Nobody reaches it for several election timeouts.
+    // Keep it partitioned for several election timeouts.
     tokio::time::sleep(Duration::from_millis(2_500)).await;
     group.proxies[&cut].set_cut(false);
     let index = group.put_at_leader("after", b"2").await;
@@ -71,7 +71,7 @@ async fn a_member_that_is_cut_off_comes_back_without_an_election() {
     assert_eq!(group.status(leader).await.unwrap().term, term, "it asked before it stood");
 }
 
-/// How many terms began over some seconds of load, during which something is acknowledged again and again.
+/// Returns the number of new terms during some seconds of load, while checking that writes keep being acknowledged.
 async fn elections_during(group: &Group, load: &Load, seconds: u64, what: &str) -> u64 {
     let leader = group.leader(None).await;
     let before = group.status(leader).await.unwrap().term;
@@ -90,7 +90,7 @@ async fn elections_during(group: &Group, load: &Load, seconds: u64, what: &str) 
     group.status(leader).await.unwrap().term - before
 }
 
-/// How often a long run says how it does.
+/// The interval between progress reports in a long run.
 const TELL_EVERY: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -164,7 +164,7 @@ async fn a_member_that_is_told_to_stop_ends_though_its_disk_hangs() {
     let leader = group.leader(None).await;
     let stuck = *group.members.keys().find(|id| **id != leader).unwrap();
     group.delay(stuck, "hang");
-    // Its log waits for the disk from now on.
+    // Its log is now blocked on the disk.
     group.put_at_leader("during", b"1").await;
     while group.status(stuck).await.is_none_or(|status| status.stall_ms == 0) {
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -174,7 +174,7 @@ async fn a_member_that_is_told_to_stop_ends_though_its_disk_hangs() {
     assert!(group.log(stuck).contains("the disk has not answered"), "{}", group.log(stuck));
 }
 
-/// As `ulimit -f` sets it, in bytes.
+/// Sets a member's file size limit in bytes, like `ulimit -f`.
 fn limit_files(group: &Group, id: u64, bytes: u64) {
     let pid = Pid::from_child(group.members[&id].child.as_ref().unwrap());
     prlimit(Some(pid), Resource::Fsize, Rlimit { current: Some(bytes), maximum: Some(bytes) }).unwrap();
@@ -187,7 +187,7 @@ async fn a_limit_on_the_size_of_files_ends_a_member_with_the_file_and_the_reason
     assert!(group.put(1, "long", &[0; 64 << 10]).await.is_err());
     assert_eq!(group.ended(1).await, Some(3), "{}", group.log(1));
     assert!(group.log(1).contains("/wal/") && group.log(1).contains("File too large"), "{}", group.log(1));
-    // Its log, which lies in a file too, has no room either.
+    // Its stderr is also a file, so the limit applies to that too.
     group.spawn(1, &[]);
     group.leader(None).await;
     limit_files(&group, 1, 1);

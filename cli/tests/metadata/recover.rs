@@ -1,11 +1,11 @@
-//! A group whose members are lost but for one, over processes: recovered from that one, grown again, and not disturbed by what is left of the old.
+//! Tests recovery with real processes: a group is recovered from its last member, grows again, and is unaffected by the old members.
 
 use crate::metadata::support;
 use crate::metadata::support::Group;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// What stands in a directory: names and bytes, also of the directories in it.
+/// Returns the names and contents of all files under a directory.
 fn tree(dir: &Path) -> BTreeMap<String, Vec<u8>> {
     let mut files = BTreeMap::new();
     for entry in std::fs::read_dir(dir).unwrap() {
@@ -39,7 +39,7 @@ async fn a_group_goes_on_from_its_only_survivor_and_grows_again() {
     let (done, text) = recover(&["--yes"]);
     assert!(!done && text.contains("is in use by process"), "{text}");
 
-    // Whatever the others acknowledge without it is lost.
+    // Writes that the others acknowledge without it will be lost.
     group.kill(survivor);
     group.put_at_leader("without-it", b"v").await;
     for other in group.running() {
@@ -48,15 +48,15 @@ async fn a_group_goes_on_from_its_only_survivor_and_grows_again() {
     }
     let before = tree(Path::new(&old));
     let (done, text) = recover(&[]);
-    assert!(!done && text.contains("give --yes") && text.contains("MAY BE LOST") && !new.exists(), "{text}");
+    assert!(!done && text.contains("pass --yes") && text.contains("MAY BE LOST") && !new.exists(), "{text}");
     let (done, text) = recover(&["--yes"]);
     assert!(done, "{text}");
-    assert!(text.contains("life 1 of the group begins") && text.contains(&format!("{:016x}", old_incarnation + 1)), "{text}");
+    assert!(text.contains("created incarnation number 1 of the group") && text.contains(&format!("{:016x}", old_incarnation + 1)), "{text}");
     assert_eq!(tree(Path::new(&old)), before, "the old directory is only read");
     let (done, text) = recover(&["--yes"]);
     assert!(!done && text.contains("choose one that is empty"), "{text}");
 
-    // It goes on under the number and at the address of a lost member.
+    // The new member reuses the ID and address of a lost member.
     std::fs::rename(&new, group.data(leader)).unwrap();
     let gone: Vec<u64> = group.members.keys().copied().filter(|id| *id != leader).collect();
     let old_members: Vec<_> = gone.iter().map(|id| (*id, group.members.remove(id).unwrap())).collect();
@@ -69,7 +69,7 @@ async fn a_group_goes_on_from_its_only_survivor_and_grows_again() {
     }
     assert!(!group.holds("without-it").await);
 
-    // The old member comes back: it knows the address, and nobody there knows it any more.
+    // The old member returns. It still knows the address, but the new group does not know it.
     group.members.extend(old_members.into_iter().filter(|(id, _)| *id == survivor));
     group.spawn(survivor, &["--heartbeat-ms", "100"]);
     for id in [7, 8] {
@@ -86,7 +86,7 @@ async fn a_group_goes_on_from_its_only_survivor_and_grows_again() {
     for id in [leader, 7, 8] {
         group.applied(id, last).await;
     }
-    // Three members: one may go.
+    // With three members, the group survives losing one.
     group.kill(leader);
     group.members.remove(&leader);
     let index = group.put_at_leader("after", b"v").await;
@@ -108,12 +108,12 @@ async fn what_is_no_survivor_or_no_place_for_a_new_member_is_refused_with_a_reas
     let (old, new) = (at("old"), at("new"));
     let recover = ["recover", "--id", "1", "--address", "127.0.0.1:1", "--no-store", "--data"];
     refused(&[&recover[..], &[&old, "--into", &new]].concat(), "no member's directory");
-    refused(&[&recover[..], &[&old, "--into", &at("old/new")]].concat(), "it lies in");
+    refused(&[&recover[..], &[&old, "--into", &at("old/new")]].concat(), "it is inside the source");
     refused(&["recover", "--data", &old, "--id", "1", "--address", "127.0.0.1:1", "--into", &new], "--store");
     refused(&["restore", "--id", "1", "--address", "127.0.0.1:1", "--data", &new, "--newest", "--store", "s4://x"], "read object store");
     refused(&["restore", "--id", "1", "--address", "127.0.0.1:1", "--data", &new, "--store", &at("store")], "--newest");
-    // A member without a word on its group goes on with its directory, so an empty one is a mistake.
-    refused(&["serve", "--id", "1", "--listen", "127.0.0.1:0", "--data", &new], "it is empty");
+    // Without --members or --join, a member resumes from its directory, so an empty one is an error.
+    refused(&["serve", "--id", "1", "--listen", "127.0.0.1:0", "--data", &new], &format!("{new} is empty"));
     assert!(!Path::new(&new).exists());
     std::fs::create_dir(&new).unwrap();
     std::fs::write(Path::new(&new).join("unfinished"), "").unwrap();

@@ -1,4 +1,4 @@
-//! A group that is lost, over processes: restored from a backup on its object store, grown again, and the old group when it comes back.
+//! Tests restore with real processes: a lost group is restored from a backup and grows again, and then the old group returns.
 
 use crate::metadata::support;
 use crate::metadata::support::Group;
@@ -13,7 +13,7 @@ async fn propose(group: &Group, id: u64, body: CommandBody) -> Reply {
     Reply::decode(&answer.reply).unwrap()
 }
 
-/// Has the group give out one of each kind of id: epoch, namespace, chunk, other.
+/// Allocates one ID of each kind: epoch, namespace, chunk, other.
 async fn draw(group: &Group, namespace: &str) -> (Epoch, NamespaceId, u64, u64) {
     let leader = group.leader(None).await;
     let Reply::Registered { epoch } = propose(group, leader, CommandBody::RegisterWriter { writer: WriterId(1) }).await else { panic!("an epoch") };
@@ -51,7 +51,7 @@ async fn a_lost_group_lives_again_from_a_backup_and_the_old_one_is_superseded() 
     let (done, text) = restore(&["--backup", "tuesday"]);
     assert!(!done && text.contains("tuesday") && !group.data(11).exists(), "{text}");
     let (done, text) = restore(&["--backup", "monday"]);
-    assert!(done && text.contains("life 1 of the group begins") && text.contains("1 namespaces"), "{text}");
+    assert!(done && text.contains("created incarnation number 1 of the group") && text.contains("1 namespaces"), "{text}");
     let (done, text) = restore(&["--backup", "monday"]);
     assert!(!done && text.contains("choose one that is empty"), "{text}");
 
@@ -78,7 +78,7 @@ async fn a_lost_group_lives_again_from_a_backup_and_the_old_one_is_superseded() 
     }
     group.vote("11 12 13").await;
 
-    // The old group comes back whole. It elects a leader, and finds that the store is another's.
+    // The whole old group returns. It elects a leader and finds that another incarnation owns the store.
     let new_members: Vec<_> = [11, 12, 13].iter().map(|id| (*id, group.members.remove(id).unwrap())).collect();
     group.members.extend(old_members);
     old.iter().for_each(|id| drop(group.spawn(*id, &["--heartbeat-ms", "100"])));
@@ -104,9 +104,9 @@ async fn a_lost_group_lives_again_from_a_backup_and_the_old_one_is_superseded() 
     }
     assert!(group.holds("k79").await && !group.holds("old").await);
 
-    // A backup of the first life is still good, and a life that comes of it takes the next number.
+    // A backup from the first incarnation is still valid, and restoring it uses the next number.
     let again = group.dir.path().join("again").display().to_string();
     let (done, text) =
         support::cli(&["restore", "--store", place, "--backup", "monday", "--id", "1", "--address", "127.0.0.1:1", "--data", &again], &["--yes"]);
-    assert!(done && text.contains("life 2 of the group begins"), "{text}");
+    assert!(done && text.contains("created incarnation number 2 of the group"), "{text}");
 }

@@ -1,4 +1,4 @@
-//! A group of processes whose program is replaced by a newer one, member by member, and one that is replaced by the older one again.
+//! Tests a rolling upgrade of a group of processes, and the downgrade of one member.
 
 use crate::metadata::support::Group;
 use rustix::process::Signal;
@@ -12,12 +12,12 @@ async fn members_are_upgraded_one_by_one_newer_commands_wait_for_the_last_and_th
     let older = ["--command-version-max".to_owned(), BEFORE.to_string()];
     let mut group = Group::start(&[1, 2, 3], &[&older[0], &older[1]]).await;
     for id in 1..=3 {
-        // Settings came with a newer version.
+        // Settings were introduced in a newer command version.
         let leader = group.leader(None).await;
         let refused = group.put(leader, "x", b"v").await.unwrap_err();
         assert_eq!(refused.code(), tonic::Code::Unavailable);
         assert!(refused.message().contains("put_setting is a command of version"), "{refused}");
-        // What was known a moment ago is told for a while.
+        // The reported member may be slightly out of date.
         assert!((id..=3).any(|id| refused.message().contains(&format!("member {id} "))), "{refused}");
         group.signal(id, Signal::TERM);
         assert_eq!(group.ended(id).await, Some(0));
@@ -25,7 +25,7 @@ async fn members_are_upgraded_one_by_one_newer_commands_wait_for_the_last_and_th
         group.spawn(id, &[]);
         if id < 3 {
             let (done, table) = group.cli(&["status"]);
-            assert!(done && table.contains(&format!("commands of version {BEFORE}")) && table.contains(": upgrade it"), "{table}");
+            assert!(done && table.contains(&format!(", command version {BEFORE}")) && table.contains(": upgrade it"), "{table}");
         }
     }
     let index = group.put_at_leader("x", b"v").await;
@@ -33,7 +33,7 @@ async fn members_are_upgraded_one_by_one_newer_commands_wait_for_the_last_and_th
         group.applied(id, index).await;
     }
     let (done, table) = group.cli(&["status"]);
-    assert!(done && table.contains(&format!("commands of version {COMMAND_VERSION}")) && !table.contains("upgrade it"), "{table}");
+    assert!(done && table.contains(&format!(", command version {COMMAND_VERSION}")) && !table.contains("upgrade it"), "{table}");
 
     let leader = group.leader(None).await;
     let follower = (1..=3).find(|id| *id != leader).unwrap();
@@ -43,7 +43,7 @@ async fn members_are_upgraded_one_by_one_newer_commands_wait_for_the_last_and_th
     assert_eq!(line, "");
     assert_ne!(child.wait().unwrap().code(), Some(0));
     assert!(group.log(follower).contains("start the newer program again"), "{}", group.log(follower));
-    // A new member of the older program is refused as well.
+    // A new member that runs the older binary is also rejected.
     group.place(4).await;
     group.spawn(4, &["--join"]);
     let address = format!("127.0.0.1:{}", group.proxies[&4].port);

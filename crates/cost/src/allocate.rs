@@ -1,4 +1,4 @@
-//! The costs of one hour. Each charge, which is a resource of a pool, is summed exactly, rounded once, and then split.
+//! Allocates the costs of one hour. Each charge (one resource of one pool) is summed exactly, rounded once, and then split.
 
 use crate::record::Record;
 use crate::{Amount, GIB, GPU_POOL, HOUR_MS, Kind, METADATA_POOL, MONTH_HOURS, Micros, PodGroup, Prices, Resource, RowKey};
@@ -11,18 +11,18 @@ const STORE_POOL: &str = "object-store";
 struct Charge<'a> {
     /// Pod-milliseconds, byte-milliseconds or requests.
     quantity: u128,
-    /// The same, times the price at its time.
+    /// The quantity, multiplied by the price in effect at the time.
     priced: u128,
-    /// Of pods: how long they could have been busy.
+    /// For pods: the total time that they could have been busy.
     capacity_ns: u128,
     shares: BTreeMap<(&'a str, Kind), Share>,
 }
 
 #[derive(Clone, Copy, Default)]
 struct Share {
-    /// Of the cost.
+    /// The share of the cost.
     weight: u128,
-    /// Of the quantity. It differs where a price changed within the hour.
+    /// The share of the quantity. Not proportional to `weight` if a price changed within the hour.
     used: u128,
 }
 
@@ -33,7 +33,7 @@ fn grow(sum: &mut u128, more: u128) {
     *sum = sum.saturating_add(more);
 }
 
-/// The rows of an hour from the records of all processes, and for how many milliseconds of it somebody recorded the cluster.
+/// Returns an hour's rows from the records of all processes, and the milliseconds of that hour for which cluster usage was recorded.
 pub(crate) fn allocate(hour_ms: i64, records: &mut [Record]) -> (Vec<(RowKey, Amount)>, u64) {
     records.sort_by_key(|record| (record.start_ms, record.end_ms));
     let (mut charges, mut recorded_until_ms, mut recorded_ms) = (Charges::default(), hour_ms, 0);
@@ -78,9 +78,9 @@ impl<'a> Charges<'a> {
 
     fn add_busy(&mut self, pool: &'a str, payer: (&'a str, Kind), busy_ns: u64) {
         match payer {
-            // The indexer that asked has counted it.
+            // GPU time is recorded by the indexer that sent the query.
             (_, Kind::Gpu) => self.of(GPU_POOL, Resource::Pods).share(payer, busy_ns.into(), busy_ns.into()),
-            // A worker's processor comes with its GPU.
+            // A worker's CPU is included in the price of its GPU.
             _ if pool == GPU_POOL => {}
             _ => self.of(pool, Resource::Pods).share(payer, busy_ns.into(), busy_ns.into()),
         }
@@ -109,11 +109,11 @@ impl<'a> Charge<'a> {
 
     fn rows(mut self, hour_ms: i64, pool: &str, resource: Resource) -> Vec<(RowKey, Amount)> {
         if resource == Resource::Pods {
-            // Pods that request no processor and do nothing are idle, too.
+            // Pods that request no CPU and do nothing also count as idle.
             let unused_ns = self.capacity_ns.max(1).saturating_sub(self.used());
             self.share(("", if pool == METADATA_POOL { Kind::Overhead } else { Kind::Idle }), unused_ns, unused_ns);
         }
-        // The quantity that is one unit of the report, and the units that a price is for.
+        // The quantity in one reported unit, and the number of units that the price covers.
         let (unit, units_priced) = match resource {
             Resource::Pods => (HOUR_MS as u128, 1),
             Resource::StoredBytes => (HOUR_MS as u128 * u128::from(GIB), u128::from(MONTH_HOURS)),

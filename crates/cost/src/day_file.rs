@@ -1,4 +1,4 @@
-//! The records of one process and day, as they are stored (docs/formats/usage.md).
+//! The stored format of one process's records for one day (docs/formats/usage.md).
 
 use crate::HOUR_MS;
 use crate::record::Record;
@@ -9,10 +9,10 @@ use xxhash_rust::xxh3::xxh3_64;
 /// The magic number and the version.
 const HEADER: &[u8] = b"SiltUsge\x01\0\0\0";
 
-/// Twice what 100,000 namespaces with every kind of work take.
+/// Twice the size needed for 100,000 namespaces with every kind of work.
 const RECORD_BYTES_MAX: u64 = 128 << 20;
 
-/// Records, each compressed by itself: neither writer nor reader holds more than an hour's unpacked.
+/// Individually compressed records, so that neither writer nor reader holds more than one hour uncompressed.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct DayFile(pub(crate) Vec<Frame>);
 
@@ -23,32 +23,32 @@ pub(crate) struct Frame {
     packed: Vec<u8>,
 }
 
-/// Why usage is not read.
+/// An error decoding usage records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum DayFileError {
-    /// Another kind of file, or a later version.
-    #[error("read usage records: they are not of version 1")]
+    /// The file has a different type or a newer version.
+    #[error("failed to read usage records: unsupported format, expected version 1")]
     Version,
-    /// The bytes are not those that were written.
-    #[error("read usage records: they are damaged")]
+    /// The data is corrupt.
+    #[error("failed to read usage records: the data is corrupt")]
     Damaged,
 }
 
 impl DayFile {
     pub(crate) fn push(&mut self, record: &Record) {
-        let json = serde_json::to_vec(record).expect("its maps have texts as keys");
-        self.0.push(Frame { hour_ms: record.hour_ms(), packed: zstd::bulk::compress(&json, 3).expect("zstd takes any bytes") });
+        let json = serde_json::to_vec(record).expect("all map keys are strings");
+        self.0.push(Frame { hour_ms: record.hour_ms(), packed: zstd::bulk::compress(&json, 3).expect("zstd accepts any input") });
     }
 
-    /// The bytes to store.
+    /// Encodes the file for storage.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = postcard::to_extend(self, HEADER.to_vec()).expect("its lengths are known");
+        let mut bytes = postcard::to_extend(self, HEADER.to_vec()).expect("all lengths are known");
         bytes.extend(xxh3_64(&bytes).to_le_bytes());
         bytes
     }
 
-    /// What stored bytes hold.
+    /// Decodes a stored file.
     pub fn decode(bytes: &[u8]) -> Result<Self, DayFileError> {
         let (checked, _) =
             bytes.split_last_chunk().filter(|(checked, hash)| xxh3_64(checked).to_le_bytes() == **hash).ok_or(DayFileError::Damaged)?;

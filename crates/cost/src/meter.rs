@@ -1,17 +1,17 @@
-//! Makes records of what one process uses. A record ends with the hour, and when prices or pods change.
+//! Records the usage of one process. A record ends on the hour, and whenever prices or pods change.
 
 use crate::record::{ClusterUsage, Record};
 use crate::{DAY_MS, DayFile, HOUR_MS, Kind, PodGroup, Prices, Used, floor};
 use std::collections::BTreeMap;
 
-/// What holds for a process until it is told otherwise.
+/// The metering settings that apply to a process until they are updated.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Terms {
     /// The price list.
     pub prices: Prices,
-    /// The pods of the cluster, as far as somebody has declared them.
+    /// The declared pods of the cluster.
     pub pods: Vec<PodGroup>,
-    /// Whether this process is one of those that record these pods and the stored bytes.
+    /// Whether this process is one of those that record the cluster's pods and stored bytes.
     pub records_cluster: bool,
 }
 
@@ -22,27 +22,28 @@ pub struct Meter {
     terms: Terms,
     open: Record,
     days: BTreeMap<i64, DayFile>,
-    /// No clock leads back before this: a new file of a forgotten day would replace the stored one.
+    /// Clock jumps to before this time are ignored, because a new file for a forgotten day would overwrite the stored one.
     forgotten_until_ms: i64,
 }
 
 impl Meter {
-    /// Begins to count. `process` has the pool, and what the process is charged for where no pods of that pool are declared.
+    /// Starts metering. `process` specifies the pool, and the resources to charge if no pods of that pool are declared.
     #[must_use]
     pub fn new(process: PodGroup, terms: Terms, now_ms: i64) -> Self {
         Self { open: begin(&process, &terms, now_ms), process, terms, days: BTreeMap::new(), forgotten_until_ms: i64::MIN }
     }
 
-    /// Adds work that has ended. The empty name stands for no namespace.
+    /// Adds completed work. An empty name means no namespace.
     pub fn add(&mut self, namespace: String, kind: Kind, used: Used) {
         if used != Used::default() {
             *self.open.work.entry(namespace).or_default().entry(kind).or_default() += used;
         }
     }
 
-    /// Counts the time since the last call, in which namespaces stored so many bytes, and goes on under `terms`.
+    /// Accounts for the time since the last call, during which namespaces stored `stored_bytes`, and continues under `terms`.
     ///
-    /// A clock that was set back a little is waited for. A leap of more than an hour, as of a machine that slept, is followed and not counted.
+    /// After a small backward clock step, waits for the clock to catch up. A jump of more than an hour, as after a suspend, is followed but not
+    /// charged.
     pub fn advance(&mut self, now_ms: i64, stored_bytes: &[(&str, u64)], terms: Terms) {
         if now_ms.abs_diff(self.open.end_ms) > HOUR_MS.unsigned_abs() && now_ms >= self.forgotten_until_ms {
             self.cut(now_ms);
@@ -66,7 +67,7 @@ impl Meter {
         }
     }
 
-    /// All that was counted and not forgotten, by the start of its day.
+    /// Returns all retained records, keyed by the start of their day.
     #[must_use]
     pub fn files(&self) -> BTreeMap<i64, DayFile> {
         let mut days = self.days.clone();
@@ -74,7 +75,7 @@ impl Meter {
         days
     }
 
-    /// Forgets a day that is over, if nothing was added since it was stored.
+    /// Drops a finished day, if nothing was added since it was stored.
     pub fn forget(&mut self, day_ms: i64, stored: &DayFile) -> bool {
         let is_done = day_ms < floor(self.open.start_ms, DAY_MS) && self.days.get(&day_ms) == Some(stored);
         if is_done {

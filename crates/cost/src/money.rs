@@ -1,4 +1,4 @@
-//! Money in whole millionths, and how it is split without a loss.
+//! Money in whole millionths, and splitting it without rounding loss.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -13,26 +13,26 @@ const MILLION: u64 = 1_000_000;
 #[serde(try_from = "String", into = "String")]
 pub struct Micros(pub u64);
 
-/// A text that is no amount.
+/// The text is not a valid amount.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("read the amount {0:?}: write dollars with six decimals at most, such as 0.023")]
+#[error("invalid amount {0:?}: expected dollars with at most six decimals, such as 0.023")]
 pub struct ParseMicrosError(String);
 
 impl Micros {
-    /// The nearest to a fraction of millionths; halves go up.
+    /// Rounds a fraction of millionths to the nearest whole, with halves rounded up.
     pub(crate) fn rounded(numerator: u128, denominator: u128) -> Self {
         Self(u64::try_from(numerator.saturating_add(denominator / 2) / denominator).unwrap_or(u64::MAX))
     }
 
-    /// For metrics and charts, never for sums.
+    /// Converts to dollars for metrics and charts. Never use the result in sums.
     #[must_use]
     pub fn dollars(self) -> f64 {
         self.0 as f64 / MILLION as f64
     }
 
-    /// Parts by weight that add up to the whole, if any weight is above zero. The largest remainders get what can't be divided.
+    /// Splits the amount by weight, using the largest remainder method. The parts add up to the whole if any weight is positive.
     pub(crate) fn split(self, weights: &[u128]) -> Vec<Self> {
-        // Only the upper 64 bits of the largest weight count, so that no product overflows.
+        // Use only the top 64 bits of the largest weight, so that no product overflows.
         let shift = weights.iter().max().map_or(0, |largest| 64_u32.saturating_sub(largest.leading_zeros()));
         let total = weights.iter().map(|weight| weight >> shift).sum::<u128>().max(1);
         let products: Vec<u128> = weights.iter().map(|weight| (weight >> shift) * u128::from(self.0)).collect();

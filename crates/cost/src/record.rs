@@ -1,32 +1,32 @@
-//! What was used in a span of time, with the prices that held in it.
+//! The usage in a span of time, and the prices in effect during it.
 
 use crate::{HOUR_MS, PodGroup, Prices, floor};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
 
-/// What money was spent for.
+/// The kind of work that a cost is attributed to.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// Taking entries in, and building and merging their indexes.
+    /// Ingesting entries, and building and merging their indexes.
     Ingest,
-    /// Keeping and removing them.
+    /// Storing and removing entries.
     Storage,
-    /// Queries on processors.
+    /// Queries on CPUs.
     Queries,
-    /// Vectors of patterns.
+    /// Embedding patterns.
     Embedding,
     /// Queries on the GPU pool.
     Gpu,
-    /// What the cluster needs for itself.
+    /// The cluster's own overhead.
     Overhead,
-    /// What was requested and not used.
+    /// Resources that were requested but not used.
     Idle,
 }
 
 impl Kind {
-    /// As a label.
+    /// The label value.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -41,11 +41,11 @@ impl Kind {
     }
 }
 
-/// What some work took.
+/// The resources consumed by some work.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Used {
-    /// Of a core; for [`Kind::Gpu`], of a worker.
+    /// Busy time of a core or, for [`Kind::Gpu`], of a worker.
     pub busy_ns: u64,
     /// GET and HEAD requests.
     pub gets: u64,
@@ -61,7 +61,7 @@ impl AddAssign for Used {
     }
 }
 
-/// A span within one hour in which prices and pods stayed the same. The empty name stands for no namespace.
+/// A span within one hour during which prices and pods did not change. An empty name means no namespace.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Record {
@@ -69,13 +69,13 @@ pub(crate) struct Record {
     pub(crate) end_ms: i64,
     pub(crate) prices: Prices,
     pub(crate) pool: String,
-    /// The process itself, where the cluster's pods do not include it.
+    /// The process itself, if the cluster's declared pods do not include it.
     pub(crate) own_pod: Option<PodGroup>,
     pub(crate) work: BTreeMap<String, BTreeMap<Kind, Used>>,
     pub(crate) cluster: Option<ClusterUsage>,
 }
 
-/// What belongs to no one process. Several record it, and each moment is charged once.
+/// Usage that belongs to no single process. Several processes record it, but each moment is charged once.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ClusterUsage {

@@ -1,4 +1,4 @@
-//! What a period has cost.
+//! The cost report for a period.
 
 use crate::allocate::allocate;
 use crate::{DAY_MS, DayFile, HOUR_MS, Kind, Micros, Prices, floor};
@@ -6,26 +6,26 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::AddAssign;
 
-/// The method by which the operator asks at an indexer's port for peers: a [`Period`] in, a [`Summary`] out, both as JSON.
+/// The method that the operator calls on an indexer's peer port. It takes a [`Period`] and returns a [`Summary`], both as JSON.
 pub const SUMMARY_METHOD: &str = "cost_summary";
 
-/// The year 2200: later times are no use, and this one fits every type of time.
+/// The year 2200. Later times are not useful, and this one fits every time type.
 const END_MS: i64 = 84_006 * DAY_MS;
 
-/// Lines of a list in a summary at most: it must fit into an object of Kubernetes.
+/// Maximum length of each list in a summary, which must fit in a Kubernetes object.
 const SUMMARY_LINES_MAX: usize = 100;
 
-/// Milliseconds since the Unix epoch.
+/// A time range in milliseconds since the Unix epoch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Period {
-    /// Included.
+    /// Inclusive.
     pub start_ms: i64,
-    /// Excluded.
+    /// Exclusive.
     pub end_ms: i64,
 }
 
 impl Period {
-    /// The month of UTC that a time lies in.
+    /// Returns the UTC month that contains a time.
     #[must_use]
     pub fn month_of(time_ms: i64) -> Self {
         let time_ms = time_ms.clamp(0, END_MS);
@@ -34,20 +34,20 @@ impl Period {
         Self { start_ms, end_ms: start_ms + i64::from(date.days_in_month()) * DAY_MS }
     }
 
-    /// Widened to whole hours.
+    /// Widens the period to whole hours.
     #[must_use]
     pub fn in_hours(self) -> Self {
         Self { start_ms: floor(self.start_ms.clamp(0, END_MS), HOUR_MS), end_ms: floor(self.end_ms.clamp(0, END_MS) + HOUR_MS - 1, HOUR_MS) }
     }
 
-    /// Whether it has a part of the day that starts then.
+    /// Whether the period overlaps the day that starts at `day_ms`.
     #[must_use]
     pub const fn touches_day(self, day_ms: i64) -> bool {
         floor(self.start_ms, DAY_MS) <= day_ms && day_ms < self.end_ms
     }
 }
 
-/// What has a price.
+/// A priced resource.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Resource {
     /// In pod-hours.
@@ -61,7 +61,7 @@ pub enum Resource {
 }
 
 impl Resource {
-    /// As a label.
+    /// The label value.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -73,27 +73,27 @@ impl Resource {
     }
 }
 
-/// What a row is about.
+/// The dimensions of a report row.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct RowKey {
-    /// The start of its hour; 0 where hours are summed.
+    /// The start of the hour, or 0 if hours are summed.
     pub hour_ms: i64,
-    /// Where.
+    /// The pool.
     pub pool: String,
-    /// For whom; empty for nobody in particular.
+    /// The namespace, or empty for shared costs.
     pub namespace: String,
-    /// For what.
+    /// The kind of work.
     pub kind: Kind,
-    /// Of what.
+    /// The resource.
     pub resource: Resource,
 }
 
-/// What a row says.
+/// The values of a report row.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub struct Amount {
-    /// Exact.
+    /// The exact cost.
     pub cost: Micros,
-    /// In the unit of its resource. No cost is computed from it.
+    /// In the unit of the resource. Informational: no cost is computed from it.
     pub quantity: f64,
 }
 
@@ -109,9 +109,9 @@ impl AddAssign for Amount {
 pub struct Report {
     /// In whole hours.
     pub period: Period,
-    /// No row is a part of another.
+    /// The rows, which never overlap.
     pub rows: BTreeMap<RowKey, Amount>,
-    /// The price lists that held.
+    /// The price lists in effect during the period.
     pub prices: BTreeSet<Prices>,
     /// The starts of the days that have records.
     pub days_ms: BTreeSet<i64>,
@@ -122,10 +122,10 @@ pub struct Report {
     recorded_ms: u64,
 }
 
-/// A report in short. Each list begins with the largest amount and adds up to the total.
+/// A summary of a report. Each list is sorted by descending amount and adds up to the total.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Summary {
-    /// Everything.
+    /// The total cost.
     pub total: Micros,
     /// By pool.
     pub pools: Vec<(String, Micros)>,
@@ -137,12 +137,12 @@ pub struct Summary {
     pub teams: Vec<(String, Micros)>,
     /// The source and time of each price list.
     pub prices: Vec<String>,
-    /// Why it may be too low.
+    /// Reasons why the total may be too low.
     pub warnings: Vec<String>,
 }
 
 impl Report {
-    /// Nothing yet. With `is_hourly`, each hour keeps rows of its own.
+    /// Creates an empty report. With `is_hourly`, each hour has its own rows.
     #[must_use]
     pub fn new(period: Period, is_hourly: bool) -> Self {
         let (rows, prices, days_ms, warnings) = Default::default();
@@ -171,12 +171,12 @@ impl Report {
         }
     }
 
-    /// Notes that something is missing.
+    /// Adds a warning about missing data.
     pub fn warn(&mut self, warning: String) {
         self.warnings.insert(warning);
     }
 
-    /// Why the report may be too low.
+    /// Returns the reasons why the report may be too low.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let minutes = self.span.map_or(0, |span| span.end_ms.abs_diff(span.start_ms)).saturating_sub(self.recorded_ms) / 60_000;
@@ -184,7 +184,7 @@ impl Report {
         gap.into_iter().chain(self.warnings.iter().take(SUMMARY_LINES_MAX).cloned()).collect()
     }
 
-    /// Gives rows other keys, or leaves them out. Those that get the same key are summed.
+    /// Maps rows to new keys, or drops them. Rows with the same new key are summed.
     pub fn regroup(&mut self, new_key: impl Fn(RowKey) -> Option<RowKey>) {
         for (key, amount) in std::mem::take(&mut self.rows) {
             if let Some(key) = new_key(key) {
@@ -199,7 +199,7 @@ impl Report {
         self.rows.values().map(|amount| amount.cost).sum()
     }
 
-    /// The report in short, with the teams of namespaces.
+    /// Summarizes the report. `teams` maps namespaces to teams.
     #[must_use]
     pub fn summary(&self, teams: &BTreeMap<String, String>) -> Summary {
         let payer = |key: &RowKey, name: &str| Summary::payer(name, &key.namespace, key.kind.as_str()).to_owned();
@@ -228,7 +228,7 @@ impl Report {
 }
 
 impl Summary {
-    /// The `name` of a row's namespace or team, or what stands in place of an empty one: idle is never a part of another line.
+    /// Returns a row's namespace or team `name`, or a placeholder if it is empty. Idle cost always gets its own line.
     #[must_use]
     pub fn payer<'a>(name: &'a str, namespace: &str, kind: &str) -> &'a str {
         match (name, namespace) {

@@ -13,7 +13,7 @@ use tonic::transport::Channel;
 
 const BUCKET: &str = "logs";
 
-/// What indexers work on. It ends with this value.
+/// The services that indexers depend on. They are stopped on drop.
 pub(crate) struct Cluster {
     pub(crate) proxy: S3Proxy,
     program: PathBuf,
@@ -34,12 +34,12 @@ impl Cluster {
         Ok(Self { proxy, program, s3, group, _member: Process::start(&mut member).await? })
     }
 
-    /// The command of an indexer that asks S3 directly.
+    /// Returns the command for an indexer that accesses S3 directly.
     pub(crate) fn indexer(&self) -> Command {
         self.indexer_on(self.s3.endpoint())
     }
 
-    /// The command of one that asks through the proxy.
+    /// Returns the command for an indexer that accesses S3 through the delaying proxy.
     pub(crate) fn delayed_indexer(&self) -> Command {
         self.indexer_on(&self.proxy.endpoint())
     }
@@ -55,7 +55,7 @@ impl Cluster {
     }
 }
 
-/// A server on an empty directory. It is killed when dropped.
+/// A server with an empty data directory. It is killed on drop.
 pub(crate) struct Process {
     child: Child,
     ready_line: String,
@@ -63,35 +63,35 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Returns when it is ready.
+    /// Starts the server and waits until it is ready.
     pub(crate) async fn start(command: &mut Command) -> Result<Self> {
         let data = TempDir::new()?;
-        // Processes come and go all the time, and the warnings of the others would hide the figures.
+        // Processes start and stop constantly, and their peers' warnings would bury the results.
         command.env("RUST_LOG", "error");
         command.arg("--data").arg(data.path()).env("AWS_EC2_METADATA_DISABLED", "true").stdin(Stdio::null()).stdout(Stdio::piped());
-        let child = command.spawn().with_context(|| format!("start {}", command.get_program().display()))?;
+        let child = command.spawn().with_context(|| format!("failed to start {}", command.get_program().display()))?;
         let mut process = Self { child, ready_line: String::new(), _data: data };
-        let output = process.child.stdout.take().context("read its output")?;
+        let output = process.child.stdout.take().context("failed to read the server's output")?;
         process.ready_line =
-            tokio::task::spawn_blocking(|| BufReader::new(output).lines().next()).await?.context("a server ended at its start")??;
+            tokio::task::spawn_blocking(|| BufReader::new(output).lines().next()).await?.context("server exited during startup")??;
         Ok(process)
     }
 
     pub(crate) async fn connect(&self) -> Result<Channel> {
-        let address = self.ready_line.split_whitespace().find_map(|word| word.strip_prefix("grpc=")).context("find its port")?;
+        let address = self.ready_line.split_whitespace().find_map(|word| word.strip_prefix("grpc=")).context("the ready line has no gRPC address")?;
         Ok(Channel::from_shared(format!("http://{address}"))?.connect().await?)
     }
 
-    /// A size in its `status` of proc(5).
+    /// Reads a size from `/proc/PID/status`.
     pub(crate) fn status_bytes(&self, name: &str) -> Result<u64> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
-        let kibibytes = status.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().nth(1)).context("a server has ended")?;
+        let kibibytes = status.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().nth(1)).context("the server has exited")?;
         Ok(kibibytes.parse::<u64>()? << 10)
     }
 
-    /// Ends it by SIGTERM, so that the others do not wait for it.
+    /// Stops the process with SIGTERM, so that its peers do not wait for it.
     pub(crate) fn stop(mut self) -> Result<()> {
-        ensure!(Command::new("kill").arg(self.child.id().to_string()).status()?.success(), "send SIGTERM");
+        ensure!(Command::new("kill").arg(self.child.id().to_string()).status()?.success(), "failed to send SIGTERM");
         self.child.wait()?;
         Ok(())
     }
@@ -99,7 +99,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It may have ended already.
+        // It may already have exited.
         _ = self.child.kill();
         _ = self.child.wait();
     }

@@ -1,6 +1,6 @@
-//! Cold answers, starts and memory of indexer processes on a real S3 server behind a proxy that delays each request.
+//! Measures cold query latency, startup time and memory of indexers, against a real S3 server behind a proxy that delays each request.
 //!
-//! The program `siltstone` is driven from outside. `xtask/scripts/test-tools.sh` installs the S3 server.
+//! Runs the `siltstone` binary as a black box. `xtask/scripts/test-tools.sh` installs the S3 server.
 
 mod cluster;
 mod traffic;
@@ -14,13 +14,13 @@ use std::time::{Duration, Instant};
 
 #[derive(Parser)]
 struct Arguments {
-    /// The program to measure.
+    /// The binary to measure.
     #[arg(long, env = "SILTSTONE_PROGRAM", default_value = "target/release/siltstone", global = true)]
     program: PathBuf,
-    /// What each request to S3 waits, for the processes that start cold.
+    /// Delay added to each S3 request of the processes that start cold.
     #[arg(long, default_value_t = 60, global = true)]
     delay_ms: u64,
-    /// The run is given up after so long.
+    /// Timeout for the whole run, in seconds.
     #[arg(long, default_value_t = 1_800, global = true)]
     seconds_max: u64,
     #[command(subcommand)]
@@ -29,27 +29,27 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Bench {
-    /// The first and the second answer of processes that have just started, over one namespace.
+    /// Latency of the first and second query on newly started processes, over one namespace.
     Cold {
         #[arg(long, default_value_t = 1_000_000)]
         entries: u64,
-        /// Processes that search.
+        /// Number of search processes.
         #[arg(long, default_value_t = 1)]
         indexers: usize,
-        /// The disk cache of each; 0 for none.
+        /// Disk cache size per process. 0 disables the cache.
         #[arg(long, default_value = "1GiB")]
         cache_bytes: String,
     },
-    /// The memory of three processes that take and search many namespaces, and the start of a fourth.
+    /// Memory use of three processes that ingest and search many namespaces, and startup time of a fourth.
     Namespaces {
         #[arg(long, default_value_t = 10_000_000)]
         entries: u64,
         #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..))]
         namespaces: u64,
-        /// So many of them are searched; all are counted.
+        /// Number of namespaces to search. Entries are counted in all of them.
         #[arg(long, default_value_t = 1_000)]
         searched: u64,
-        /// The memory of each.
+        /// Memory limit per process.
         #[arg(long, default_value = "1GiB", value_parser = siltstone_node::parse_bytes)]
         memory: u64,
     },
@@ -67,7 +67,7 @@ async fn main() -> Result<()> {
             Bench::Namespaces { entries, namespaces, searched, memory } => many_namespaces(&cluster, entries, namespaces, searched, memory).await,
         }
     };
-    tokio::time::timeout(Duration::from_secs(seconds_max), run).await.context("end within --seconds-max")?
+    tokio::time::timeout(Duration::from_secs(seconds_max), run).await.context("the run exceeded --seconds-max")?
 }
 
 async fn cold(cluster: &Cluster, entries: u64, indexers: usize, cache_bytes: &str) -> Result<()> {
@@ -94,7 +94,7 @@ async fn cold(cluster: &Cluster, entries: u64, indexers: usize, cache_bytes: &st
     Ok(())
 }
 
-/// With what is still being read ahead after an answer, and without the HEAD requests by which a process watches the store.
+/// Returns the GET requests, including read-ahead after the response. Excludes the HEAD requests that monitor the object store.
 async fn reads_until_quiet(cluster: &Cluster) -> Vec<Request> {
     let mut reads = Vec::new();
     loop {
@@ -124,21 +124,21 @@ async fn many_namespaces(cluster: &Cluster, entries: u64, namespaces: u64, searc
     let found = traffic::count(&channels[0], namespaces).await?;
     let peaks = indexers.iter().map(|indexer| indexer.status_bytes("VmHWM")).collect::<Result<Vec<_>>>()?;
     println!("peak resident MiB, of {}: {:?}", memory_bytes >> 20, peaks.iter().map(|bytes| bytes >> 20).collect::<Vec<_>>());
-    println!("bytes of an idle namespace in a process that searches: {}", idle_bytes(cluster).await?.saturating_sub(empty_bytes) / namespaces);
+    println!("bytes per idle namespace in a search process: {}", idle_bytes(cluster).await?.saturating_sub(empty_bytes) / namespaces);
 
     let begun = Instant::now();
     let fourth = Process::start(&mut cluster.delayed_indexer()).await?;
     let ready = begun.elapsed();
     traffic::search(&fourth.connect().await?, namespaces - 1, "").await?;
-    println!("a new process is ready after {ready:.2?} and has answered after {:.2?}", begun.elapsed());
-    ensure!(found == entries, "{found} entries of {entries} are found");
-    ensure!(peaks.iter().all(|peak| *peak <= memory_bytes), "a process took more than its memory");
+    println!("new process: ready after {ready:.2?}, first response after {:.2?}", begun.elapsed());
+    ensure!(found == entries, "found {found} of {entries} entries");
+    ensure!(peaks.iter().all(|peak| *peak <= memory_bytes), "a process exceeded its memory limit");
     Ok(())
 }
 
-/// The heap of a process that could search and has not been asked. It varies by some 100 KB, so it tells of many namespaces only.
+/// Returns the heap size of a search process that has served no query. It varies by about 100 KB, so it is only meaningful with many namespaces.
 async fn idle_bytes(cluster: &Cluster) -> Result<u64> {
-    // The allocator is to give back what is free, and to take no huge pages.
+    // Make the allocator release free memory and avoid huge pages.
     let allocator = [("_RJEM_MALLOC_CONF", "dirty_decay_ms:0,tcache:false,thp:never")];
     let idle = Process::start(cluster.indexer().args(["--roles", "search"]).envs(allocator)).await?;
     tokio::time::sleep(Duration::from_secs(1)).await;

@@ -18,14 +18,14 @@ const END_MS: i64 = 1_772_323_200_000;
 const REQUEST_ENTRIES: u64 = 2_000;
 const REQUESTS_AT_ONCE: usize = 48;
 
-/// Namespaces of one count.
+/// Namespaces per count request.
 const COUNTED_AT_ONCE: u64 = 50;
 
 fn name(namespace: u64) -> String {
     format!("team-{namespace}")
 }
 
-/// Writes a day of entries, spread evenly over namespaces and processes, and waits until all is sealed, merged and embedded.
+/// Writes a day of entries, spread evenly over namespaces and processes, and waits until all are sealed, merged and embedded.
 pub(crate) async fn fill(processes: &[Process], entries: u64, namespaces: u64) -> Result<()> {
     let (begun, mut channels) = (Instant::now(), Vec::new());
     for process in processes {
@@ -46,7 +46,7 @@ pub(crate) async fn fill(processes: &[Process], entries: u64, namespaces: u64) -
         if writes.len() == REQUESTS_AT_ONCE {
             writes.join_next().await.transpose()?.transpose()?;
         }
-        // A key of its own, so that it can be repeated however far the others get meanwhile.
+        // Each request has its own producer, so that it can be retried however far the others have advanced.
         let (producer, entries) = (format!("bench-{number}"), lines.by_ref().take(REQUEST_ENTRIES as usize).collect());
         writes.spawn(write(channel.clone(), WriteRequest { producer, sequence: 1, entries, flush: true, ..WriteRequest::default() }));
     }
@@ -54,7 +54,7 @@ pub(crate) async fn fill(processes: &[Process], entries: u64, namespaces: u64) -
     for channel in channels {
         AdminClient::new(channel).settle(SettleRequest {}).await?;
     }
-    println!("{entries} entries in {namespaces} namespaces are written and indexed after {:.1?}", begun.elapsed());
+    println!("{entries} entries in {namespaces} namespaces written and indexed in {:.1?}", begun.elapsed());
     Ok(())
 }
 
@@ -69,13 +69,13 @@ async fn write(channel: Channel, request: WriteRequest) -> Result<()> {
     }
 }
 
-/// Asks for the best 20 rows. How many came.
+/// Requests the top 20 rows and returns the number received.
 pub(crate) async fn search(channel: &Channel, namespace: u64, query: &str) -> Result<usize> {
     let spec = Some(QuerySpec { namespaces: vec![name(namespace)], query: query.to_owned(), ..QuerySpec::default() });
     Ok(SearchClient::new(channel.clone()).search(SearchRequest { spec, limit: 20, ..SearchRequest::default() }).await?.into_inner().rows.len())
 }
 
-/// The entries of all namespaces.
+/// Counts the entries in all namespaces.
 pub(crate) async fn count(channel: &Channel, namespaces: u64) -> Result<u64> {
     let mut count = 0;
     for first in (0..namespaces).step_by(COUNTED_AT_ONCE as usize) {

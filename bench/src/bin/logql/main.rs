@@ -1,7 +1,7 @@
-//! How long Grafana's queries take over HTTP, and `siltstone patterns '*'` as a command.
+//! Measures the latency of Grafana's queries over HTTP, and of the command `siltstone patterns '*'`.
 //!
-//! `cargo run --release -p siltstone-bench --bin logql -- queries|patterns [LINES]`, after `cargo build --release -p siltstone`; `SILTSTONE_PROGRAM`
-//! names another program. Answers are checked against what was counted while the lines were generated.
+//! `cargo run --release -p siltstone-bench --bin logql -- queries|patterns [LINES]`, after `cargo build --release -p siltstone`.
+//! `SILTSTONE_PROGRAM` selects another binary. Results are checked against counts taken while the lines were generated.
 
 mod server;
 
@@ -15,12 +15,12 @@ use std::time::Instant;
 /// The end of the day that the lines cover: 2026-03-01T00:00:00Z.
 const END_S: i64 = 1_772_323_200;
 
-/// Runs of each query: the first one reads what the others find in memory.
+/// Runs per query. The first run is cold; the others are served from memory.
 const ROUNDS: usize = 12;
 
 #[derive(Parser)]
 enum Arguments {
-    /// LogQL over a day of a cluster's logs, and over as many lines that are all JSON with a duration.
+    /// LogQL over a day of cluster logs, and over the same number of JSON lines with a duration field.
     Queries {
         #[arg(default_value_t = 400_000)]
         lines: u64,
@@ -32,22 +32,22 @@ enum Arguments {
     },
 }
 
-/// How a query is asked.
+/// The kind of request that runs a query.
 #[derive(Clone, Copy)]
 enum Form {
     Instant,
-    /// A number for every five minutes.
+    /// A range query with a five-minute step.
     Chart,
     Lines(usize),
 }
 
-/// What the generated lines have.
+/// Statistics of the generated lines.
 #[derive(Default)]
 struct Tally {
     all: f64,
     word: f64,
     phrase: f64,
-    /// The five minutes that a line of JSON lies in, and its `duration_ms`.
+    /// The five-minute window and the `duration_ms` of each JSON line.
     durations: Vec<(u64, f64)>,
 }
 
@@ -62,7 +62,7 @@ impl Tally {
         }
     }
 
-    /// The sum of the 99th percentiles of all five minutes.
+    /// Returns the sum of the 99th percentiles of all five-minute windows.
     fn percentiles(&mut self) -> f64 {
         self.durations.sort_by(|left, right| left.0.cmp(&right.0).then(left.1.total_cmp(&right.1)));
         let percentile = |window: &[(u64, f64)]| {
@@ -113,7 +113,7 @@ fn queries(lines: u64, is_all_json: bool) -> anyhow::Result<()> {
     for (name, query, form, expected, goal_ms) in of_index.into_iter().filter(|_| !is_all_json).chain(of_fields) {
         let path = path_of(&query.replace("ALL", r#"{namespace=~".+"}"#), form);
         let found = total_of(&measure(&server, name, goal_ms, || http.get(&path))?, form)?;
-        ensure!((found - expected).abs() <= expected * 1e-9, "{name}: the answer comes to {found}, the lines to {expected}");
+        ensure!((found - expected).abs() <= expected * 1e-9, "{name}: got {found}, expected {expected}");
     }
     Ok(())
 }
@@ -122,7 +122,7 @@ fn patterns(lines: u64) -> anyhow::Result<()> {
     let mut written = 0_u64;
     let server = Server::with_entries(&Config::day(1, lines, END_S * 1_000), |entry| {
         entry.namespace = "bench";
-        // They have no part in patterns, and make the import longer.
+        // Attributes do not affect patterns and slow down the import.
         entry.attributes.clear();
         written += 1;
     })?;
@@ -133,7 +133,7 @@ fn patterns(lines: u64) -> anyhow::Result<()> {
     };
     print_head(&format!("{written} entries"));
     measure(&server, "siltstone patterns '*'", 200.0, || run("patterns"))?;
-    ensure!(serde_json::from_slice::<Value>(&run("count")?)?["count"] == written, "not all entries are there");
+    ensure!(serde_json::from_slice::<Value>(&run("count")?)?["count"] == written, "some entries are missing");
     Ok(())
 }
 
@@ -147,14 +147,14 @@ fn path_of(query: &str, form: Form) -> String {
     }
 }
 
-/// How many lines an answer has, or the sum of its numbers.
+/// Returns the number of lines in a response, or the sum of its samples.
 fn total_of(answer: &[u8], form: Form) -> anyhow::Result<f64> {
     let answer: Value = serde_json::from_slice(answer)?;
-    let all = answer["data"]["result"].as_array().context("an answer has no result")?.iter();
+    let all = answer["data"]["result"].as_array().context("response has no result")?.iter();
     let pairs = all.flat_map(|series| series["values"].as_array().into_iter().flatten().chain(series.get("value")));
     match form {
         Form::Lines(_) => Ok(pairs.count() as f64),
-        _ => pairs.map(|pair| pair[1].as_str().and_then(|number| number.parse::<f64>().ok()).context("a sample is no number")).sum(),
+        _ => pairs.map(|pair| pair[1].as_str().and_then(|number| number.parse::<f64>().ok()).context("invalid sample value")).sum(),
     }
 }
 
@@ -162,7 +162,7 @@ fn print_head(title: &str) {
     println!("{title}\n{:30} {:>9} {:>9} {:>11} {:>6}", "ms", "first", "median", "server CPU", "goal");
 }
 
-/// Asks several times, prints a row, and gives the last answer.
+/// Runs a query several times, prints a table row, and returns the last response.
 fn measure(server: &Server, name: &str, goal_ms: f64, mut ask: impl FnMut() -> anyhow::Result<Vec<u8>>) -> anyhow::Result<Vec<u8>> {
     let (mut took_ms, mut processor_ms, mut answer) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..ROUNDS {

@@ -1,4 +1,4 @@
-//! The program `siltstone`, from outside: a server on loopback, its commands, and its HTTP port.
+//! Drives the `siltstone` binary as a black box: a server on loopback, its commands, and its HTTP port.
 
 use anyhow::{Context, ensure};
 use siltstone_loggen::{Config, Generator, LogEntry};
@@ -9,10 +9,10 @@ use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-/// No answer is waited for longer.
+/// Timeout for each response.
 const PATIENCE: Duration = Duration::from_secs(600);
 
-/// A `siltstone dev` that ends when it is dropped.
+/// A `siltstone dev` process that is killed on drop.
 pub(crate) struct Server {
     child: Child,
     grpc: String,
@@ -20,7 +20,7 @@ pub(crate) struct Server {
     _data: tempfile::TempDir,
 }
 
-/// A connection that stays open, as Grafana's does.
+/// A keep-alive connection, as Grafana uses.
 pub(crate) struct Http(BufReader<TcpStream>);
 
 fn program() -> Command {
@@ -30,11 +30,11 @@ fn program() -> Command {
 }
 
 impl Server {
-    /// A server that has imported and indexed generated entries, each as `change` has left it.
+    /// Starts a server, then imports and indexes generated entries, applying `change` to each.
     pub(crate) fn with_entries(config: &Config, mut change: impl FnMut(&mut LogEntry)) -> anyhow::Result<Self> {
         let server = Self::start()?;
         let mut import = server.command().args(["import", "-", "--json"]).stdin(Stdio::piped()).stdout(Stdio::null()).spawn()?;
-        let mut input = BufWriter::with_capacity(1 << 20, import.stdin.take().context("the import's input")?);
+        let mut input = BufWriter::with_capacity(1 << 20, import.stdin.take().context("import has no stdin")?);
         let (mut generator, mut entry, mut line) = (Generator::new(config), LogEntry::default(), Vec::new());
         while generator.next_into(&mut entry) {
             change(&mut entry);
@@ -54,15 +54,15 @@ impl Server {
     fn start() -> anyhow::Result<Self> {
         let data = tempfile::tempdir()?;
         let child = program().args(["dev", "--listen", "127.0.0.1:0", "--data"]).arg(data.path()).stdout(Stdio::piped()).spawn();
-        let child = child.context("start the program that SILTSTONE_PROGRAM names, or target/release/siltstone")?;
+        let child = child.context("failed to start SILTSTONE_PROGRAM (default: target/release/siltstone)")?;
         let (mut server, mut ready) = (Self { child, grpc: String::new(), http: String::new(), _data: data }, String::new());
-        BufReader::new(server.child.stdout.take().context("the server's output")?).read_line(&mut ready)?;
-        let address = |name| ready.split_whitespace().find_map(|word| word.strip_prefix(name)).context("the server did not get ready");
+        BufReader::new(server.child.stdout.take().context("the server has no stdout")?).read_line(&mut ready)?;
+        let address = |name| ready.split_whitespace().find_map(|word| word.strip_prefix(name)).context("the server did not become ready");
         (server.grpc, server.http) = (address("grpc=")?.to_owned(), address("http=")?.to_owned());
         Ok(server)
     }
 
-    /// A command that asks this server.
+    /// Returns a client command that connects to this server.
     pub(crate) fn command(&self) -> Command {
         let mut command = program();
         command.env("SILTSTONE_SERVER", &self.grpc);
@@ -75,7 +75,7 @@ impl Server {
         Ok(Http(BufReader::new(stream)))
     }
 
-    /// The processor time of the threads that the server has now, in milliseconds; 0 where the system does not tell it.
+    /// Returns the CPU time of the server's current threads in milliseconds, or 0 if the system does not report it.
     pub(crate) fn processor_ms(&self) -> f64 {
         let threads = std::fs::read_dir(format!("/proc/{}/task", self.child.id())).into_iter().flatten().flatten();
         let told = threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("schedstat")).ok());
@@ -91,13 +91,13 @@ impl Drop for Server {
 }
 
 impl Http {
-    /// The body of an answer that there must be.
+    /// Returns the response body. Fails unless the status is 200.
     pub(crate) fn get(&mut self, path: &str) -> anyhow::Result<Vec<u8>> {
         let request = format!("GET {path} HTTP/1.1\r\nhost: bench\r\nx-loki-response-encoding-flags: categorize-labels\r\n\r\n");
         self.0.get_mut().write_all(request.as_bytes())?;
         let mut head = String::new();
         while self.0.read_line(&mut head)? > "\r\n".len() {}
-        let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")).context("an answer has no length")?;
+        let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")).context("response has no content-length")?;
         let mut body = vec![0; length.parse()?];
         self.0.read_exact(&mut body)?;
         ensure!(head.starts_with("HTTP/1.1 200"), "{}", String::from_utf8_lossy(&body));

@@ -1,7 +1,8 @@
-//! A client process: some of the writers of one measurement.
+//! A client process, which runs some of the writers of one measurement.
 //!
-//! It reads its [`Order`] as one line of JSON, connects, writes each key once, says `ready`, begins when it reads `go`, and answers with one line of
-//! JSON. It has one thread for its writers, and with an open loop one more that hands out sends when they are due, whatever the server does.
+//! It reads its [`Order`] as one line of JSON, connects, writes each key once, prints `ready`, starts when it reads `go`, and prints its result
+//! as one line of JSON. One thread runs the writers. In an open loop, a second thread dispatches sends when they are due, regardless of the
+//! server.
 
 use crate::histogram::{Counts, Histogram};
 use crate::machine::CpuTime;
@@ -17,58 +18,58 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::{JoinSet, LocalSet};
 
-/// Each writer has this many keys, which it writes in turn.
+/// Keys per writer, written round-robin.
 const KEYS: usize = 8;
 
-/// After the window an open loop's writers get this long for what was due in it. What is left then counts as waiting until then.
+/// Extra time after the window for open-loop writers to finish their backlog. Writes left after that are recorded as waiting until then.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// Keeps a writer whose target refuses from spinning.
+/// Keeps a writer from spinning while its target rejects writes.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(10);
 
-/// What a client process is to do.
+/// The configuration of a client process.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub(crate) struct Order {
     pub(crate) system: System,
-    /// `host:port` of the members that are written to, one connection each; writers take them in turn.
+    /// `host:port` of the members to write to, one connection each. Writers are assigned round-robin.
     pub(crate) addresses: Vec<String>,
-    /// The first of its writers.
+    /// Index of this process's first writer.
     pub(crate) writer_first: usize,
-    /// Its writers.
+    /// Number of writers in this process.
     pub(crate) writers: usize,
-    /// The writers of all client processes.
+    /// Number of writers in all client processes.
     pub(crate) writers_in_all: usize,
     pub(crate) value_bytes: usize,
     pub(crate) warm_up_ms: u64,
     pub(crate) window_ms: u64,
-    /// Open loop: requests a second of all writers together. Closed loop: none.
+    /// Open loop: total requests per second of all writers. Closed loop: `None`.
     pub(crate) rate: Option<f64>,
 }
 
-/// What a client process saw.
+/// The results of a client process.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Outcome {
-    /// Closed loop: of writes that ended within the window. Open loop: of writes that were due in it, since they were due.
+    /// Closed loop: writes that completed within the window. Open loop: writes that were due within it, measured from their due time.
     pub(crate) latencies: Counts,
-    /// Writes that ended within the window.
+    /// Writes that completed within the window.
     pub(crate) ended: u64,
     /// Open loop: writes that were due within the window.
     pub(crate) due: u64,
-    /// Open loop: of those, the ones that were never sent.
+    /// Open loop: due writes that were never sent.
     pub(crate) unsent: u64,
-    /// Writes from the warm-up on.
+    /// All writes, including the warm-up.
     pub(crate) ended_in_all: u64,
     pub(crate) failed: u64,
     pub(crate) failure: Option<String>,
-    /// Processor time from the warm-up on.
+    /// CPU time, including the warm-up.
     pub(crate) cpu_s: f64,
 }
 
-/// Serves as a client process until its measurement is over.
+/// Runs as a client process until the measurement is over.
 pub(crate) fn serve() -> anyhow::Result<()> {
     let mut line = String::new();
-    std::io::stdin().lock().read_line(&mut line).context("read the order")?;
-    let order: Order = serde_json::from_str(&line).context("read the order")?;
+    std::io::stdin().lock().read_line(&mut line).context("failed to read the client configuration")?;
+    let order: Order = serde_json::from_str(&line).context("failed to parse the client configuration")?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let outcome = match order.system {
         System::Etcd => LocalSet::new().block_on(&runtime, work::<Etcd>(&order)),
@@ -79,7 +80,7 @@ pub(crate) fn serve() -> anyhow::Result<()> {
 
 fn say(line: &str) -> anyhow::Result<()> {
     let mut out = std::io::stdout().lock();
-    writeln!(out, "{line}").and_then(|()| out.flush()).context("answer the bench")
+    writeln!(out, "{line}").and_then(|()| out.flush()).context("failed to write to the parent process")
 }
 
 #[derive(Default)]
@@ -130,9 +131,9 @@ where
         writers.push(writer);
     }
     say("ready")?;
-    // This thread serves the connections too, so it must not wait for the word itself.
-    let go = tokio::task::spawn_blocking(|| std::io::stdin().lock().read_line(&mut String::new())).await?.context("read the word to begin")?;
-    anyhow::ensure!(go != 0, "the bench is gone");
+    // This thread also serves the connections, so it must not block on stdin.
+    let go = tokio::task::spawn_blocking(|| std::io::stdin().lock().read_line(&mut String::new())).await?.context("failed to read `go`")?;
+    anyhow::ensure!(go != 0, "the parent process has exited");
 
     let (start, cpu_before) = (Instant::now(), CpuTime::now(&[std::process::id()])?);
     let begin = start + Duration::from_millis(order.warm_up_ms);
@@ -154,7 +155,7 @@ where
         ended?;
     }
     if let Some(scheduler) = scheduler {
-        scheduler.join().map_err(|_| anyhow::anyhow!("the thread that hands out sends ended early"))?;
+        scheduler.join().map_err(|_| anyhow::anyhow!("the scheduler thread panicked"))?;
     }
     let tally = tally.take();
     let cpu_s = CpuTime::now(&[std::process::id()])?.since(cpu_before).processes_s;
@@ -167,7 +168,7 @@ where
 {
     async fn put(&mut self) -> anyhow::Result<()> {
         let key = self.keys[self.writes as usize % self.keys.len()].clone();
-        // No two values are equal, and none is worth compressing.
+        // Values are unique and incompressible.
         let mut value = BytesMut::zeroed(self.value_bytes);
         let mut state = (self.number << 40 | self.writes).wrapping_add(1);
         for word in value.chunks_mut(8) {
@@ -178,7 +179,7 @@ where
         self.target.put(key, value.freeze()).await
     }
 
-    /// Writes and counts. Whether it was written.
+    /// Writes one value and records the outcome. Returns whether the write succeeded.
     async fn put_counted(&mut self, window: Window) -> bool {
         let written = self.put().await;
         let is_written = written.is_ok();
@@ -201,7 +202,7 @@ where
         }
     }
 
-    /// Writes, and writes again as soon as the answer is there.
+    /// Sends the next write as soon as the previous response arrives.
     async fn closed(mut self, window: Window) {
         loop {
             let begun = Instant::now();
@@ -216,8 +217,8 @@ where
         }
     }
 
-    /// Writes what is due, one after the other. Latencies count from the time at which a write was due, so one that had to wait for the write
-    /// before it, or was never sent, counts with all of its wait.
+    /// Sends due writes sequentially. Latency is measured from the due time, so it includes the whole wait of a write that queued behind another
+    /// or was never sent.
     async fn open(mut self, mut due: UnboundedReceiver<Instant>, window: Window) {
         while let Some(due) = due.recv().await {
             let is_late = Instant::now() >= window.end + GRACE;

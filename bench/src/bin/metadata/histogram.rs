@@ -1,4 +1,4 @@
-//! Latencies by `hdrhistogram`, within 0.1 %, and the form in which they go from process to process.
+//! Latency histograms (`hdrhistogram`, accurate to 0.1 %) and their serialized form.
 
 use hdrhistogram::Histogram as Hdr;
 use serde::{Deserialize, Serialize};
@@ -6,20 +6,20 @@ use std::time::Duration;
 
 /// Three decimal digits: no value is off by more than 0.1 %.
 const DIGITS: u8 = 3;
-/// No window is so long; what is longer counts as so long.
+/// Longer than any window. Larger values are clamped to it.
 const LATENCY_NS_MAX: u64 = 3_600_000_000_000;
 
-/// How often each latency was seen.
+/// A latency histogram.
 #[derive(Clone)]
 pub(crate) struct Histogram(Hdr<u64>);
 
-/// As it goes from process to process: latencies in nanoseconds, and how often each was seen.
+/// The serialized form: pairs of a latency in nanoseconds and its count.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Counts(Vec<(u64, u64)>);
 
 impl Default for Histogram {
     fn default() -> Self {
-        Self(Hdr::new_with_bounds(1, LATENCY_NS_MAX, DIGITS).expect("these bounds are allowed"))
+        Self(Hdr::new_with_bounds(1, LATENCY_NS_MAX, DIGITS).expect("the bounds are valid"))
     }
 }
 
@@ -36,7 +36,7 @@ impl Histogram {
         Counts(self.0.iter_recorded().map(|value| (value.value_iterated_to(), value.count_at_value())).collect())
     }
 
-    /// The latency that this share of all (0 to 1) did not pass, in milliseconds; not a number where there are none.
+    /// Returns the latency at quantile `share` (0 to 1) in milliseconds, or NaN if the histogram is empty.
     pub(crate) fn percentile_ms(&self, share: f64) -> f64 {
         if self.0.is_empty() { f64::NAN } else { self.0.value_at_quantile(share) as f64 / 1e6 }
     }

@@ -1,4 +1,4 @@
-//! What the machine says of itself while something is measured: processor time, and how long its disk takes to sync.
+//! Host measurements: CPU time and disk sync latency.
 
 use crate::histogram::Histogram;
 use anyhow::Context;
@@ -7,29 +7,29 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::Instant;
 
-/// Linux counts processor time in hundredths of a second (`USER_HZ`).
+/// Linux counts CPU time in hundredths of a second (`USER_HZ`).
 const TICK_S: f64 = 0.01;
 
-/// Writes that are synced one after the other to learn the disk's latency.
+/// Number of sequential synced writes used to measure disk latency.
 const SYNCS: usize = 200;
 
-/// About one entry of either log: the value, a key, and what surrounds them.
+/// The approximate size of a log entry in either system: value, key and framing.
 const WRITE_BYTES: usize = 400;
 
-/// Processor seconds of processes, and of the whole machine.
+/// CPU seconds of selected processes, and of the whole machine.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CpuTime {
-    /// Of the processes asked for.
+    /// CPU time of the selected processes.
     pub(crate) processes_s: f64,
-    /// Of all programs and the kernel, all cores together.
+    /// CPU time of all processes and the kernel, summed over all cores.
     pub(crate) machine_s: f64,
 }
 
 impl CpuTime {
-    /// Up to now. A process that is gone counts as none.
+    /// Returns the current totals. A process that has exited counts as zero.
     pub(crate) fn now(pids: &[u32]) -> anyhow::Result<Self> {
         let processes_s = pids.iter().filter_map(|pid| std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()).filter_map(|stat| of_stat(&stat));
-        let stat = std::fs::read_to_string("/proc/stat").context("read /proc/stat")?;
+        let stat = std::fs::read_to_string("/proc/stat").context("failed to read /proc/stat")?;
         let total = stat.lines().next().unwrap_or_default();
         // user nice system (idle iowait) irq softirq steal
         let columns: Vec<f64> = total.split_whitespace().skip(1).map(|column| column.parse().unwrap_or(0.0)).collect();
@@ -42,18 +42,18 @@ impl CpuTime {
     }
 }
 
-/// User and system time in a `/proc/PID/stat`: its 14th and 15th columns; the second, the program's name in brackets, may have spaces.
+/// Parses user and system time from columns 14 and 15 of `/proc/PID/stat`. Column 2, the parenthesized command name, may contain spaces.
 fn of_stat(stat: &str) -> Option<f64> {
     let mut columns = stat.rsplit_once(')')?.1.split_whitespace().skip(11);
     let (user, system): (f64, f64) = (columns.next()?.parse().ok()?, columns.next()?.parse().ok()?);
     Some((user + system) * TICK_S)
 }
 
-/// How long a write of one entry's size and its fdatasync take in this folder, one after the other: at the end of a file that grows, and within
-/// one that had its size before, as both logs write.
+/// Measures sequential entry-sized writes with fdatasync in `dir`: first appending to a file, then overwriting a preallocated one, as both
+/// systems' logs do.
 pub(crate) fn sync_latency(dir: &Path) -> anyhow::Result<[Histogram; 2]> {
     let path = dir.join("sync-probe");
-    let file = OpenOptions::new().create_new(true).write(true).open(&path).with_context(|| format!("create {}", path.display()))?;
+    let file = OpenOptions::new().create_new(true).write(true).open(&path).with_context(|| format!("failed to create {}", path.display()))?;
     let mut rounds = [Histogram::default(), Histogram::default()];
     for latencies in &mut rounds {
         for position in 0..SYNCS {
@@ -72,7 +72,7 @@ pub(crate) fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// The processor's name.
+/// The CPU model name.
 pub(crate) fn processor() -> String {
     let info = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let name = info.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));

@@ -1,15 +1,15 @@
-//! The metadata group beside etcd 3.6, in one run on one machine and one disk.
+//! Compares the metadata group with etcd 3.6, in one run on one machine and one disk.
 //!
 //! `cargo build --release -p siltstone && cargo run --release -p siltstone-bench --bin metadata`
 //!
-//! Both are groups of three server processes with their defaults, fsync on; both are up all the time and take turns, so that what else the machine
-//! does hits both. The clients are processes of their own and use one gRPC channel each; a writer has one write of 256 bytes under way at a time,
-//! to keys of its own, and nothing is batched on the client's side. A write counts when it was answered, which both do once it is committed and
-//! applied. Closed loop: a writer sends when it has its answer. Open loop: sends are due by a schedule that is fixed beforehand, and latency counts
-//! from there; the rate goes up by 19 % until it is no longer kept up. Writers talk to the leader unless a row says otherwise.
+//! Both are groups of three server processes with default settings and fsync on. Both stay up and are measured alternately, so that background
+//! load affects them equally. Clients are separate processes with one gRPC channel each. A writer has one 256-byte write in flight, to its own
+//! keys, and there is no client-side batching. A write counts when its response arrives, which in both systems is after commit and apply. Closed
+//! loop: a writer sends when it receives the previous response. Open loop: sends follow a fixed schedule and latency is measured from the due
+//! time; the rate rises in steps of 19 % until the system falls behind. Writers connect to the leader unless a row specifies otherwise.
 //!
-//! Then Siltstone beside itself: 64 writers in a closed loop while every sync takes some milliseconds longer, with a log whose writers share syncs,
-//! as it is, and with one that syncs for each operation by itself.
+//! A second part measures group commit in Siltstone: 64 closed-loop writers with a few milliseconds added to every sync, once with shared syncs
+//! (the default) and once with a sync per operation.
 
 mod args;
 mod client;
@@ -32,16 +32,16 @@ use std::time::Duration;
 use table::Figures;
 use target::System;
 
-/// From one rate of the open loop to the next: four steps double it.
+/// The factor between successive open-loop rates. Four steps double the rate.
 const RATE_STEP: f64 = 1.19;
 
-/// The open loop begins at this share of what the slower system did in the closed loop.
+/// The open loop starts at this fraction of the slower system's closed-loop throughput.
 const RATE_FIRST: f64 = 0.5;
 
-/// Writers of the comparison with slow syncs.
+/// Number of writers in the slow-sync comparison.
 const WRITERS_OF_SLOW_SYNCS: usize = 64;
 
-/// Between two measurements: what a server still has to write in the background is not the next one's load.
+/// Pause between measurements, so that one server's background writes do not affect the next measurement.
 const PAUSE: Duration = Duration::from_millis(700);
 
 fn main() -> anyhow::Result<()> {
@@ -49,7 +49,7 @@ fn main() -> anyhow::Result<()> {
         return client::serve();
     }
     let args = Args::parse();
-    std::fs::create_dir_all(&args.dir).with_context(|| format!("create {}", args.dir.display()))?;
+    std::fs::create_dir_all(&args.dir).with_context(|| format!("failed to create {}", args.dir.display()))?;
     let dir = tempfile::Builder::new().prefix("bench-metadata-").tempdir_in(&args.dir)?;
     println!("{} × {}; {} server processes each, {} client processes at most", machine::cores(), machine::processor(), MEMBERS, args.processes);
     if args.skip.as_deref() != Some("etcd") {
@@ -87,7 +87,7 @@ fn side_by_side(args: &Args, dir: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What shared syncs are worth: latencies with them and without, at one load.
+/// Measures the benefit of group commit: latencies with and without it, under the same load.
 fn with_slow_syncs(args: &Args, dir: &Path) -> anyhow::Result<()> {
     let program = program(System::Siltstone, args)?;
     let mut rows = Vec::new();
@@ -109,7 +109,7 @@ fn with_slow_syncs(args: &Args, dir: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The closed loop: every system, one after the other, again and again.
+/// Runs the closed loop, alternating between the systems for `rounds` rounds.
 fn take_turns<'a, C>(clusters: C, rounds: usize, what: &str, load: &Load) -> anyhow::Result<Figures>
 where
     C: IntoIterator<Item = &'a mut Cluster>,
@@ -127,7 +127,7 @@ where
     Ok(figures)
 }
 
-/// The open loop: one rate after the other, until no system keeps up.
+/// Runs the open loop at increasing rates, until no system keeps up.
 fn climb(clusters: &mut [Cluster], args: &Args, writers: usize, closed: &Figures) -> anyhow::Result<Vec<(usize, f64, Figures)>> {
     let slowest = closed.iter().map(|(_, seen)| seen.commits_a_second()).fold(f64::INFINITY, f64::min);
     let (mut rate, mut rows) = ((slowest * RATE_FIRST).max(10.0), Vec::new());
@@ -148,9 +148,9 @@ fn climb(clusters: &mut [Cluster], args: &Args, writers: usize, closed: &Figures
 }
 
 fn disk(dir: &Path, when: &str) -> anyhow::Result<()> {
-    for (where_to, syncs) in ["a file that grows", "a file of this size"].into_iter().zip(machine::sync_latency(dir)?) {
+    for (where_to, syncs) in ["a growing file", "a preallocated file"].into_iter().zip(machine::sync_latency(dir)?) {
         let [p50, p99] = [0.5, 0.99].map(|share| syncs.percentile_ms(share));
-        println!("disk {when}: one entry and its fdatasync into {where_to}: {p50:.2} ms (p50), {p99:.2} ms (p99)");
+        println!("disk {when}: write and fdatasync of one entry to {where_to}: {p50:.2} ms (p50), {p99:.2} ms (p99)");
     }
     Ok(())
 }
@@ -161,8 +161,8 @@ fn program(system: System, args: &Args) -> anyhow::Result<PathBuf> {
             Some(program) => Ok(program.clone()),
             None => {
                 let built = Command::new("bench/peers/bench-etcd.sh").stderr(std::process::Stdio::inherit()).output();
-                let built = built.context("run bench/peers/bench-etcd.sh: start the bench at the root of the repository, or give --etcd")?;
-                anyhow::ensure!(built.status.success(), "bench/peers/bench-etcd.sh built no etcd");
+                let built = built.context("failed to run bench/peers/bench-etcd.sh: run from the repository root, or pass --etcd")?;
+                anyhow::ensure!(built.status.success(), "bench/peers/bench-etcd.sh failed to build etcd");
                 Ok(PathBuf::from(String::from_utf8(built.stdout)?.trim()))
             }
         },
@@ -173,9 +173,9 @@ fn program(system: System, args: &Args) -> anyhow::Result<PathBuf> {
     }
 }
 
-/// The first line of what a program says of its version.
+/// Returns the first line of a binary's `--version` output.
 fn version(program: &Path) -> anyhow::Result<String> {
     let said = Command::new(program).arg("--version").output();
-    let said = said.with_context(|| format!("run {}: is it built (cargo build --release -p siltstone)?", program.display()))?;
-    Ok(String::from_utf8_lossy(&said.stdout).lines().next().unwrap_or("of unknown version").to_owned())
+    let said = said.with_context(|| format!("failed to run {}: try `cargo build --release -p siltstone`", program.display()))?;
+    Ok(String::from_utf8_lossy(&said.stdout).lines().next().unwrap_or("unknown version").to_owned())
 }

@@ -9,24 +9,24 @@ use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// One value, as the peer's published figures have it.
+/// The value size used in etcd's published benchmarks.
 const VALUE_BYTES: usize = 256;
 
-/// What is put on a group.
+/// The load applied to a group.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Load {
     pub(crate) writers: usize,
-    /// Client processes at most; no more than there are writers.
+    /// Maximum number of client processes. Capped at the number of writers.
     pub(crate) processes: usize,
-    /// Whether writers talk to all members in turn, or to the leader alone.
+    /// Whether writers are spread over all members, or connect only to the leader.
     pub(crate) is_spread: bool,
     pub(crate) warm_up: Duration,
     pub(crate) window: Duration,
-    /// Open loop: writes a second of all writers together.
+    /// Open loop: total writes per second of all writers.
     pub(crate) rate: Option<f64>,
 }
 
-/// What was seen, in one window or in several of the same load.
+/// The results of one window, or of several windows with the same load.
 #[derive(Clone, Default)]
 pub(crate) struct Measured {
     pub(crate) latencies: Histogram,
@@ -63,23 +63,23 @@ impl Measured {
         self.ended as f64 / self.window_s
     }
 
-    /// Processor time of the three servers for each commit, in microseconds.
+    /// CPU time of the three servers per commit, in microseconds.
     pub(crate) fn servers_cpu_us(&self) -> f64 {
         self.servers_cpu_s * 1e6 / self.ended_in_all as f64
     }
 
-    /// Processor time of the clients for each commit, in microseconds.
+    /// CPU time of the clients per commit, in microseconds.
     pub(crate) fn clients_cpu_us(&self) -> f64 {
         self.clients_cpu_s * 1e6 / self.ended_in_all as f64
     }
 
-    /// The share of the machine's processor time that went to programs that have no part in this: the more, the less the figures say.
+    /// The fraction of the machine's CPU time used by unrelated processes. The higher it is, the less reliable the results.
     pub(crate) fn others_share(&self) -> f64 {
         self.others_cpu_s / self.cores_s
     }
 
-    /// Open loop: whether as much ended as was due. A growing backlog shows as less; what was due before the window and ended in it makes up for what
-    /// was due at its end.
+    /// Open loop: whether as many writes completed as were due. A growing backlog shows as a shortfall. Writes that were due before the window
+    /// and completed in it offset those that were due at its end.
     pub(crate) fn keeps_up(&self) -> bool {
         self.failed == 0 && self.unsent == 0 && self.ended as f64 >= 0.97 * self.due as f64
     }
@@ -92,13 +92,13 @@ struct Client {
 
 impl Drop for Client {
     fn drop(&mut self) {
-        // After its answer it ends by itself; without one it is of no use.
+        // The process exits by itself after sending its result, and is of no use otherwise.
         _ = self.process.kill();
         _ = self.process.wait();
     }
 }
 
-/// Puts a load on a group and counts.
+/// Applies a load to a group and measures it.
 pub(crate) fn measure(cluster: &mut Cluster, load: &Load) -> anyhow::Result<Measured> {
     let mut addresses = cluster.addresses()?;
     if !load.is_spread {
@@ -123,7 +123,7 @@ pub(crate) fn measure(cluster: &mut Cluster, load: &Load) -> anyhow::Result<Meas
     }
     for client in &mut clients {
         let word = client.answer()?;
-        anyhow::ensure!(word == "ready", "a client process said {word:?} instead of being ready");
+        anyhow::ensure!(word == "ready", "expected `ready` from a client process, got {word:?}");
     }
     let pids = cluster.pids();
     let (begun, before) = (Instant::now(), CpuTime::now(&pids)?);
@@ -132,7 +132,7 @@ pub(crate) fn measure(cluster: &mut Cluster, load: &Load) -> anyhow::Result<Meas
     let (elapsed, used) = (begun.elapsed(), CpuTime::now(&pids)?.since(before));
     let mut measured = Measured { window_s: load.window.as_secs_f64(), servers_cpu_s: used.processes_s, ..Measured::default() };
     for client in &mut clients {
-        let outcome: Outcome = serde_json::from_str(&client.answer()?).context("read a client process's answer")?;
+        let outcome: Outcome = serde_json::from_str(&client.answer()?).context("failed to parse a client process's result")?;
         measured.latencies.add(&outcome.latencies);
         measured.ended += outcome.ended;
         measured.due += outcome.due;
@@ -149,24 +149,24 @@ pub(crate) fn measure(cluster: &mut Cluster, load: &Load) -> anyhow::Result<Meas
 
 impl Client {
     fn start(order: &Order) -> anyhow::Result<Self> {
-        let program = std::env::current_exe().context("find this program")?;
+        let program = std::env::current_exe().context("failed to locate the current binary")?;
         let mut command = Command::new(program);
-        let mut process = command.arg("client").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("start a client process")?;
-        let answers = BufReader::new(process.stdout.take().context("read from a client process")?);
+        let mut process = command.arg("client").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("failed to start a client process")?;
+        let answers = BufReader::new(process.stdout.take().context("failed to read from a client process")?);
         let mut client = Self { process, answers };
         client.say(&serde_json::to_string(order)?)?;
         Ok(client)
     }
 
     fn say(&mut self, line: &str) -> anyhow::Result<()> {
-        let pipe = self.process.stdin.as_mut().context("write to a client process")?;
-        writeln!(pipe, "{line}").and_then(|()| pipe.flush()).context("write to a client process")
+        let pipe = self.process.stdin.as_mut().context("failed to write to a client process")?;
+        writeln!(pipe, "{line}").and_then(|()| pipe.flush()).context("failed to write to a client process")
     }
 
     fn answer(&mut self) -> anyhow::Result<String> {
         let mut line = String::new();
-        self.answers.read_line(&mut line).context("read from a client process")?;
-        anyhow::ensure!(!line.is_empty(), "a client process ended without an answer; what it says stands above");
+        self.answers.read_line(&mut line).context("failed to read from a client process")?;
+        anyhow::ensure!(!line.is_empty(), "a client process exited without a result; see its output above");
         Ok(line.trim_end().to_owned())
     }
 }

@@ -1,29 +1,29 @@
-//! When an open loop's sends are due: fixed beforehand, and the same for every system.
+//! The open-loop send schedule. It is fixed in advance and identical for every system.
 
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc::UnboundedSender;
 
-/// The sends of one client process. All writers together send at even distances; each has its own share, shifted against the others'.
+/// The schedule of one client process. Sends are evenly spaced across all writers, which take turns.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(crate) struct Schedule {
-    /// Sends a second of all writers of all processes.
+    /// Total sends per second, across all processes.
     pub(crate) rate: f64,
-    /// The writers of all processes.
+    /// Number of writers in all processes.
     pub(crate) writers: usize,
-    /// The first writer of this process.
+    /// Index of this process's first writer.
     pub(crate) first: usize,
-    /// The writers of this process.
+    /// Number of writers in this process.
     pub(crate) count: usize,
 }
 
 impl Schedule {
-    /// The writers (counted from this process's first) and the times since the start at which they send, by rising time.
+    /// Yields each send in time order, as the writer's index within this process and the time since the start.
     pub(crate) fn sends(self) -> impl Iterator<Item = (usize, Duration)> {
         let at = move |round: usize, writer: usize| Duration::from_secs_f64((round * self.writers + self.first + writer) as f64 / self.rate);
         (0..).flat_map(move |round| (0..self.count).map(move |writer| (writer, at(round, writer))))
     }
 
-    /// Hands each send to its writer when it is due, until the end. Never waits for a writer.
+    /// Dispatches each send to its writer when it is due, until `end`. Never waits for a writer.
     pub(crate) fn run(self, start: Instant, end: Instant, writers: &[UnboundedSender<Instant>]) {
         for (writer, since) in self.sends() {
             let due = start + since;

@@ -1,12 +1,12 @@
-//! The figures as tables.
+//! Prints the results as tables.
 
 use crate::measure::Measured;
 use crate::target::System;
 
-/// The systems' figures for one load, by turns.
+/// The results of each system for one load, in measurement order.
 pub(crate) type Figures = Vec<(System, Measured)>;
 
-/// The closed loop's table: what was loaded, and the figures.
+/// Prints the closed-loop table: a label for each load, and its results.
 pub(crate) fn closed(rows: &[(String, Figures)]) {
     println!("\nClosed loop\n");
     println!("| writers | system | commits/s | p50 ms | p99 ms | p99.9 ms | servers' CPU µs a commit | clients' | other programs' share of CPU |");
@@ -31,7 +31,7 @@ pub(crate) fn closed(rows: &[(String, Figures)]) {
     }
 }
 
-/// The open loop's table: writers, rate, and the figures of the systems that were still measured at it.
+/// Prints the open-loop table: writers, rate, and the results of the systems that were still measured at that rate.
 pub(crate) fn open(rows: &[(usize, f64, Figures)]) {
     println!("\nOpen loop: latency since the write was due\n");
     println!("| writers | due/s | system | commits/s | p50 ms | p99 ms | p99.9 ms | keeps up | other programs' share of CPU |");
@@ -45,7 +45,7 @@ pub(crate) fn open(rows: &[(usize, f64, Figures)]) {
             println!("| {writers} | {rate:.0} | {name} | {commits:.0} | {p50:.2} | {p99:.2} | {p999:.2} | {keeps_up} | {others:.0} % |");
         }
     }
-    println!("\nHighest rate that was kept up\n");
+    println!("\nHighest sustained rate\n");
     println!("| writers | system | commits/s |\n|---|---|---|");
     let mut writers: Vec<usize> = rows.iter().map(|(writers, ..)| *writers).collect();
     writers.dedup();
@@ -67,7 +67,7 @@ pub(crate) fn open(rows: &[(usize, f64, Figures)]) {
     }
 }
 
-/// The comparison with slow syncs: of each delay the figures with shared syncs, then without.
+/// Prints the slow-sync comparison: for each delay, the results with and then without shared syncs.
 pub(crate) fn slow_syncs(writers: usize, rows: &[(u64, Figures)]) {
     println!("\nSiltstone with slow syncs, {writers} writers, closed loop\n");
     println!("| sync slower by | log | commits/s | p50 ms | p99 ms | p99.9 ms | other programs' share of CPU |\n|---|---|---|---|---|---|---|");
@@ -84,7 +84,7 @@ pub(crate) fn slow_syncs(writers: usize, rows: &[(u64, Figures)]) {
     }
 }
 
-/// One line while it goes on.
+/// Prints one progress line.
 pub(crate) fn progress(what: &str, system: System, seen: &Measured) {
     let [p50, p99, p999] = percentiles(seen);
     let failed = seen.failure.as_ref().map(|failure| format!("; {} writes failed: {failure}", seen.failed)).unwrap_or_default();

@@ -1,9 +1,9 @@
-//! Relevance on the judged questions: words alone (BM25), vectors alone, and both, for the built-in model and, where a folder is given, a
-//! transformer. Patterns are the documents; a pattern's words are those of the first line that has it.
+//! Measures relevance on the judged questions for keyword (BM25), vector and hybrid search, with the built-in model and optionally a transformer.
+//! The documents are patterns, each represented by the words of its first line.
 //!
-//! Printed: nDCG@10 (unjudged results count as 0, so figures are lower bounds) with the share of unjudged results; hybrid with the shipped
-//! weight and with the weight chosen by two-fold cross-validation; differences with the interval of a paired bootstrap over questions. Fails
-//! where a bar is missed. `SILTSTONE_SHARED` names the folder of the test material, `SILTSTONE_TEST_MODEL` that of a transformer.
+//! Prints nDCG@10 with the fraction of unjudged results (these count as 0, so scores are lower bounds); hybrid search with the shipped weight and
+//! with a weight chosen by two-fold cross-validation; and differences with a paired bootstrap interval over questions. Fails if a threshold is
+//! missed. `SILTSTONE_SHARED` names the test data directory, and `SILTSTONE_TEST_MODEL` the transformer's directory.
 
 mod corpus;
 mod measure;
@@ -17,13 +17,13 @@ use siltstone_vector::fusion::{Fusion, Outcome, WORDS_WEIGHT};
 use std::time::Instant;
 use words::{Scores, Words};
 
-/// Weights of words that cross-validation chooses from; 0 is vectors alone.
+/// Candidate keyword weights for cross-validation. 0 is pure vector search.
 const WEIGHTS: [f32; 10] = [0.0, 0.1, 0.2, 0.3, 0.4, 0.5, 0.7, 1.0, 1.5, 2.0];
 const HALVINGS: usize = 500;
 const RESAMPLES: usize = 10_000;
 const SEED: u64 = 1;
 
-/// Hybrid may be no worse than this: above words alone, below vectors alone (both for the transformer), and in itself with the built-in model.
+/// Thresholds for hybrid search: minimum gain over keywords and maximum loss against vectors (transformer), and minimum score (built-in model).
 const BAR_OVER_WORDS: f64 = 0.05;
 const BAR_UNDER_VECTORS: f64 = 0.01;
 const BAR_BUILT_IN: f64 = 0.48;
@@ -41,21 +41,21 @@ fn main() -> anyhow::Result<()> {
     row("words alone, of pattern texts", &questions, |index| top(&of_texts.score(&query_text(&questions[index].text)).documents));
 
     let hybrid = model(StaticModel::built_in(), &texts, &questions, &scores, &words)?.hybrid;
-    ensure!(hybrid >= BAR_BUILT_IN, "hybrid with the built-in model has {hybrid:.3} and should have {BAR_BUILT_IN}");
+    ensure!(hybrid >= BAR_BUILT_IN, "hybrid with the built-in model scored {hybrid:.3}, expected at least {BAR_BUILT_IN}");
 
     let Some(folder) = std::env::var_os("SILTSTONE_TEST_MODEL") else {
-        println!("\nthe transformer was not measured: name its folder in SILTSTONE_TEST_MODEL");
+        println!("\ntransformer skipped: set SILTSTONE_TEST_MODEL to its directory");
         return Ok(());
     };
-    let transformer = siltstone_embedder::Transformer::open("transformer", folder.as_ref()).context("open the transformer")?;
+    let transformer = siltstone_embedder::Transformer::open("transformer", folder.as_ref()).context("failed to open the transformer")?;
     let found = model(&transformer, &texts, &questions, &scores, &words)?;
     let (over, under) = (found.hybrid - mean(&words), found.vectors - found.hybrid);
-    ensure!(over >= BAR_OVER_WORDS, "hybrid is {over:.3} over words alone and should be {BAR_OVER_WORDS}");
-    ensure!(under <= BAR_UNDER_VECTORS, "hybrid is {under:.3} under vectors alone and may be {BAR_UNDER_VECTORS}");
+    ensure!(over >= BAR_OVER_WORDS, "hybrid is {over:.3} above keyword search, expected at least {BAR_OVER_WORDS}");
+    ensure!(under <= BAR_UNDER_VECTORS, "hybrid is {under:.3} below vector search, expected at most {BAR_UNDER_VECTORS}");
     Ok(())
 }
 
-/// Prints one system's figures; nDCG by question.
+/// Prints one system's scores and returns its nDCG per question.
 fn row(name: &str, questions: &[Question], ranked: impl Fn(usize) -> Vec<usize>) -> Vec<f64> {
     let ranked: Vec<Vec<usize>> = (0..questions.len()).map(ranked).collect();
     let values: Vec<f64> = questions.iter().zip(&ranked).map(|(question, ranked)| ndcg(question, ranked)).collect();
@@ -76,7 +76,7 @@ where
     let started = Instant::now();
     let documents = model.embed(&texts.iter().map(String::as_str).collect::<Vec<_>>())?;
     let rate = texts.len() as f64 / started.elapsed().as_secs_f64();
-    println!("\n{}: {rate:.0} patterns a second", model.id());
+    println!("\n{}: {rate:.0} patterns/s", model.id());
 
     let asked: Vec<String> = questions.iter().map(|question| query_text(&question.text)).collect();
     let asked = model.embed(&asked.iter().map(String::as_str).collect::<Vec<_>>())?;

@@ -4,7 +4,7 @@ use crate::corpus::Question;
 
 pub(crate) const DEPTH: usize = 10;
 
-/// The best documents, best first; ties in the order of the documents.
+/// Returns the top documents, best first. Ties keep document order.
 pub(crate) fn top(scores: &[f32]) -> Vec<usize> {
     let mut order: Vec<usize> = (0..scores.len()).collect();
     order.sort_by(|a, b| scores[*b].total_cmp(&scores[*a]).then(a.cmp(b)));
@@ -12,7 +12,7 @@ pub(crate) fn top(scores: &[f32]) -> Vec<usize> {
     order
 }
 
-/// nDCG@10 of a ranking, gain 2^grade − 1; what was not judged has grade 0.
+/// Returns nDCG@10 of a ranking, with gain 2^grade − 1. Unjudged documents have grade 0.
 pub(crate) fn ndcg(question: &Question, ranked: &[usize]) -> f64 {
     let gain = |grade: u32, place: usize| (f64::from(grade).exp2() - 1.0) / (place as f64 + 2.0).log2();
     let found: f64 = ranked.iter().enumerate().map(|(place, document)| gain(question.grades.get(document).copied().unwrap_or(0), place)).sum();
@@ -22,7 +22,7 @@ pub(crate) fn ndcg(question: &Question, ranked: &[usize]) -> f64 {
     found / ideal
 }
 
-/// The share of a ranking that was not judged.
+/// Returns the fraction of a ranking that is unjudged.
 pub(crate) fn unjudged(question: &Question, ranked: &[usize]) -> f64 {
     ranked.iter().filter(|document| !question.grades.contains_key(document)).count() as f64 / ranked.len().max(1) as f64
 }
@@ -31,7 +31,7 @@ pub(crate) fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / values.len() as f64
 }
 
-/// Numbers that look random and are the same in every run (SplitMix64: Steele, Lea and Flood, 2014).
+/// A deterministic pseudorandom generator (SplitMix64: Steele, Lea and Flood, 2014).
 pub(crate) struct Random(pub u64);
 
 impl Random {
@@ -44,8 +44,8 @@ impl Random {
     }
 }
 
-/// Two-fold cross-validation over many random halvings: what is best on one half is measured on the other. `values[choice][question]`. The mean
-/// over halvings per question, so that it can be compared question by question.
+/// Two-fold cross-validation over many random splits: the best choice on one half is evaluated on the other. Takes `values[choice][question]` and
+/// returns the mean over splits for each question, which allows paired comparison.
 pub(crate) fn two_fold(values: &[Vec<f64>], halvings: usize, random: &mut Random) -> Vec<f64> {
     let questions = values[0].len();
     let mut sums = vec![0.0; questions];
@@ -57,7 +57,7 @@ pub(crate) fn two_fold(values: &[Vec<f64>], halvings: usize, random: &mut Random
         let (one, other) = order.split_at(questions / 2);
         for (learn, test) in [(one, other), (other, one)] {
             let of = |choice: &Vec<f64>| learn.iter().map(|question| choice[*question]).sum::<f64>();
-            let best = values.iter().max_by(|a, b| of(a).total_cmp(&of(b))).expect("there is a choice");
+            let best = values.iter().max_by(|a, b| of(a).total_cmp(&of(b))).expect("at least one choice");
             test.iter().for_each(|question| sums[*question] += best[*question]);
         }
     }

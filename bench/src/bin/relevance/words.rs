@@ -1,4 +1,4 @@
-//! BM25 over documents held in memory, by the formula and constants of Siltstone's segments.
+//! In-memory BM25 with the same formula and constants as Siltstone's segments.
 
 use siltstone_core::analyze::tokens;
 use std::collections::{BTreeSet, HashMap};
@@ -7,7 +7,7 @@ const K1: f32 = 1.2;
 const B: f32 = 0.75;
 
 pub(crate) struct Words {
-    /// Per word, its documents and how often each has it.
+    /// For each word, the documents that contain it and its frequency in each.
     postings: HashMap<String, Vec<(usize, u32)>>,
     lengths: Vec<u32>,
 }
@@ -15,7 +15,7 @@ pub(crate) struct Words {
 /// A query's scores.
 pub(crate) struct Scores {
     pub(crate) documents: Vec<f32>,
-    /// What no document can pass: the sum of the weights of all words, those that occur nowhere included.
+    /// An upper bound on any score: the sum of the weights of all query words, including those that occur in no document.
     pub(crate) bound: f32,
 }
 

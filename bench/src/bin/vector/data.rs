@@ -1,8 +1,8 @@
-//! The vectors: the real ones, and more that lie as they do.
+//! The benchmark vectors: the real ones, plus synthetic ones with the same distribution.
 //!
-//! A made vector is a real one, moved up to three tenths of the way towards another real one (a line that shares some of its words), with noise of
-//! some three hundredths of its length (other variables), at unit length, rounded to halves as the real ones are. So each real line's neighbourhood
-//! gets denser, which is what more of the same logs do.
+//! A synthetic vector is a real one moved up to 30 % of the way towards another (a line that shares some words), plus noise of about 3 % of its
+//! length (different variables), normalized and rounded to half precision like the real ones. This makes each real line's neighbourhood denser,
+//! as more of the same logs would.
 
 use siltstone_bench::shared_data;
 use siltstone_core::NamespaceId;
@@ -11,13 +11,13 @@ use siltstone_vector::{Metric, VectorSpace, Vectors};
 
 pub(crate) const DIMENSION: usize = 384;
 
-/// How far a made vector moves towards another one at most.
+/// The maximum fraction by which a synthetic vector moves towards another vector.
 const BLEND_MAX: f32 = 0.3;
 
-/// The largest noise of an element.
+/// The maximum noise per element.
 const NOISE: f32 = 0.003;
 
-/// What is searched, and for what.
+/// The indexed vectors and the queries.
 pub(crate) struct Data {
     pub(crate) vectors: Vec<Vec<f32>>,
     pub(crate) queries: Vec<Vec<f32>>,
@@ -25,7 +25,7 @@ pub(crate) struct Data {
 }
 
 impl Data {
-    /// The real vectors, and as many made ones as `times` says, the real ones included.
+    /// Loads the real vectors and adds synthetic ones, up to `times` the real count in total.
     pub(crate) fn new(times: usize) -> anyhow::Result<Self> {
         let folder = shared_data()?;
         let mut vectors = halves(&folder.join("vectors.npy"), DIMENSION);
@@ -61,14 +61,14 @@ pub(crate) fn unit(vector: &[f32]) -> Vec<f32> {
     vector.iter().map(|element| element / length).collect()
 }
 
-/// The nearest half, for what is below 1 in size: normal halves have 11 bits, the others are whole numbers of 2^-24.
+/// Rounds a value of magnitude below 1 to half precision: 11 significant bits for normal values, multiples of 2^-24 for subnormals.
 fn to_half(element: f32) -> f32 {
     let exponent = ((element.to_bits() >> 23 & 0xff) as i32 - 127).max(-14);
     let step = 2.0_f32.powi(exponent - 10);
     (element / step).round() * step
 }
 
-/// Numbers from a seed: SplitMix64.
+/// A seeded pseudorandom generator (SplitMix64).
 struct Random(u64);
 
 impl Random {

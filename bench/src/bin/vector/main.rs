@@ -1,11 +1,11 @@
-//! Vector search beside usearch, faiss and Intel SVS, on one thread: queries a second at a recall, the time to build, bytes a vector; the exact scan
-//! beside the machine's memory; and the number of rows from which on a graph pays.
+//! Compares vector search with usearch, faiss and Intel SVS on one thread: queries per second at a given recall, build time, and bytes per
+//! vector. Also compares the exact scan with memory bandwidth, and finds the row count above which a graph is faster.
 //!
-//! The vectors are the 44,268 real ones and others made from them (`data.rs`), 221,340 in all; the queries are the real ones. All engines search
-//! the same vectors, and a figure is the best of three runs over all queries. The graph is forced. The Python peers come from
-//! `bench/peers/bench-peers.sh`; plain usearch is also called from Rust with `--features usearch`, which builds its C and C++ for minutes.
-//! With the argument `threshold` the last part alone is run. `SILTSTONE_VECTOR_TIMES` is how many times as many vectors as the real ones there are
-//! (5), and `SILTSTONE_SHARED` names the folder of the test material.
+//! The data set is the 44,268 real vectors plus synthetic ones derived from them (`data.rs`), 221,340 in total. The queries are real. All engines
+//! search the same vectors, and each result is the best of three runs over all queries. Graph search is forced. `bench/peers/bench-peers.sh`
+//! installs the Python engines. With `--features usearch`, usearch is also called from Rust; its C and C++ take minutes to build. The argument
+//! `threshold` runs only the last part. `SILTSTONE_VECTOR_TIMES` is the data set size as a multiple of the real vectors (default: 5), and
+//! `SILTSTONE_SHARED` names the test data directory.
 
 mod data;
 mod ours;
@@ -19,7 +19,7 @@ use siltstone_vector::BuildOptions;
 use table::Engine;
 
 fn main() -> anyhow::Result<()> {
-    let times = std::env::var("SILTSTONE_VECTOR_TIMES").map_or(Ok(5), |times| times.parse().context("read SILTSTONE_VECTOR_TIMES"))?;
+    let times = std::env::var("SILTSTONE_VECTOR_TIMES").map_or(Ok(5), |times| times.parse().context("invalid SILTSTONE_VECTOR_TIMES"))?;
     let data = Data::new(times)?;
     if std::env::args().nth(1).is_some_and(|part| part == "threshold") {
         return ours::threshold(&data);

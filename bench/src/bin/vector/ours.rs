@@ -1,4 +1,4 @@
-//! Our own index.
+//! Measures Siltstone's vector index.
 
 use crate::data::{self, Data};
 use crate::scan::LIMIT;
@@ -11,14 +11,14 @@ use siltstone_vector::{
 use std::time::Instant;
 
 const ROUNDS: usize = 3;
-/// Efforts that are tried, as the peers' are.
+/// The search efforts to try, the same as for the other engines.
 pub(crate) const EFFORTS: [usize; 15] = [16, 24, 32, 48, 64, 96, 128, 192, 256, 384, 512, 768, 1_024, 1_536, 2_048];
-/// A recall above which no more effort is tried.
+/// Stop increasing the effort once recall reaches this value.
 pub(crate) const ENOUGH: f64 = 0.992;
-/// What rounding may change in a distance.
+/// The rounding error allowed in a distance.
 const TOLERANCE: f32 = 2e-6;
 
-/// Builds and searches.
+/// Builds an index and measures searches on it.
 pub(crate) fn measure(data: &Data, bars: &[f32], options: &BuildOptions) -> anyhow::Result<Engine> {
     let started = Instant::now();
     let bytes = Bytes::from(write_hnsw(&data.set, options));
@@ -36,11 +36,11 @@ pub(crate) fn measure(data: &Data, bars: &[f32], options: &BuildOptions) -> anyh
         }
     }
     let name = format!("siltstone HNSW i8, {}/{} ({})", options.degree, options.effort, kernels::active().level().as_str());
-    println!("{name}: {} bytes a vector stored, {} in memory", bytes.len() / data.vectors.len(), index.memory_bytes() / data.vectors.len());
+    println!("{name}: {} bytes per vector stored, {} in memory", bytes.len() / data.vectors.len(), index.memory_bytes() / data.vectors.len());
     Ok(Engine { name, build_s, bytes: index.memory_bytes() as f64 / data.vectors.len() as f64, points })
 }
 
-/// Recall, queries a second, rows visited a query.
+/// Returns recall, queries per second, and rows visited per query.
 fn search(index: &dyn VectorIndex, data: &Data, bars: &[f32], effort: usize) -> anyhow::Result<(f64, f64, f64)> {
     let (mut best, mut hits, mut visited) = (f64::INFINITY, 0, 0);
     for _ in 0..ROUNDS {
@@ -48,7 +48,7 @@ fn search(index: &dyn VectorIndex, data: &Data, bars: &[f32], effort: usize) -> 
         let started = Instant::now();
         for (query, bar) in data.queries.iter().zip(bars) {
             let request = Request { effort: Some(effort), strategy: Some(Strategy::GraphUnderBitmap), ..Request::nearest(query, LIMIT) };
-            let answer = run::<VectorError, _>(index.search(&request)?.as_mut(), |_| Err(VectorError::Fetched { reason: "all is in memory" }))?;
+            let answer = run::<VectorError, _>(index.search(&request)?.as_mut(), |_| Err(VectorError::Fetched { reason: "unexpected fetch" }))?;
             hits += answer.hits.iter().filter(|hit| 1.0 - hit.distance >= bar - TOLERANCE).count();
             visited += answer.work.rows_visited;
         }
@@ -58,14 +58,14 @@ fn search(index: &dyn VectorIndex, data: &Data, bars: &[f32], effort: usize) -> 
     Ok((hits as f64 / (queries * LIMIT as f64), queries / best, visited as f64 / queries))
 }
 
-/// Finds the number of rows from which on a graph answers sooner than a scan, at a recall of 0.98.
+/// Finds the row count above which a graph is faster than a scan, at a recall of 0.98.
 pub(crate) fn threshold(data: &Data) -> anyhow::Result<()> {
     println!(
-        "\nrows at which a graph pays (at the least effort for a recall@10 of 0.98, and at the effort of a search; the program takes {GRAPH_ROWS_MIN}):"
+        "\ngraph versus exact scan (at the lowest effort for a recall@10 of 0.98, and at the default effort; current threshold {GRAPH_ROWS_MIN}):"
     );
     let mut rows = 1_000;
     while rows <= data.vectors.len().min(64_000) {
-        // Every n-th, so that a part is as mixed as the whole.
+        // Take every n-th vector, so that the sample is as diverse as the full set.
         let step = data.vectors.len() / rows;
         let part: Vec<Vec<f32>> = data.vectors.iter().step_by(step).take(rows).cloned().collect();
         let set = data::set(&part)?;
@@ -95,7 +95,7 @@ pub(crate) fn threshold(data: &Data) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Microseconds of an exact query, and each query's tenth-best cosine.
+/// Returns the time of an exact query in microseconds, and each query's tenth-best cosine.
 fn exact(set: &Vectors, data: &Data) -> anyhow::Result<(f64, Vec<f32>)> {
     let mut best = f64::INFINITY;
     let mut bars = Vec::new();

@@ -1,4 +1,4 @@
-//! The libraries that we measure against.
+//! The libraries that Siltstone is compared with.
 
 use crate::data::{Data, unit};
 use crate::table::Engine;
@@ -8,19 +8,19 @@ use std::io::{BufRead, BufReader, BufWriter, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// Neighbours and candidates that all peers build with, as `bench/peers/vector.py` has them.
+/// Graph degree and build effort of all engines. Must match `bench/peers/vector.py`.
 pub(crate) const DEGREE: usize = 16;
 pub(crate) const EFFORT_BUILD: usize = 200;
 
-/// Runs the Python peers on the same vectors.
+/// Runs the Python engines on the same vectors.
 pub(crate) fn python(data: &Data, bars: &[f32]) -> anyhow::Result<Vec<Engine>> {
-    let installed = Command::new("bench/peers/bench-peers.sh").stderr(Stdio::inherit()).output().context("run bench/peers/bench-peers.sh")?;
+    let installed = Command::new("bench/peers/bench-peers.sh").stderr(Stdio::inherit()).output().context("failed to run bench/peers/bench-peers.sh")?;
     if !installed.status.success() {
-        bail!("install the peers: bench/peers/bench-peers.sh failed");
+        bail!("failed to install the Python engines with bench/peers/bench-peers.sh");
     }
     let python = String::from_utf8(installed.stdout)?;
-    let folder = tempfile::tempdir().context("make a folder for the peers' vectors")?;
-    // At unit length: what some engines call cosine is the inner product.
+    let folder = tempfile::tempdir().context("failed to create a directory for the vectors")?;
+    // Normalize, because some engines implement cosine as the inner product.
     write(&folder.path().join("vectors.f32"), data.vectors.iter().flat_map(|vector| unit(vector)))?;
     write(&folder.path().join("queries.f32"), data.queries.iter().flat_map(|query| unit(query)))?;
     write(&folder.path().join("bars.f32"), bars.iter().copied())?;
@@ -29,16 +29,16 @@ pub(crate) fn python(data: &Data, bars: &[f32]) -> anyhow::Result<Vec<Engine>> {
         .arg(folder.path())
         .stdout(Stdio::piped())
         .spawn()
-        .with_context(|| format!("start {}", python.trim()))?;
-    let output = running.stdout.take().context("the peers' output")?;
+        .with_context(|| format!("failed to start {}", python.trim()))?;
+    let output = running.stdout.take().context("the Python process has no stdout")?;
     let mut engines = Vec::new();
     for line in BufReader::new(output).lines() {
         let line: Value = serde_json::from_str(&line?)?;
         if let Some(error) = line["error"].as_str() {
-            println!("a peer did not run: {error}");
+            println!("an engine failed to run: {error}");
             continue;
         }
-        let points = line["points"].as_array().context("points")?.iter();
+        let points = line["points"].as_array().context("result has no points")?.iter();
         engines.push(Engine {
             name: line["name"].as_str().unwrap_or_default().to_owned(),
             build_s: line["build_s"].as_f64().unwrap_or_default(),
@@ -51,7 +51,7 @@ pub(crate) fn python(data: &Data, bars: &[f32]) -> anyhow::Result<Vec<Engine>> {
         });
     }
     if !running.wait()?.success() {
-        bail!("the Python peers failed");
+        bail!("the Python engines failed");
     }
     Ok(engines)
 }
@@ -60,14 +60,14 @@ fn write<I>(path: &Path, elements: I) -> anyhow::Result<()>
 where
     I: Iterator<Item = f32>,
 {
-    let mut file = BufWriter::new(std::fs::File::create(path).with_context(|| format!("create {}", path.display()))?);
+    let mut file = BufWriter::new(std::fs::File::create(path).with_context(|| format!("failed to create {}", path.display()))?);
     for element in elements {
         file.write_all(&element.to_le_bytes())?;
     }
     Ok(file.flush()?)
 }
 
-/// usearch by its own Rust interface, without a second look at full vectors.
+/// Measures usearch through its Rust API, without reranking on full vectors.
 #[cfg(feature = "usearch")]
 pub(crate) fn plain_usearch(data: &Data, bars: &[f32], quantization: usearch::ScalarKind) -> anyhow::Result<Engine> {
     use crate::data::DIMENSION;
@@ -103,7 +103,7 @@ pub(crate) fn plain_usearch(data: &Data, bars: &[f32], quantization: usearch::Sc
         for ((query, bar), found) in data.queries.iter().zip(bars).zip(&found) {
             let query = unit(query);
             let cosine = |key: &u64| query.iter().zip(unit(&data.vectors[*key as usize])).map(|(a, b)| a * b).sum::<f32>();
-            // As the other peers: sums in another order.
+            // The same tolerance as for the other engines, because the summation order differs.
             hits += found.keys.iter().filter(|key| cosine(key) >= bar - 2e-6).count();
         }
         let recall = hits as f64 / (data.queries.len() * LIMIT) as f64;

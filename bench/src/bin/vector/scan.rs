@@ -1,4 +1,4 @@
-//! The exact scan, and how fast this machine reads memory at all.
+//! Measures the exact scan and the machine's memory bandwidth.
 
 use crate::data::Data;
 use siltstone_vector::Request;
@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 const ROUNDS: usize = 5;
 pub(crate) const LIMIT: usize = 10;
 
-/// Bytes of a row that a scan reads: its codes, its scale and lengths.
+/// Bytes that a scan reads per row: codes, scale and lengths.
 const ROW_BYTES: usize = 384 + 12;
 
-/// What a plain loop reads: far more than any cache holds.
+/// Buffer size for the bandwidth test, far larger than any CPU cache.
 const READ_BYTES: usize = 512 << 20;
 
 pub(crate) struct Scanned {
@@ -19,11 +19,11 @@ pub(crate) struct Scanned {
     pub(crate) bars: Vec<f32>,
 }
 
-/// Measures, and finds the exact answers on the way.
+/// Measures the scan, which also yields the ground truth.
 pub(crate) fn measure(data: &Data) -> anyhow::Result<Scanned> {
     let words = vec![1_u64; READ_BYTES / 8];
     let read = best(|| {
-        // Eight sums, so that no addition waits for the one before.
+        // Eight accumulators, so that no addition depends on the previous one.
         let mut sums = [0_u64; 8];
         for words in black_box(&words).as_chunks::<8>().0 {
             for (sum, word) in sums.iter_mut().zip(words) {
@@ -48,7 +48,7 @@ pub(crate) fn measure(data: &Data) -> anyhow::Result<Scanned> {
     });
     let gbps = |time: Duration| (data.vectors.len() * ROW_BYTES) as f64 / time.as_secs_f64() / 1e9;
     println!(
-        "exact scan: {:.0} µs a query (best of one query {:.0} µs), {:.1} GB/s (best {:.1}), {:.0} full vectors a query; a plain loop reads {read_gbps:.1} GB/s",
+        "exact scan: {:.0} µs/query (best of one query {:.0} µs), {:.1} GB/s (best {:.1}), {:.0} full vectors/query; a plain loop reads {read_gbps:.1} GB/s",
         mean.as_secs_f64() * 1e6,
         one.as_secs_f64() * 1e6,
         gbps(mean),

@@ -1,27 +1,27 @@
-//! What was measured, as a table.
+//! Prints the results as a table.
 
-/// One engine's figures.
+/// One engine's results.
 pub(crate) struct Engine {
     pub(crate) name: String,
     pub(crate) build_s: f64,
     pub(crate) bytes: f64,
-    /// Effort, recall, queries a second.
+    /// Effort, recall, queries per second.
     pub(crate) points: Vec<(usize, f64, f64)>,
 }
 
 const RECALLS: [f64; 3] = [0.95, 0.98, 0.99];
 
 impl Engine {
-    /// The queries a second of the least effort that reaches a recall.
+    /// Returns the point with the lowest effort that reaches `recall`.
     fn at(&self, recall: f64) -> Option<(usize, f64, f64)> {
         self.points.iter().copied().find(|point| point.1 >= recall)
     }
 }
 
-/// Prints all engines, each beside the first.
+/// Prints all engines, each compared with the first.
 pub(crate) fn print(engines: &[Engine]) {
     println!(
-        "\n{:38} {:>9} {:>8} | queries a second at recall@10 of 0.95, 0.98, 0.99 (effort, recall; the first engine's over its own)",
+        "\n{:38} {:>9} {:>8} | queries/s at recall@10 of 0.95, 0.98, 0.99 (effort, recall; speedup of the first engine)",
         "engine", "build s", "bytes"
     );
     for engine in engines {

@@ -1,4 +1,4 @@
-//! A metadata group of three and three indexers, each a process on loopback.
+//! Three metadata members and three indexers, each a process on loopback.
 
 use anyhow::{Context, ensure};
 use std::collections::BTreeMap;
@@ -9,17 +9,17 @@ use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
 use tonic::transport::Channel;
 
-/// Killed when it is dropped.
+/// A child process that is killed on drop.
 struct Process(Child);
 
 impl Process {
-    /// With the first line that it prints.
+    /// Starts the process and returns it with its first line of output.
     fn start(command: &mut Command) -> anyhow::Result<(Self, String)> {
         command.env("AWS_EC2_METADATA_DISABLED", "true").env("RUST_LOG", "error,openraft=off").stdin(Stdio::null()).stdout(Stdio::piped());
-        let mut process = Self(command.spawn().with_context(|| format!("start {}", command.get_program().display()))?);
+        let mut process = Self(command.spawn().with_context(|| format!("failed to start {}", command.get_program().display()))?);
         let mut line = String::new();
-        BufReader::new(process.0.stdout.as_mut().context("it has no output")?).read_line(&mut line)?;
-        ensure!(!line.is_empty(), "{command:?} has ended");
+        BufReader::new(process.0.stdout.as_mut().context("the process has no stdout")?).read_line(&mut line)?;
+        ensure!(!line.is_empty(), "{command:?} exited during startup");
         Ok((process, line))
     }
 }
@@ -39,7 +39,7 @@ pub(crate) struct Indexer {
 
 impl Indexer {
     pub(crate) fn signal(&self, name: &str) -> anyhow::Result<()> {
-        ensure!(Command::new("kill").args(["-s", name, &self.process.0.id().to_string()]).status()?.success(), "send SIG{name}");
+        ensure!(Command::new("kill").args(["-s", name, &self.process.0.id().to_string()]).status()?.success(), "failed to send SIG{name}");
         Ok(())
     }
 }
@@ -67,7 +67,7 @@ impl Cluster {
             command.args(["indexer", "--listen", "127.0.0.1:0", "--listen-metrics", "127.0.0.1:0", "--group", &addresses.join(",")]);
             command.arg("--store").arg(dir.path().join("objects")).arg("--data").arg(dir.path().join(format!("indexer-{number}")));
             let (process, ready) = Process::start(&mut command)?;
-            let address = |name: &str| ready.split_whitespace().find_map(|word| word.strip_prefix(name)).context("read the ready line");
+            let address = |name: &str| ready.split_whitespace().find_map(|word| word.strip_prefix(name)).context("failed to parse the ready line");
             let channel = Channel::from_shared(format!("http://{}", address("grpc=")?))?.connect_lazy();
             indexers.push(Indexer { process, metrics: address("metrics=")?.to_owned(), channel });
         }
@@ -78,7 +78,7 @@ impl Cluster {
         self.indexers.iter().map(|indexer| indexer.channel.clone()).collect()
     }
 
-    /// Every sample of the indexers' metrics, summed, by its name without their prefix.
+    /// Returns each metric sample summed over all indexers, keyed by its name without the common prefix.
     pub(crate) fn metrics(&self) -> anyhow::Result<BTreeMap<String, f64>> {
         let mut sums = BTreeMap::new();
         for indexer in &self.indexers {

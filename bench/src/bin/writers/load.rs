@@ -1,4 +1,4 @@
-//! Generated logs at a steady rate, sent to all indexers in turn and without keys, as collectors behind a Service send them.
+//! Sends generated logs at a steady rate to all indexers round-robin, without idempotency keys, like collectors behind a Service.
 
 use siltstone_loggen::{Config, Generator};
 use siltstone_proto::v1::ingest_client::IngestClient;
@@ -9,10 +9,10 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tonic::transport::Channel;
 
-/// Requests without an answer at most. A rate that needs more is not reached.
+/// Maximum number of requests in flight. A rate that needs more is not reached.
 const IN_FLIGHT_MAX: usize = 64;
 
-/// Lines that are sent round and round, each time with the time of their arrival.
+/// The lines to send in a loop. They have no timestamp, so each gets its arrival time.
 pub(crate) fn lines() -> Arc<[LogEntry]> {
     let entry = |line: siltstone_loggen::LogEntry| LogEntry {
         namespace: line.namespace.to_owned(),
@@ -25,7 +25,7 @@ pub(crate) fn lines() -> Arc<[LogEntry]> {
     Generator::new(&Config::day(1, 100_000, 1_767_323_045_000)).map(entry).collect()
 }
 
-/// Sends so many megabytes of bodies a second until the result is dropped.
+/// Sends `mb_per_second` of bodies until the result is dropped.
 pub(crate) fn start(channels: Vec<Channel>, lines: Arc<[LogEntry]>, mb_per_second: f64) -> JoinSet<()> {
     let request_bytes = (mb_per_second * 1e6 / 20.0).clamp(1.0, 1e6) as usize;
     let mut task = JoinSet::new();
@@ -45,7 +45,7 @@ pub(crate) fn start(channels: Vec<Channel>, lines: Arc<[LogEntry]>, mb_per_secon
                 in_flight.join_next().await;
             }
             let mut ingest = IngestClient::new(channel.clone());
-            // What is refused shows in the rate, which the indexers count.
+            // Rejected writes show up as a lower rate in the indexers' metrics.
             in_flight.spawn(async move { drop(ingest.write(WriteRequest { entries, ..WriteRequest::default() }).await) });
         }
     });

@@ -1,4 +1,4 @@
-//! Writers, and what became of all that was acknowledged to them.
+//! A write load, and a check that no acknowledged write was lost.
 
 use super::{Group, PATIENCE, client_of, put};
 use std::collections::BTreeMap;
@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 
-/// Writers that put numbered settings at whoever leads, and remember what was acknowledged.
+/// Writers that put numbered settings through the current leader and record the acknowledgements.
 pub struct Load {
     acknowledged: Arc<Mutex<BTreeMap<String, u64>>>,
     stop: Arc<AtomicBool>,
@@ -48,12 +48,12 @@ impl Load {
         Self { acknowledged, writers, stop }
     }
 
-    /// The newest place of the log that was acknowledged.
+    /// Returns the highest acknowledged log position.
     pub async fn newest(&self) -> u64 {
         self.acknowledged.lock().await.values().copied().max().unwrap_or(0)
     }
 
-    /// Waits until more is acknowledged than before.
+    /// Waits until another write is acknowledged.
     pub async fn progress(&self) -> Duration {
         let (before, begun) = (self.newest().await, Instant::now());
         while self.newest().await <= before {
@@ -73,7 +73,7 @@ impl Load {
     }
 }
 
-/// Every acknowledged put is in the log of the group: it knows a change of that setting at the position that was acknowledged, or a later one.
+/// Checks that the group has every acknowledged put: the setting was last changed at or after the acknowledged position.
 pub async fn check_nothing_lost(group: &Group, acknowledged: &BTreeMap<String, u64>) {
     assert!(!acknowledged.is_empty(), "the load has acknowledged something");
     for (key, index) in acknowledged {

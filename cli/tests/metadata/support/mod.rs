@@ -1,4 +1,4 @@
-//! Members as processes, each behind a proxy that can be cut.
+//! Runs members as processes, each behind a proxy that can simulate a partition.
 
 #![allow(unreachable_pub, reason = "a test program has no outside, so `pub` is the short form of `pub(crate)`")]
 
@@ -22,38 +22,38 @@ use tokio::net::TcpSocket;
 use tonic::Status;
 use tonic::transport::Channel;
 
-/// A loaded machine may take its time; nothing here passes by waiting this long.
+/// A generous timeout for loaded machines. No test passes by waiting this long.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A group of processes. Members reach each other through proxies, where there are any; callers reach them directly.
+/// A group of processes. Members connect to each other through proxies, if there are any; clients connect directly.
 pub struct Group {
     pub dir: TempDir,
     pub members: BTreeMap<u64, Member>,
-    /// Who may reach whom: a proxy for each pair, by (from, to).
+    /// The proxy in front of each member, by member ID.
     pub proxies: BTreeMap<u64, Proxy>,
-    /// The members' ports, kept while they do not run.
+    /// The members' ports, reserved while they are not running.
     ports: Vec<TcpSocket>,
     pub flags: Vec<String>,
 }
 
-/// A process.
+/// A member's process.
 pub struct Member {
     pub id: u64,
     pub host: String,
     pub port: u16,
-    /// What starts its process, before the program's own command line.
+    /// A command prefix for starting the process.
     pub launcher: Vec<String>,
     pub child: Option<Child>,
 }
 
 impl Member {
-    /// Where callers reach it.
+    /// Returns the address for clients.
     pub fn address(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
 }
 
-/// Keeps a port for a member, so that no other test of this program is given it: bound, and not listening, it lets the member listen there.
+/// Reserves a port so that no other test gets it. The socket is bound but not listening, so the member can still listen there.
 fn keep_port() -> TcpSocket {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_reuseaddr(true).unwrap();
@@ -62,7 +62,7 @@ fn keep_port() -> TcpSocket {
 }
 
 impl Group {
-    /// Starts a new group, and waits until it has a leader that answers.
+    /// Starts a new group and waits until it has a responsive leader.
     pub async fn start(ids: &[u64], flags: &[&str]) -> Self {
         let mut group = Self::new(flags);
         for id in ids {
@@ -118,7 +118,7 @@ impl Group {
         self.members.iter().map(member).collect::<Vec<_>>().join(",")
     }
 
-    /// Starts a member's process. With other arguments than the usual ones it may join a group.
+    /// Starts a member's process. `instead_of_members` replaces `--members`, for example to join a group.
     pub fn spawn(&mut self, id: u64, instead_of_members: &[&str]) -> String {
         let (child, line) = self.try_spawn(id, instead_of_members);
         assert!(line.contains("listens on"), "member {id} does not start: {line:?}\n{}", self.log(id));
@@ -126,7 +126,7 @@ impl Group {
         line
     }
 
-    /// Starts a member's process, which may end at once. Its first line is empty then, and its log says why.
+    /// Starts a member's process, which may exit immediately. In that case its first line is empty, and its log has the reason.
     pub fn try_spawn(&self, id: u64, instead_of_members: &[&str]) -> (Child, String) {
         let (data, delay_file, list) = (self.data(id), self.delay_file(id), self.member_list());
         let member = &self.members[&id];
@@ -145,7 +145,7 @@ impl Group {
         (child, line)
     }
 
-    /// What a member wrote to standard error.
+    /// Returns a member's stderr output.
     pub fn log(&self, id: u64) -> String {
         std::fs::read_to_string(self.dir.path().join(format!("member-{id}.log"))).unwrap_or_default()
     }
@@ -162,7 +162,7 @@ impl Group {
         child.wait().unwrap();
     }
 
-    /// Waits for a member's process to end by itself, and returns its exit code.
+    /// Waits for a member's process to exit, and returns its exit code.
     pub async fn ended(&mut self, id: u64) -> Option<i32> {
         let deadline = Instant::now() + PATIENCE;
         loop {
@@ -186,7 +186,7 @@ impl Group {
         endpoint.timeout(Duration::from_secs(12)).connect().await.ok().map(GroupClient::new)
     }
 
-    /// What a member says of itself; none when it does not answer.
+    /// Returns a member's status, or `None` if it does not respond.
     pub async fn status(&self, id: u64) -> Option<pb::StatusResponse> {
         let mut client = self.client(id).await?;
         let mut request = tonic::Request::new(pb::StatusRequest {});
@@ -194,7 +194,7 @@ impl Group {
         client.status(request).await.ok().map(tonic::Response::into_inner)
     }
 
-    /// A member that leads and confirms it with a quorum.
+    /// Returns a leader that is confirmed by a quorum.
     pub async fn leader(&self, except: Option<u64>) -> u64 {
         let deadline = Instant::now() + PATIENCE;
         loop {
@@ -215,13 +215,13 @@ impl Group {
         }
     }
 
-    /// Puts a setting at a member.
+    /// Puts a setting through a specific member.
     pub async fn put(&self, id: u64, key: &str, value: &[u8]) -> Result<u64, Status> {
         let mut client = self.client(id).await.ok_or_else(|| Status::unavailable("not reached"))?;
         put(&mut client, key, value).await
     }
 
-    /// Puts a setting wherever the leader is, until it is acknowledged.
+    /// Puts a setting through the current leader, retrying until it is acknowledged.
     pub async fn put_at_leader(&self, key: &str, value: &[u8]) -> u64 {
         let deadline = Instant::now() + PATIENCE;
         loop {
@@ -235,8 +235,8 @@ impl Group {
         }
     }
 
-    /// Where a setting was changed last; 0 where it is not there. Asks whoever leads, by a change that is refused in any case, so that it may be
-    /// asked again.
+    /// Returns the log position of a setting's last change, or 0 if it does not exist. Sends the leader a change that is always rejected, so it
+    /// is safe to retry.
     pub async fn changed_at(&self, key: &str) -> u64 {
         let body = CommandBody::PutSetting { key: key.to_owned(), value: None, expected: Some(CommitIndex(u64::MAX)) };
         let request = pb::ProposeRequest { command: body.encode().unwrap().into() };
@@ -260,7 +260,7 @@ impl Group {
         self.changed_at(key).await != 0
     }
 
-    /// Gives these members their votes, as soon as those that are new have caught up.
+    /// Makes these members the voters, once the new ones have caught up.
     pub async fn vote(&self, voters: &str) -> String {
         let deadline = Instant::now() + PATIENCE;
         loop {
@@ -275,7 +275,7 @@ impl Group {
         }
     }
 
-    /// Waits until a member has applied a place of the log.
+    /// Waits until a member has applied a log position.
     pub async fn applied(&self, id: u64, index: u64) {
         let deadline = Instant::now() + PATIENCE;
         while self.status(id).await.is_none_or(|status| status.applied_index < index) {
@@ -284,7 +284,7 @@ impl Group {
         }
     }
 
-    /// Runs the program's own commands against the group.
+    /// Runs a CLI command against the group.
     pub fn cli(&self, args: &[&str]) -> (bool, String) {
         let addresses: Vec<String> = self.members.values().map(Member::address).collect();
         cli(args, &["--group", &addresses.join(",")])
@@ -297,7 +297,7 @@ pub fn cli(args: &[&str], more: &[&str]) -> (bool, String) {
     (output.status.success(), String::from_utf8_lossy(&text).into_owned())
 }
 
-/// The group's service on a connection.
+/// Returns a group client for a channel.
 pub fn client_of(channel: Channel) -> GroupClient<Channel> {
     GroupClient::new(channel)
 }
@@ -316,7 +316,7 @@ impl Drop for Group {
     fn drop(&mut self) {
         for member in self.members.values_mut() {
             if let Some(mut child) = member.child.take() {
-                // It may have ended by itself.
+                // It may already have exited.
                 let _ = child.kill();
                 let _ = child.wait();
             }

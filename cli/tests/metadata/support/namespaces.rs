@@ -1,36 +1,35 @@
-//! Hosts on one machine: network namespaces, joined by a bridge in the namespace of the test. A link that is taken down loses packets silently.
+//! Simulates hosts on one machine with network namespaces, joined by a bridge in the test's namespace. A downed link drops packets silently.
 //!
-//! Everything is nameless and belongs to the test's own process, in a namespace of processes of its own: when that ends, however it ends, nothing is
-//! left.
+//! All namespaces are anonymous and owned by the test's process, which runs in its own PID namespace. Nothing is left behind, however it exits.
 
 use std::collections::BTreeMap;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Names a file that the test makes when it has begun: a test program that finds no test of a name succeeds.
+/// Names a file that the test creates when it starts. Needed because a test binary succeeds even if no test matches the name.
 const INSIDE: &str = "SILTSTONE_TEST_INSIDE_NAMESPACE";
 
-/// Without rights of its own, and as the root of a namespace of users.
+/// `unshare` arguments to try: with the caller's own privileges, then as root in a user namespace.
 const WAYS: [&[&str]; 2] =
     [&["--net", "--pid", "--mount-proc", "--kill-child"], &["--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child"]];
 
-/// What a test needs, once.
+/// Tries each operation that the tests need.
 const PROBE: &str = "set -e; ip link set lo up; ip link add hub type bridge; ip link set hub up; unshare --net sleep 10 & sleep 0.2; \
                      ip link add link1 type veth peer name eth0 netns $!; ip link set link1 master hub up; \
                      nsenter --target $! --net ip link set eth0 up";
 
-/// Hosts by their numbers.
+/// The simulated hosts, by ID.
 pub struct Hosts {
     /// The processes that hold the namespaces.
     holders: BTreeMap<u64, Child>,
 }
 
-/// Whether the test's process is the one within the namespaces.
+/// Whether this process is running inside the namespaces.
 pub fn is_inside() -> bool {
     std::env::var_os(INSIDE).is_some()
 }
 
-/// Runs this test, named with its module, once more, in namespaces, and fails as it fails. Where the machine does not permit them, it says why.
+/// Reruns a test, given by its module path, inside new namespaces and propagates its failure. Prints the reason if namespaces are not permitted.
 pub fn run_inside(test: &str) {
     let mut reasons = Vec::new();
     for way in WAYS {
@@ -59,7 +58,7 @@ struct Guard(Child);
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        // It has ended unless the test is failing.
+        // It has already exited unless the test is failing.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -91,12 +90,12 @@ impl Hosts {
         hosts
     }
 
-    /// What starts a process on a host.
+    /// Returns the command prefix that runs a process on a host.
     pub fn launcher(&self, id: u64) -> Vec<String> {
         ["nsenter", "--target", &self.holders[&id].id().to_string(), "--net"].map(ToOwned::to_owned).to_vec()
     }
 
-    /// Pulls a host's cable, or plugs it in again.
+    /// Takes a host's link down or brings it up.
     pub fn set_link(&self, id: u64, is_up: bool) {
         sh(&format!("ip link set link{id} {}", if is_up { "up" } else { "down" }));
     }
@@ -105,7 +104,7 @@ impl Hosts {
 impl Drop for Hosts {
     fn drop(&mut self) {
         for holder in self.holders.values_mut() {
-            // It ends with the test's process at the latest.
+            // It exits with the test's process at the latest.
             let _ = holder.kill();
             let _ = holder.wait();
         }

@@ -1,4 +1,4 @@
-//! A proxy before a member that can be cut: connections through it stall and new ones are not answered, as with a cable that was pulled.
+//! A proxy in front of a member that can simulate a partition: existing connections stall and new ones get no response.
 
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -32,7 +32,7 @@ impl Proxy {
         Self { port, cut }
     }
 
-    /// Cuts it, or heals the cut: what waited goes on then.
+    /// Starts or heals the partition. Stalled traffic resumes when it heals.
     pub fn set_cut(&self, is_cut: bool) {
         self.cut.send_replace(is_cut);
     }
@@ -49,6 +49,6 @@ where
             break;
         }
     }
-    // The other side learns of the end; it may have gone before.
+    // Forward the EOF. The other side may already be gone.
     let _ = to.shutdown().await;
 }

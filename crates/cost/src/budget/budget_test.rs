@@ -15,7 +15,7 @@ fn money(text: &str) -> Money {
     text.parse().unwrap()
 }
 
-/// A second costs 1. With noon of a Thursday.
+/// Returns a budget in which a second costs 1, and noon on a Thursday.
 fn budget() -> (Budget, i64) {
     let schedule = Schedule::new(&["Mon-Fri 09:00-18:00"], "Europe/Berlin").unwrap();
     let policy = Policy { schedule, price_per_hour: money("3600"), daily_cap: money("1000"), monthly_cap: money("1500"), hard_query_ms: 50 };

@@ -1,4 +1,4 @@
-//! Policy and ledger as one record, so that one compare-and-swap covers both: no block is given by a cap that has been lowered meanwhile.
+//! The policy and the ledger are one record, so that one compare-and-swap covers both and no block is granted under a cap that was just lowered.
 
 use crate::budget::ledger::BLOCKS_MAX;
 use crate::budget::{Account, Block, BudgetError, Day, Ledger, Money, Policy};
@@ -12,46 +12,46 @@ use std::time::Duration;
 /// The key of the setting.
 pub const BUDGET_KEY: &str = "gpu/budget";
 
-/// No worker is started for less.
+/// The minimum uptime for which a worker is started.
 pub const UPTIME_MIN: Duration = Duration::from_secs(60);
 
-/// The end of a block of uptime is kept for its worker to finish its searches and stop.
+/// Time reserved at the end of an uptime block for the worker to finish its searches and stop.
 pub const DRAIN_MS: i64 = 15_000;
 
-/// Long enough for queries to go on through any election or restart of the metadata group.
+/// Long enough for queries to continue through any election or restart of the metadata group.
 const QUERY_BLOCK_LIFE_MS: i64 = 600_000;
 
 pub(crate) const RECORD: Kind = Kind { what: "the GPU pool's budget", magic: *b"SLbg", version: 1 };
 
-/// The value of the setting. The default is that of a cluster which never had a pool.
+/// The value of the setting. The default describes a cluster that never had a pool.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Budget {
-    /// Without one there is no pool.
+    /// `None` means that the pool is disabled.
     pub policy: Option<Policy>,
-    /// It outlives policies: turning the pool off and on makes no money.
+    /// Outlives policies, so that turning the pool off and on does not reset spending.
     pub ledger: Ledger,
 }
 
 impl Budget {
-    /// The budget in a manifest, and the position that a compare-and-swap of it expects.
+    /// Returns the budget in a manifest, and the log position to expect in a compare-and-swap.
     pub fn of(manifest: &Manifest) -> Result<(Self, CommitIndex), BudgetError> {
         let Some(setting) = manifest.settings.get(BUDGET_KEY) else { return Ok(Default::default()) };
         Ok((Self::decode(&setting.value)?, setting.changed_at))
     }
 
-    /// From the stored form.
+    /// Decodes the stored form.
     pub fn decode(bytes: &[u8]) -> Result<Self, BudgetError> {
         Ok(RECORD.decode(bytes)?)
     }
 
-    /// The stored form.
+    /// Encodes the stored form.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        RECORD.encode(self).expect("some hundred numbers fit one record")
+        RECORD.encode(self).expect("a few hundred numbers fit in one record")
     }
 
-    /// Gives a block for as much of this worker time as the caps leave, or none where that is less than the least (BG-1). It may be spent once the
-    /// budget is written back. Uptime runs from now on, and ends with the day that pays for it.
+    /// Grants a block for as much of `time` as the caps allow, or `None` if that is below the range's minimum (BG-1). The block may be spent once
+    /// the budget is written back. An uptime block starts now and ends no later than the day that it is charged to.
     pub fn reserve(&mut self, account: Account, time: RangeInclusive<Duration>, now_ms: i64) -> Option<Block> {
         let Policy { schedule, price_per_hour, .. } = self.policy.as_ref()?;
         let (mut granted, mut life_ms) = (self.time_left(account, now_ms).min(*time.end()), QUERY_BLOCK_LIFE_MS);
@@ -90,7 +90,7 @@ impl Budget {
         if day.month() <= self.ledger.closed_month { Money(0) } else { policy.monthly_cap - self.ledger.of_month(account, day).total() }
     }
 
-    /// Whether the holder of a block is to go on spending it: not on another day, at another price, or under a cap that was lowered too far.
+    /// Whether a block may still be spent. It may not once the day or the price has changed, or a cap has been lowered below the total.
     pub(crate) fn honours(&self, block: &Block, now_ms: i64) -> bool {
         self.policy.as_ref().is_some_and(|policy| {
             (block.day, block.price_per_hour) == (policy.schedule.day(now_ms), policy.price_per_hour)
@@ -99,7 +99,7 @@ impl Budget {
         })
     }
 
-    /// Where the caps do not leave so much time, what people are told: until when that lasts, which is the first peak hour with new money.
+    /// If the caps leave less than `needed`, returns a message with the first peak hour at which budget is available again.
     #[must_use]
     pub fn shortage(&self, account: Account, needed: Duration, now_ms: i64) -> Option<String> {
         let policy = self.policy.as_ref().filter(|_| self.time_left(account, now_ms) < needed)?;
@@ -109,7 +109,7 @@ impl Budget {
         Some(format!("budget spent until {}", schedule.format(schedule.peak_ms(renewed_ms).start.max(renewed_ms))))
     }
 
-    /// The same where no worker is paid for, and none can be.
+    /// Returns the shortage message if no worker is paid for and the budget cannot pay for one.
     #[must_use]
     pub fn uptime_shortage(&self, now_ms: i64) -> Option<String> {
         let is_paid = self.ledger.blocks(Account::Uptime).any(|block| now_ms < block.expires_at_ms.saturating_sub(DRAIN_MS));

@@ -1,30 +1,30 @@
-//! What was spent on each calendar day, and the blocks that are out.
+//! Spending per calendar day, and the outstanding blocks.
 //!
-//! Nothing is reset when a day ends. So no clock, however it jumps, makes the ledger forget what a day or a month has cost (BG-1).
+//! Nothing is reset when a day ends, so no clock jump can make the ledger forget the spending of a day or a month (BG-1).
 
 use crate::budget::{Day, Money};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Five months of both accounts. With [`BLOCKS_MAX`] blocks they fit one setting.
+/// Five months of both accounts. Together with [`BLOCKS_MAX`] blocks, they fit in one setting.
 const SUMS_MAX: usize = 310;
 pub(crate) const BLOCKS_MAX: usize = 224;
 
-/// What worker time is counted for. Busy time is a part of uptime, so the two are not added up: each stays within the caps.
+/// The kind of worker time. Busy time is part of uptime, so the accounts are not summed: the caps apply to each separately.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub enum Account {
-    /// The lives of workers' pods, starts and idle time included. The operator takes these blocks.
+    /// The lifetime of worker pods, including startup and idle time. The operator reserves these blocks.
     Uptime,
-    /// The time that workers are busy with queries. Indexers take these blocks.
+    /// The time that workers spend on queries. Indexers reserve these blocks.
     Queries,
 }
 
 impl Account {
-    /// Both.
+    /// Both accounts.
     pub const ALL: [Self; 2] = [Self::Uptime, Self::Queries];
 
-    /// Its name in output.
+    /// The name used in output.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -34,22 +34,22 @@ impl Account {
     }
 }
 
-/// Money that one holder may spend without asking.
+/// An amount that one holder may spend without contacting the metadata group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Block {
-    /// Given once.
+    /// Unique and never reused.
     pub id: u64,
-    /// What it is for.
+    /// The account that is charged.
     pub account: Account,
-    /// The day that pays.
+    /// The day that is charged.
     pub day: Day,
-    /// How much.
+    /// The reserved amount.
     pub amount: Money,
-    /// The price when it was given.
+    /// The price when the block was granted.
     pub price_per_hour: Money,
-    /// When it was given.
+    /// When the block was granted.
     pub granted_at_ms: i64,
-    /// When it counts as spent in full, unless it has come back.
+    /// When the block counts as fully spent, unless it has been returned.
     pub expires_at_ms: i64,
 }
 
@@ -61,51 +61,51 @@ impl Block {
     }
 }
 
-/// What a period costs an account.
+/// An account's spending in a period.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Spending {
-    /// Spent.
+    /// The amount spent.
     pub settled: Money,
-    /// In blocks that are out.
+    /// The amount in outstanding blocks.
     pub reserved: Money,
 }
 
 impl Spending {
-    /// What counts against the cap.
+    /// The amount that counts against the cap.
     #[must_use]
     pub fn total(self) -> Money {
         self.settled + self.reserved
     }
 }
 
-/// All that is settled or reserved.
+/// All settled and reserved amounts.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Ledger {
     pub(crate) last_id: u64,
-    /// The sums up to this month were dropped, so these months give no more blocks.
+    /// Sums up to this month have been dropped, so no more blocks are granted for these months.
     pub(crate) closed_month: i32,
     settled: BTreeMap<(Day, Account), Money>,
     pub(crate) blocks: Vec<Block>,
 }
 
 impl Ledger {
-    /// The blocks of an account that are out.
+    /// Returns an account's outstanding blocks.
     pub fn blocks(&self, account: Account) -> impl Iterator<Item = &Block> {
         self.blocks.iter().filter(move |block| block.account == account)
     }
 
-    /// What an account has settled, day by day.
+    /// Returns an account's settled amount for each day.
     pub fn settled(&self, account: Account) -> impl Iterator<Item = (Day, Money)> {
         self.settled.iter().filter(move |((_, of), _)| *of == account).map(|((day, _), amount)| (*day, *amount))
     }
 
-    /// What a day costs.
+    /// Returns the spending on a day.
     #[must_use]
     pub fn of_day(&self, account: Account, day: Day) -> Spending {
         self.spending(account, |other| other == day)
     }
 
-    /// What the month of a day costs.
+    /// Returns the spending in the month that contains `day`.
     #[must_use]
     pub fn of_month(&self, account: Account, day: Day) -> Spending {
         self.spending(account, |other| other.month() == day.month())
@@ -118,12 +118,12 @@ impl Ledger {
         }
     }
 
-    /// Takes a block back, of which so much time was used. Nothing happens where it is no longer out, so this can be repeated.
+    /// Closes a block and charges the `used` time. Idempotent: does nothing if the block is no longer outstanding.
     pub fn settle(&mut self, block: &Block, used: Duration) {
         self.close(block, Money::for_time(used, block.price_per_hour).min(block.amount));
     }
 
-    /// One account only: an indexer whose clock is ahead must not end the workers.
+    /// Expires blocks of one account only, so that an indexer whose clock is ahead cannot stop the workers.
     pub(crate) fn expire(&mut self, account: Account, now_ms: i64) {
         let expired: Vec<Block> = self.blocks(account).filter(|block| block.expires_at_ms <= now_ms).copied().collect();
         expired.iter().for_each(|block| self.close(block, block.amount));

@@ -1,8 +1,8 @@
-//! The budget of the GPU pool (BG-1). Pure: the time comes from the caller.
+//! The budget of the GPU pool (BG-1). Pure: the caller supplies the time.
 //!
-//! A [`Budget`] is one setting of the metadata group: the pool's [`Policy`] and its ledger. Whoever wants worker time reads it, reserves a [`Block`]
-//! and writes it back by compare-and-swap. An indexer spends its blocks from a [`Wallet`], without asking anybody. What is deliberately not here:
-//! reading and writing the setting, and which queries are hard.
+//! A [`Budget`] is one setting in the metadata group, containing the pool's [`Policy`] and its ledger. A process that needs worker time reads it,
+//! reserves a [`Block`] and writes it back by compare-and-swap. An indexer spends its blocks locally from a [`Wallet`]. Not handled here: reading
+//! and writing the setting, and deciding which queries are hard.
 
 mod error;
 mod gpu_budget;

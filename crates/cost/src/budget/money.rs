@@ -11,18 +11,18 @@ use std::time::Duration;
 const HOUR_NS: u128 = 3_600_000_000_000;
 const MILLION: u64 = 1_000_000;
 
-/// Millionths of a currency. Sums and differences saturate.
+/// Millionths of a currency unit. Addition and subtraction saturate.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 pub struct Money(pub u64);
 
 impl Money {
-    /// What some time costs, rounded up.
+    /// Returns the cost of `time`, rounded up.
     #[must_use]
     pub fn for_time(time: Duration, price_per_hour: Self) -> Self {
         Self(u64::try_from(time.as_nanos().saturating_mul(price_per_hour.0.into()).div_ceil(HOUR_NS)).unwrap_or(u64::MAX))
     }
 
-    /// The time that this amount buys, rounded down. Without a price it buys none.
+    /// Returns the time that this amount buys, rounded down, or zero if the price is zero.
     #[must_use]
     pub fn buys(self, price_per_hour: Self) -> Duration {
         let ns = (u128::from(self.0) * HOUR_NS).checked_div(price_per_hour.0.into()).unwrap_or(0);
@@ -52,7 +52,7 @@ impl Sum for Money {
     }
 }
 
-/// A price or a cap. Zero is refused: people write it both for "nothing" and for "no limit".
+/// Parses a price or a cap. Zero is rejected because it could mean either "nothing" or "no limit".
 impl FromStr for Money {
     type Err = BudgetError;
 

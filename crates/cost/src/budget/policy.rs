@@ -1,22 +1,22 @@
-//! What an administrator decides about the GPU pool.
+//! The configuration of the GPU pool.
 
 use crate::budget::{Money, Schedule};
 use serde::{Deserialize, Serialize};
 
-/// Below this, the way to a worker and the wait for its next batch eat most of the gain.
+/// Below this, the round trip to a worker and the wait for its next batch cancel most of the gain.
 pub const HARD_QUERY_MS_DEFAULT: u32 = 50;
 
-/// When the pool runs, what it costs and may cost, and what it is used for.
+/// The pool's schedule, price, spending caps and query threshold.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Policy {
-    /// The peak hours. Its time zone also says when days and months begin.
+    /// The peak hours. Its time zone also determines when days and months begin.
     pub schedule: Schedule,
-    /// What one worker costs.
+    /// The hourly price of one worker.
     pub price_per_hour: Money,
-    /// The most that a calendar day may cost.
+    /// The maximum spending per calendar day.
     pub daily_cap: Money,
-    /// The most that a calendar month may cost.
+    /// The maximum spending per calendar month.
     pub monthly_cap: Money,
-    /// A search is hard when the CPU is expected to take so long for it.
+    /// The estimated CPU time at which a search counts as hard.
     pub hard_query_ms: u32,
 }

@@ -1,6 +1,6 @@
 //! Peak hours, days and months in a time zone.
 //!
-//! Zones come from a database inside the program: the container image has none, and all processes must agree on when a day begins.
+//! The time zone database is compiled in: the container image has none, and all processes must agree on when a day begins.
 
 use crate::budget::BudgetError;
 use jiff::civil::Date;
@@ -27,7 +27,7 @@ impl Day {
     }
 }
 
-/// The hours of a week in which the pool answers. Stored as the texts that it was read from.
+/// The weekly hours in which the pool serves queries. Stored as the strings that it was parsed from.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(try_from = "(Vec<String>, String)", into = "(Vec<String>, String)")]
 pub struct Schedule {
@@ -39,9 +39,9 @@ pub struct Schedule {
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Peak {
     text: String,
-    /// The days on which it begins, from Monday on.
+    /// The weekdays on which the peak begins, Monday first.
     weekdays: [bool; 7],
-    /// On the wall clock, from that day's midnight.
+    /// Wall-clock minutes since that day's midnight.
     minutes: Range<i64>,
 }
 
@@ -69,10 +69,7 @@ fn minute_of_day(text: &str) -> Option<i64> {
 }
 
 impl Schedule {
-    /// From peaks such as `Mon-Fri 09:00-18:00`, and the IANA name of a zone.
-    ///
-    /// # Errors
-    /// [`BudgetError`] names what is not understood.
+    /// Parses peaks such as `Mon-Fri 09:00-18:00` and an IANA time zone name.
     pub fn new<S: AsRef<str>>(peaks: &[S], zone: &str) -> Result<Self, BudgetError> {
         if !(1..=PEAKS_MAX).contains(&peaks.len()) {
             return Err(BudgetError::Peaks(peaks.len()));
@@ -83,7 +80,7 @@ impl Schedule {
         Ok(Self { peaks: peaks.collect::<Result<_, _>>()?, zone_name, zone })
     }
 
-    /// The peak that is under way, or else the next one. Peaks that touch are one, for a week ahead.
+    /// Returns the current peak, or else the next one. Adjacent and overlapping peaks are merged, up to a week ahead.
     #[must_use]
     pub fn peak_ms(&self, now_ms: i64) -> Range<i64> {
         let today = self.date(now_ms);
@@ -98,7 +95,7 @@ impl Schedule {
         joined.unwrap_or(i64::MAX..i64::MAX)
     }
 
-    /// The day of a time.
+    /// Returns the calendar day that contains a time.
     #[must_use]
     pub fn day(&self, now_ms: i64) -> Day {
         let date = self.date(now_ms);
@@ -113,7 +110,7 @@ impl Schedule {
         self.instant_ms(self.date(now_ms).last_of_month(), DAY_MINUTES)
     }
 
-    /// A time as people read it: `18:00 CET on 2026-01-30`.
+    /// Formats a time for display: `18:00 CET on 2026-01-30`.
     #[must_use]
     pub fn format(&self, at_ms: i64) -> String {
         timestamp(at_ms).to_zoned_datetime(self.zone.clone()).strftime("%H:%M %Z on %Y-%m-%d").to_string()
@@ -123,7 +120,7 @@ impl Schedule {
         self.zone.to_datetime(timestamp(at_ms)).date()
     }
 
-    /// A time that the wall clock skips moves on by the length of the gap; of one that it shows twice, the first counts.
+    /// A wall-clock time in a gap is shifted forward by the gap's length. An ambiguous time resolves to its first occurrence.
     fn instant_ms(&self, date: Date, minutes: i64) -> i64 {
         self.zone.to_timestamp(date.at(0, 0, 0, 0).saturating_add(minutes.minutes())).map_or(i64::MAX, Timestamp::as_millisecond)
     }

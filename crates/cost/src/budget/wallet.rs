@@ -1,25 +1,25 @@
-//! The blocks of one indexer. Queries spend from them at once; blocks are exchanged with the metadata group in the background.
+//! The blocks held by one indexer. Queries spend from them without waiting; blocks are exchanged with the metadata group in the background.
 //!
-//! To ensure correctness (BG-1): a block is spent only after the group has confirmed it, and never after it was offered back, since a write whose
-//! outcome is unknown may have happened.
+//! Invariant (BG-1): a block is spent only after the group has confirmed it, and never after an attempt to return it, since a write with an
+//! unknown outcome may have been applied.
 
 use crate::budget::{Account, Block, Budget, Money};
 use std::time::Duration;
 
-/// A block is this part of a day's cap: about what a crash loses.
+/// A block is the daily cap divided by this. One block is about what a crash loses.
 const BLOCKS_A_DAY: u64 = 200;
-/// Less pays for no query.
+/// A smaller block cannot pay for any query.
 const BLOCK_MIN: Duration = Duration::from_millis(1);
-/// So long before a block expires its successor is taken,
+/// How long before a block expires its successor is reserved.
 const RENEW_MS: i64 = 120_000;
-/// and so long before, it is given back.
+/// How long before a block expires it is returned.
 const RETURN_MS: i64 = 60_000;
 
-/// Blocks for queries, and what was used of them.
+/// Query blocks and their usage.
 #[derive(Debug, Default)]
 pub struct Wallet {
     balances: Vec<Balance>,
-    /// The most that a query has asked for since the last block came.
+    /// The largest hold requested since the last block was granted.
     largest: Duration,
 }
 
@@ -37,33 +37,33 @@ impl Balance {
     }
 }
 
-/// Worker time that is set aside for a query under way.
+/// Worker time set aside for a running query.
 #[derive(Debug)]
-#[must_use = "its block is not given back until it is charged"]
+#[must_use = "the block is not returned until the hold is charged"]
 pub struct Hold {
     block: Block,
     time: Duration,
 }
 
 impl Hold {
-    /// The block that pays.
+    /// The block that is charged.
     #[must_use]
     pub const fn block(&self) -> &Block {
         &self.block
     }
 }
 
-/// Blocks to give back and one to take.
+/// A pending update: blocks to return, and at most one to reserve.
 #[derive(Debug)]
 pub struct Exchange {
-    /// What is to be written, by compare-and-swap.
+    /// The budget to write by compare-and-swap.
     pub budget: Budget,
     returned: Vec<Block>,
     taken: Option<Block>,
 }
 
 impl Wallet {
-    /// Sets aside the most that a query may be charged; `None` where no block has so much.
+    /// Sets aside the maximum that a query may be charged. Returns `None` if no block has enough left.
     pub fn hold(&mut self, budget: &Budget, time: Duration, now_ms: i64) -> Option<Hold> {
         self.largest = self.largest.max(time);
         self.close_outdated(budget, now_ms);
@@ -72,7 +72,7 @@ impl Wallet {
         Some(Hold { block: balance.block, time })
     }
 
-    /// Ends a hold, and returns what was charged: the time used, but no more than was held.
+    /// Releases a hold and returns the charge: the time used, capped at the time held.
     pub fn charge(&mut self, hold: Hold, used: Duration) -> Duration {
         let charged = used.min(hold.time);
         if let Some(balance) = self.balances.iter_mut().find(|balance| balance.block == hold.block) {
@@ -82,7 +82,7 @@ impl Wallet {
         charged
     }
 
-    /// What is to be exchanged now, if anything. Where no queries are expected, all goes back.
+    /// Returns the exchange that is due now, if any. If no queries are expected, all blocks are returned.
     pub fn plan(&mut self, budget: &Budget, expects_queries: bool, now_ms: i64) -> Option<Exchange> {
         self.close_outdated(budget, now_ms);
         let usual = budget.policy.as_ref().map(|policy| Money(policy.daily_cap.0 / BLOCKS_A_DAY).buys(policy.price_per_hour));
@@ -91,7 +91,7 @@ impl Wallet {
         let takes = expects_queries && !self.balances.iter().any(is_ample) && budget.time_left(Account::Queries, now_ms) >= BLOCK_MIN;
         let (mut next, mut returned) = (budget.clone(), Vec::new());
         for balance in &mut self.balances {
-            // A small rest goes back only along with a new block: at the cap it would go back and forth for ever.
+            // Return a small remainder only when reserving a new block. Otherwise it would be returned and reserved forever at the cap.
             balance.is_closed |= !expects_queries || (takes && balance.free() < self.largest);
             if balance.is_closed && balance.held.is_zero() {
                 next.ledger.settle(&balance.block, balance.used);
@@ -102,7 +102,7 @@ impl Wallet {
         (taken.is_some() || !returned.is_empty()).then_some(Exchange { budget: next, returned, taken })
     }
 
-    /// The group has written an exchange. One that it has refused, or whose outcome is unknown, is just dropped.
+    /// Applies an exchange that the group has committed. An exchange that was rejected, or whose outcome is unknown, is simply dropped.
     pub fn confirm(&mut self, exchange: Exchange) {
         self.balances.retain(|balance| !exchange.returned.contains(&balance.block));
         if let Some(block) = exchange.taken {
