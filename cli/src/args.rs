@@ -1,4 +1,4 @@
-//! The command line: what `--help` teaches.
+//! Command-line arguments. The doc comments are the `--help` text and the source of the CLI reference.
 
 mod dashes;
 mod limits;
@@ -16,16 +16,16 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use siltstone_tls::ClientFiles;
 use std::path::PathBuf;
 
-/// The command line of this process.
+/// Parses the command line of this process.
 pub(crate) fn parse<P: Parser>() -> P {
     crate::metadata::parse(dashes::with_query_behind(&P::command(), std::env::args_os()))
 }
 
-/// Log search for Kubernetes: by meaning, by words with exact counts, and by patterns, each within one namespace's walls.
+/// Log search for Kubernetes: semantic search, full-text search with exact counts, and log patterns, isolated by namespace.
 #[derive(Parser, Debug)]
 #[command(name = "siltstone", version, max_term_width = 110, subcommand_required = true, arg_required_else_help = true)]
-#[command(after_help = "Start here:  siltstone demo      (sample logs, example queries, then a server to try more on)\n\
-Exit codes:  0 done, 1 failed, 2 usage.   Logs of the program itself: RUST_LOG=info.")]
+#[command(after_help = "Get started: siltstone demo      (imports sample logs, runs example queries and starts a server)\n\
+Exit codes:  0 success, 1 failure, 2 usage error.   Diagnostic logging: set RUST_LOG=info.")]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub command: Command,
@@ -33,107 +33,109 @@ pub(crate) struct Cli {
 
 #[derive(Subcommand, Debug)]
 pub(crate) enum Command {
-    /// Writes sample logs, imports them, shows example queries, and keeps serving.
+    /// Generate and import sample logs, run example queries, and start a local server.
     Demo(DemoArgs),
-    /// Runs every role in one process on a directory; with --group, every role but the metadata group.
+    /// Run a single-process server on a local directory. With --group, use an external metadata group.
     Dev(DevArgs),
-    /// Runs roles of a cluster, all or some, under a metadata group of its own processes and on an object store.
+    /// Run an indexer with some or all roles, using an external metadata group and an object store.
     Indexer(IndexerArgs),
-    /// Reads logs from files or standard input: plain text, NDJSON or Parquet, also gzip and zstd. Repeating an import adds nothing twice.
+    /// Import logs from files or standard input: plain text, NDJSON or Parquet, optionally compressed with gzip or zstd. Repeating an import does
+    /// not create duplicates.
     Import(crate::commands::import::ImportArgs),
-    /// Gives log shards: logs that lie elsewhere, of which `siltstone import shards` made entries.
+    /// Download a log shard registered with `siltstone import shards`.
     #[command(subcommand)]
     Shard(crate::commands::shard::ShardCommand),
-    /// Finds entries: the newest, or those most like what is asked (near:"…", or a question).
+    /// Search log entries: full-text search, semantic search (near:"…" or a question) or vector search.
     Search(SearchArgs),
-    /// Counts the entries that match, also by the values of a field: exact.
+    /// Count matching entries exactly, optionally grouped by a field.
     Count(CountByArgs),
-    /// Shows the patterns that matching entries fall into; with --new-since, what changed.
+    /// Group matching entries by log pattern. With --new-since, show what changed.
     Patterns(PatternsArgs),
-    /// Counts matches by time.
+    /// Count matching entries over time.
     Histogram(HistogramArgs),
-    /// Shows matching entries as they arrive.
+    /// Stream matching entries as they arrive (live tail).
     Tail(TailArgs),
-    /// Shows how a query is understood and would be answered.
+    /// Show how a query is parsed, its execution plan and its estimated cost.
     Explain(CountArgs),
-    /// Offers search, counts, patterns and changes to an assistant: the Model Context Protocol on standard input and output.
+    /// Run a Model Context Protocol (MCP) server on standard input and output, with search, count, pattern and change tools for AI assistants.
     Mcp(ServerArgs),
-    /// Shows what a server holds, namespace by namespace.
+    /// Show server status and storage usage per namespace.
     Status(StatusArgs),
-    /// Shows what the cluster has cost, by pool, kind of work, team and namespace.
+    /// Show cluster costs by pool, kind of work, team and namespace.
     Cost(crate::commands::cost::CostArgs),
-    /// Sends queries and writes at a rising rate, and shows how many a second are answered in time.
+    /// Run a load test: send queries and writes at an increasing rate, and report the throughput that meets the latency target.
     Load(crate::commands::load::LoadArgs),
-    /// Shows and sets how long entries are kept: for all namespaces, and for single ones.
+    /// Show or configure the retention period, for all namespaces or for one.
     Retention(crate::commands::retention::RetentionArgs),
-    /// Shows and changes the models that search by meaning uses.
+    /// Manage the embedding models used for semantic search.
     #[command(subcommand)]
     Model(ModelCommand),
-    /// Runs a member of the metadata group, and shows and changes the group.
+    /// Run a member of the metadata group, or manage the group: status, membership, backup and restore.
     #[command(subcommand)]
     Metadata(MetadataCommand),
-    /// Runs clusters in Kubernetes, as SearchCluster, SearchBackup and LogNamespace ask for them.
+    /// Run the Kubernetes operator for SearchCluster, SearchBackup and LogNamespace resources.
     Operator(OperatorArgs),
-    /// Searches the logs of a cluster in Kubernetes with the rights of your kubeconfig. The same as kubectl siltstone.
+    /// Search the logs of a Kubernetes cluster with the permissions of your kubeconfig. Same as kubectl siltstone.
     Kubectl(KubectlArgs),
 }
 
-/// Where the server is.
+/// Server connection options.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct ServerArgs {
-    /// The server's gRPC address, as HOST:PORT; with https:// before it, it is called over TLS. Several with commas, or a name that has several
-    /// addresses: calls are spread over them, and go on where one fails.
+    /// gRPC address of the server, as HOST:PORT. Prefix it with https:// to use TLS. With a comma-separated list, or a name that resolves to
+    /// several addresses, requests are load balanced and fail over.
     #[arg(long, env = "SILTSTONE_SERVER", default_value = "127.0.0.1:7070", global = false, value_name = "ADDR")]
     pub server: String,
-    /// Speaks TLS, and trusts certificates of the authority in this PEM file. Left out: with https://, those that this system trusts.
+    /// Use TLS and trust the CA certificates in this PEM file. Default: the system trust store, if --server starts with https://.
     #[arg(long, env = "SILTSTONE_CA", value_name = "FILE")]
     pub ca: Option<PathBuf>,
     #[command(flatten)]
     pub caller: TokenArgs,
-    /// How the server's certificate is checked, where the command knows that by itself.
+    /// Certificate verification settings, for commands that discover them automatically.
     #[arg(skip)]
     pub certificate: Option<ClientFiles>,
 }
 
-/// How answers are printed.
+/// Output format.
 #[derive(ValueEnum, Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Output {
-    /// For people.
+    /// Human-readable table.
     Table,
-    /// One JSON object a line (one in all for count).
+    /// One JSON object per line (a single object for count).
     Json,
-    /// Bodies alone, byte for byte.
+    /// Entry bodies only, byte for byte.
     Raw,
 }
 
-/// What a query looks at.
+/// Options shared by all query commands.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct QueryArgs {
     /// The query, for example: deployment:checkout severity>=warn "connection refused" -retry
     #[arg(value_name = "QUERY", default_value = "*")]
     pub query: String,
-    /// Namespaces to look in: shop, shop,bank or 'team-*' (those of them that you may read). May be repeated. There is no default.
+    /// Namespaces to query: shop, shop,bank or 'team-*' (a glob matches the namespaces that you have permission to read). Can be repeated.
+    /// Required: there is no default.
     #[arg(long, short, value_name = "NS", required = true, value_delimiter = ',')]
     pub namespace: Vec<String>,
-    /// Only entries since then, in UTC: 15m, 2h or 7d ago, 21:10, 2026-01-31, 2026-01-31T08:00:00Z.
+    /// Start of the time range, in UTC. Relative (15m, 2h, 7d) or absolute (21:10, 2026-01-31, 2026-01-31T08:00:00Z).
     #[arg(long, value_name = "TIME")]
     pub since: Option<String>,
-    /// Only entries before then, written like --since.
+    /// End of the time range, exclusive. Same formats as --since.
     #[arg(long, value_name = "TIME")]
     pub until: Option<String>,
-    /// An answer must cover this commit token (import prints one), or fail.
+    /// Fail unless the result includes all writes up to this commit token (read-your-writes). import prints a token.
     #[arg(long, value_name = "TOKEN", default_value = "", hide_default_value = true)]
     pub min_commit: String,
-    /// Where the order is by meaning: wait until every matching pattern has a vector, for 30 s at most.
+    /// For semantic search, wait up to 30 s until every matching pattern has an embedding vector.
     #[arg(long)]
     pub wait_vectors: bool,
-    /// Where the order is by meaning: rank by this model's vectors, not by those of the model that serves.
+    /// For semantic search, rank with this embedding model. Default: the serving model.
     #[arg(long, value_name = "ID", default_value = "", hide_default_value = true)]
     pub model: String,
-    /// Refuse the query if it is estimated at more US dollars than this, such as 0.0001. explain tells the estimate.
+    /// Reject the query if its estimated cost exceeds this amount in US dollars, such as 0.0001. explain shows the estimate.
     #[arg(long, value_name = "DOLLARS")]
     pub max_cost: Option<siltstone_cost::Micros>,
-    /// How the answer is printed.
+    /// Output format.
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,
     #[command(flatten)]
@@ -141,30 +143,30 @@ pub(crate) struct QueryArgs {
 }
 
 impl QueryArgs {
-    /// How many namespaces an answer may have; a glob counts as several.
+    /// Returns the number of namespaces that the result may span. A glob counts as more than one.
     pub(crate) fn namespace_count(&self) -> usize {
         self.namespace.iter().map(|name| 1 + usize::from(name.contains('*'))).sum()
     }
 }
 
-/// How entries are shown.
+/// Options for displaying entries.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct RowArgs {
-    /// Fields to show beside the message, with commas: of the line itself (JSON, logfmt), attributes, pod, container.
+    /// Comma-separated fields to show next to the message: fields of the log line (JSON, logfmt), attributes, pod or container.
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub fields: Vec<String>,
-    /// Bodies alone, byte for byte. The same as --output raw.
+    /// Print entry bodies only, byte for byte. Same as --output raw.
     #[arg(long, conflicts_with_all = ["output", "fields"])]
     pub raw: bool,
 }
 
 impl RowArgs {
-    /// How rows are printed, where `output` was asked for beside these.
+    /// Returns the effective output format, given these options and `--output`.
     pub(crate) fn output(&self, output: Output) -> Result<Output, Failure> {
         match (self.raw, output) {
             (true, _) => Ok(Output::Raw),
             (false, Output::Json | Output::Raw) if !self.fields.is_empty() => {
-                Err(Failure::usage("show --fields: they stand in a table; --output json has every attribute, and the line with its fields as body"))
+                Err(Failure::usage("--fields requires table output; --output json already includes every attribute, and the whole line as body"))
             }
             (false, output) => Ok(output),
         }
@@ -177,20 +179,20 @@ pub(crate) struct SearchArgs {
     pub query: QueryArgs,
     #[command(flatten)]
     pub rows: RowArgs,
-    /// Entries before and after each match as well, of the same pod and container, in the order of time.
+    /// Also show N entries before and after each match, from the same pod and container, in chronological order.
     #[arg(long = "context", short = 'C', value_name = "N", default_value_t = 0, hide_default_value = true,
         value_parser = clap::value_parser!(u32).range(0..=1_000))]
     pub around: u32,
-    /// Entries at most.
+    /// Maximum number of entries to return.
     #[arg(long, short, default_value_t = 20, value_name = "K", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub limit: u32,
-    /// Best matches of the words first, or newest first. Left out: the newest in a table, the best as JSON and raw.
+    /// Sort order: by relevance or newest first. Default: newest for table output, best for JSON and raw output.
     #[arg(long, value_enum)]
     pub order: Option<OrderArg>,
-    /// Where the order is by meaning: one entry a pattern.
+    /// For semantic search, return only one entry per pattern.
     #[arg(long, value_enum)]
     pub collapse: Option<CollapseArg>,
-    /// Print the numbers of entries' vectors, too (with --output json).
+    /// Include the values of each entry's vectors (with --output json).
     #[arg(long)]
     pub with_vectors: bool,
     #[command(flatten)]
@@ -209,70 +211,71 @@ pub(crate) struct CountArgs {
 pub(crate) struct CountByArgs {
     #[command(flatten)]
     pub count: CountArgs,
-    /// The most frequent values of this: namespace, deployment, pod, container, severity, an attribute, or a field of the line.
+    /// Group by this field and show its most frequent values: namespace, deployment, pod, container, severity, an attribute, or a field of the
+    /// log line.
     #[arg(long, value_name = "FIELD", conflicts_with_all = ["vector", "like"])]
     pub by: Option<String>,
-    /// Values at most.
+    /// Maximum number of values to return.
     #[arg(long, short, default_value_t = 20, value_name = "K", requires = "by", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub limit: u32,
 }
 
-/// What is asked of the vectors that came with entries.
+/// Options for vector search on the vectors ingested with entries.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct VectorArgs {
-    /// Entries by the vectors that came with them, the nearest to this one first: an NPY file with one row, or a JSON list of numbers.
+    /// Vector search: return the entries nearest to this query vector, given as an NPY file with one row or a JSON array of numbers.
     #[arg(long, value_name = "FILE", conflicts_with = "like")]
     pub vector: Option<PathBuf>,
-    /// The same, nearest to the vector of the entry at this address (search --output json prints addresses).
+    /// Vector search: use the vector of the entry at this address as the query vector (search --output json prints addresses).
     #[arg(long, value_name = "ADDRESS")]
     pub like: Option<String>,
-    /// The field of vectors, where there are several.
+    /// Vector field to search, if there is more than one.
     #[arg(long, value_name = "NAME")]
     pub vector_field: Option<String>,
-    /// Only entries whose distance is below this.
+    /// Match only entries whose distance is less than this.
     #[arg(long, value_name = "DISTANCE", allow_hyphen_values = true)]
     pub within: Option<f32>,
-    /// How vectors are compared: 1 - cosine, the Euclidean distance, or the negated inner product. Left out: cosine.
+    /// Distance metric for vector search. Default: cosine.
     #[arg(long, value_enum)]
     pub metric: Option<MetricArg>,
-    /// How indexes are searched: every vector is compared, or by the graph. Left out: as the planner chooses (explain says how and why).
+    /// Vector search method: exact scan or approximate graph search. Default: chosen by the query planner (explain shows the choice and the reason).
     #[arg(long, value_enum)]
     pub vector_search: Option<WayArg>,
 }
 
-/// How indexes over vectors are searched.
+/// Vector search method.
 #[derive(ValueEnum, Clone, Copy, Debug)]
 pub(crate) enum WayArg {
-    /// Every vector that the filter leaves is compared.
+    /// Compare every vector that passes the filter.
     Exact,
-    /// By the graph, where there is one.
+    /// Use the graph index, if there is one.
     Graph,
 }
 
-/// How vectors are compared.
+/// Distance metric.
 #[derive(ValueEnum, Clone, Copy, Debug)]
 pub(crate) enum MetricArg {
-    /// 1 - cosine.
+    /// Cosine distance (1 - cosine similarity).
     Cosine,
-    /// The Euclidean distance.
+    /// Euclidean distance.
     L2,
-    /// The inner product, negated.
+    /// Negative inner product.
     Dot,
 }
 
-/// What is shown once.
+/// The key by which results are deduplicated.
 #[derive(ValueEnum, Clone, Copy, Debug)]
 pub(crate) enum CollapseArg {
-    /// The best entry of each pattern.
+    /// Return the best entry of each pattern.
     Pattern,
 }
 
-/// Which entries come first.
+/// Sort order.
 #[derive(ValueEnum, Clone, Copy, Debug)]
 pub(crate) enum OrderArg {
-    /// By BM25.
+    /// Most relevant first (BM25).
     Best,
-    /// By time.
+    /// Newest first.
     Newest,
 }
 
@@ -280,14 +283,14 @@ pub(crate) enum OrderArg {
 pub(crate) struct PatternsArgs {
     #[command(flatten)]
     pub query: QueryArgs,
-    /// Those that are most like this come first: a description in plain words. The same as near:"TEXT" in the query.
+    /// Semantic search: rank patterns by similarity to this plain-language description. Same as near:"TEXT" in the query.
     #[arg(long, value_name = "TEXT")]
     pub near: Option<String>,
-    /// What changed since then, written like --since: patterns that are new, gone or at another rate, and rollouts. It is compared with the time
-    /// from --since on, or with six times as long before.
+    /// Show what changed since this time (same formats as --since): new and disappeared patterns, rate changes and rollouts. The baseline period
+    /// starts at --since; by default it is six times as long as the period examined.
     #[arg(long, value_name = "TIME", conflicts_with = "near")]
     pub new_since: Option<String>,
-    /// Patterns at most.
+    /// Maximum number of patterns to return.
     #[arg(long, short, default_value_t = 20, value_name = "K", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub limit: u32,
 }
@@ -296,7 +299,7 @@ pub(crate) struct PatternsArgs {
 pub(crate) struct HistogramArgs {
     #[command(flatten)]
     pub query: QueryArgs,
-    /// A bucket's width: 30s, 5m, 1h, 1d. Chosen to give some 40 buckets if left out.
+    /// Bucket width, such as 30s, 5m, 1h or 1d. Default: a width that gives about 40 buckets.
     #[arg(long, value_name = "DURATION")]
     pub step: Option<String>,
 }
@@ -307,29 +310,29 @@ pub(crate) struct TailArgs {
     pub query: QueryArgs,
     #[command(flatten)]
     pub rows: RowArgs,
-    /// Newest entries to begin with.
+    /// Number of recent entries to show before streaming new ones.
     #[arg(long, default_value_t = 10, value_name = "K", value_parser = clap::value_parser!(u32).range(0..=1_000))]
     pub backlog: u32,
 }
 
-/// Models.
+/// Embedding model commands.
 #[derive(Subcommand, Debug)]
 pub(crate) enum ModelCommand {
-    /// Shows the models, which one serves, and how far the vectors of each are.
+    /// List the embedding models, which one is serving, and the progress of their vectors.
     List(ModelListArgs),
-    /// Loads a sentence transformer from a directory of the server, and makes its vectors while the present model serves on.
+    /// Load a sentence transformer from a directory on the server and compute its vectors. The current model keeps serving.
     Add(ModelAddArgs),
-    /// Asks the queries of a file of two models, and shows how far the answers agree, and how good each is where they are judged.
+    /// Run a file of queries against two models, and report the overlap of their results and, for judged queries, their quality (nDCG).
     Compare(ModelCompareArgs),
-    /// Makes queries use a model's vectors, once they are all there.
+    /// Make a model the serving model for semantic search. Its vectors must be complete.
     Use(ModelUseArgs),
-    /// Forgets a model that does not serve, and its vectors.
+    /// Remove a model and its vectors. The serving model cannot be removed.
     Remove(ModelIdArgs),
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct ModelListArgs {
-    /// How the answer is printed.
+    /// Output format.
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,
     #[command(flatten)]
@@ -338,10 +341,10 @@ pub(crate) struct ModelListArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct ModelAddArgs {
-    /// A directory on the server with config.json, tokenizer.json and model.safetensors (BERT's kind, as all-MiniLM-L6-v2).
+    /// Directory on the server that contains config.json, tokenizer.json and model.safetensors (a BERT model, such as all-MiniLM-L6-v2).
     #[arg(value_name = "DIR")]
     pub path: String,
-    /// Wait until all its vectors are there, showing how far they are.
+    /// Wait until all of the model's vectors are computed, and show progress.
     #[arg(long)]
     pub wait: bool,
     #[command(flatten)]
@@ -350,19 +353,19 @@ pub(crate) struct ModelAddArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct ModelCompareArgs {
-    /// The ids of two models, as `siltstone model list` shows them.
+    /// IDs of the two models, as shown by `siltstone model list`.
     #[arg(value_name = "ID", num_args = 2, required = true)]
     pub ids: Vec<String>,
-    /// Queries: one a line, or one JSON object a line: {"query": "…", "judged": {"PATTERN ID": 2, "PATTERN ID": 1}}.
+    /// File with one query per line, as plain text or as JSON with relevance judgments: {"query": "…", "judged": {"PATTERN ID": 2, "PATTERN ID": 1}}.
     #[arg(long, value_name = "FILE")]
     pub queries: PathBuf,
-    /// A namespace to look in. May be repeated.
+    /// Namespace to query. Can be repeated.
     #[arg(long, short, value_name = "NS", required = true)]
     pub namespace: Vec<String>,
-    /// How many patterns of each answer are compared.
+    /// Number of top patterns to compare per query.
     #[arg(long, short, default_value_t = 10, value_name = "K", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub limit: u32,
-    /// How the answer is printed.
+    /// Output format.
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,
     #[command(flatten)]
@@ -371,10 +374,10 @@ pub(crate) struct ModelCompareArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct ModelUseArgs {
-    /// The model's id, as `siltstone model list` shows it.
+    /// Model ID, as shown by `siltstone model list`.
     #[arg(value_name = "ID")]
     pub id: String,
-    /// Use it although some patterns have no vector of it yet: they rank by words alone.
+    /// Switch even if the model's vectors are incomplete. Patterns without a vector are ranked by keyword match only.
     #[arg(long)]
     pub force: bool,
     #[command(flatten)]
@@ -383,7 +386,7 @@ pub(crate) struct ModelUseArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct ModelIdArgs {
-    /// The model's id, as `siltstone model list` shows it.
+    /// Model ID, as shown by `siltstone model list`.
     #[arg(value_name = "ID")]
     pub id: String,
     #[command(flatten)]
@@ -392,7 +395,7 @@ pub(crate) struct ModelIdArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
-    /// How the answer is printed.
+    /// Output format.
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! The connection that arguments ask for, and what a person can do where there is none.
+//! Connects to the server named on the command line, and turns connection errors into actionable messages.
 
 use crate::args::{ServerArgs, TokenArgs};
 use crate::failure::Failure;
@@ -6,18 +6,12 @@ use siltstone_client::{Authorities, ClientConfig, ClientError, Fault};
 
 pub(crate) use siltstone_client::Client;
 
-/// Connects, trying once.
-///
-/// # Errors
-/// A failure that names the address and what to do.
+/// Connects without retrying. A failure names the address and suggests a fix.
 pub(crate) async fn connect(args: &ServerArgs) -> Result<Client, Failure> {
     Ok(try_connect(args).await?)
 }
 
-/// As [`connect`], for whoever may try again.
-///
-/// # Errors
-/// Why there is no connection, by kind.
+/// Like [`connect`], but returns the typed error so that the caller can decide whether to retry.
 pub(crate) async fn try_connect(args: &ServerArgs) -> Result<Client, ClientError> {
     let (authorities, server_name) = match args.certificate.clone() {
         Some(files) => (files.authorities, files.server_name),
@@ -36,37 +30,37 @@ impl From<ClientError> for Failure {
 
 fn failure_of(error: &ClientError) -> Failure {
     match error {
-        ClientError::Token => Failure::usage("read --token: a token has printable ASCII characters only"),
-        ClientError::Address { address, reason } => Failure::usage(format!("read --server {address:?}: {reason}; it is HOST:PORT")),
-        ClientError::NoPort { address, right } => Failure::usage(format!("read --server {address:?}: it has no port; write {right}")),
+        ClientError::Token => Failure::usage("invalid --token: a token may only contain printable ASCII characters"),
+        ClientError::Address { address, reason } => Failure::usage(format!("invalid --server {address:?}: {reason}; expected HOST:PORT")),
+        ClientError::NoPort { address, right } => Failure::usage(format!("invalid --server {address:?}: missing port; use {right}")),
         ClientError::TokenFile { reason } => {
-            Failure::usage(format!("{reason}\n  help: --token-file names a file that holds a token and nothing else"))
+            Failure::usage(format!("{reason}\n  help: --token-file must be a file that contains only the token"))
         }
         ClientError::Trust { reason } => {
-            Failure::usage(format!("{reason}\n  help: --ca names a PEM file with the certificate of the authority that signs the server's"))
+            Failure::usage(format!("{reason}\n  help: --ca must be a PEM file with the certificate of the CA that signed the server's certificate"))
         }
         ClientError::WantsTls { .. } => {
-            Failure::usage(format!("{error}\n  help: --ca FILE names its authority, where this system does not trust it"))
+            Failure::usage(format!("{error}\n  help: if this system does not trust the server's CA, pass its certificate with --ca FILE"))
         }
         ClientError::Tls { fault, .. } => {
             let help = match fault {
-                Fault::SpeaksPlainly => "what answers there does not speak TLS: leave out https:// and --ca, where nobody else can listen",
-                Fault::OtherAuthority => "its certificate comes from an authority that is not trusted here: name that authority's with --ca FILE",
-                Fault::OtherName => "its certificate is for another name: give that one with --server",
-                Fault::NotValidNow => "its certificate has expired, or this machine's clock is wrong: whoever runs the server renews the certificate",
-                _ => "the server wants a certificate of ours, which this program has none of: is it another address of the server?",
+                Fault::SpeaksPlainly => "the server does not use TLS: on a trusted network, omit https:// and --ca",
+                Fault::OtherAuthority => "the server's certificate is signed by an untrusted CA: pass the CA certificate with --ca FILE",
+                Fault::OtherName => "the server's certificate is for a different host name: use that name in --server",
+                Fault::NotValidNow => "the server's certificate has expired, or the local clock is wrong: ask the administrator to renew it",
+                _ => "the server requires a client certificate, which this command cannot provide: check that --server is the client port",
             };
             Failure::usage(format!("{error}\n  help: {help}"))
         }
         ClientError::SpeaksHttp1 { .. } => {
-            Failure::usage(format!("{error}\n  help: is it the HTTP address? --server names gRPC's (--listen, 7070 by default)"))
+            Failure::usage(format!("{error}\n  help: is this the HTTP address? --server takes the gRPC address (--listen, port 7070 by default)"))
         }
         ClientError::Unreachable { .. } => Failure::failed(format!(
-            "{error}\n  help: is a server running there? Start one with: siltstone dev --data DIR   (or name another with --server)"
+            "{error}\n  help: is a server running there? Start one with: siltstone dev --data DIR   (or choose another with --server)"
         )),
         ClientError::Silent { .. } => Failure::failed(format!(
-            "{error}\n  help: is it overloaded or stopped, or something else than a siltstone server? --server names gRPC's address (--listen, 7070 by \
-             default)"
+            "{error}\n  help: the server may be overloaded or stopped, or may not be a siltstone server; --server takes the gRPC address \
+             (--listen, port 7070 by default)"
         )),
         ClientError::Broken { .. } | ClientError::Call(_) => Failure::failed(error.to_string()),
     }

@@ -1,4 +1,4 @@
-//! How a command ends when it does not end well: what is printed, and the exit code.
+//! Command failures: the error message and the exit code.
 
 use crate::flags;
 use siltstone_client::{CODE_TRAILER, FIELD_TRAILER};
@@ -7,32 +7,32 @@ use tonic::{Code, Status};
 /// A failed command.
 #[derive(Debug)]
 pub(crate) struct Failure {
-    /// What to print on standard error, after "error: ".
+    /// The text printed on standard error after "error: ".
     pub message: String,
-    /// 1 failed, 2 usage.
+    /// 1 for a failure, 2 for a usage error.
     pub exit_code: u8,
 }
 
 impl Failure {
-    /// The command was right and the work failed.
+    /// The command was valid, but the operation failed.
     pub(crate) fn failed(message: impl Into<String>) -> Self {
         Self { message: message.into(), exit_code: 1 }
     }
 
-    /// The command line or the query was wrong.
+    /// The command line or the query was invalid.
     pub(crate) fn usage(message: impl Into<String>) -> Self {
         Self { message: message.into(), exit_code: 2 }
     }
 
-    /// What a server's status means to the person at the terminal.
+    /// Converts a gRPC status into a message for the CLI user.
     pub(crate) fn from_status(status: &Status) -> Self {
         let trailer = |name: &str| status.metadata().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
         let message = flags::told(status.message(), trailer(CODE_TRAILER), trailer(FIELD_TRAILER));
         match status.code() {
             Code::InvalidArgument => Self::usage(message),
-            Code::Unauthenticated | Code::PermissionDenied => Self::failed(format!("not allowed: {message}")),
-            Code::Unavailable => Self::failed(format!("the server is not available now: {message}")),
-            code => Self::failed(if message.is_empty() { format!("the server answered {code}") } else { message }),
+            Code::Unauthenticated | Code::PermissionDenied => Self::failed(format!("request rejected: {message}")),
+            Code::Unavailable => Self::failed(format!("the server is unavailable: {message}")),
+            code => Self::failed(if message.is_empty() { format!("the server returned {code}") } else { message }),
         }
     }
 }

@@ -1,8 +1,8 @@
-//! What the command line calls what a server speaks of: a message names fields of the request in backticks, people know the flags.
+//! Maps request fields to CLI flags. Server errors name request fields in backticks, but CLI users know the flags.
 //!
-//! What is deliberately not here: which trailers a status has (`failure`).
+//! Not handled here: reading the trailers of a status (`failure`).
 
-/// The flags by which fields are given, each beside its field. `fields` are joined by commas; those without a flag are left out.
+/// Returns a (field, flag) pair for each of the comma-separated `fields` that has a flag.
 pub(crate) fn flags_of(fields: &str) -> Vec<(&str, &'static str)> {
     let flag_of = |field| match field {
         "namespaces" => Some("--namespace"),
@@ -25,7 +25,7 @@ pub(crate) fn flags_of(fields: &str) -> Vec<(&str, &'static str)> {
     fields.split(',').filter_map(|field| Some((field, flag_of(field)?))).collect()
 }
 
-/// A server's message in terms of the command line: flags in place of the fields that are wrong, and the command that helps with such an error.
+/// Rewrites a server error for the CLI: replaces the invalid fields with their flags, and suggests a command that helps with the error.
 pub(crate) fn told(message: &str, code: &str, fields: &str) -> String {
     let mut text = message.to_owned();
     for (field, flag) in flags_of(fields) {
@@ -33,7 +33,7 @@ pub(crate) fn told(message: &str, code: &str, fields: &str) -> String {
     }
     match code {
         "no_namespace" => text.replace("--namespace", "--namespace NAME"),
-        "unknown_model" => text + "; `siltstone model list` shows those that are",
+        "unknown_model" => text + "; `siltstone model list` shows the available models",
         "no_model" => text + ", see `siltstone model list`",
         "near_without_order" => text + " (`siltstone patterns --near` shows ids with --output json)",
         "collapse_without_near" => text.replace("ask for the patterns", "`siltstone patterns` shows the patterns"),

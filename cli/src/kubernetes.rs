@@ -1,4 +1,4 @@
-//! What knows Kubernetes: the operator, which is a crate of its own, and the plugin of `kubectl`.
+//! Kubernetes integration: the operator, which is a separate crate, and the `kubectl` plugin.
 
 pub(crate) use crate::commands::kubectl::{KubectlArgs, kubectl, plugin};
 pub(crate) use siltstone_operator::OperatorArgs;
@@ -9,7 +9,7 @@ use siltstone_node::Authenticator;
 use siltstone_operator::access::{KubernetesAccess, KubernetesReviews};
 use std::sync::Arc;
 
-/// Who says what callers may do.
+/// Creates the authenticator that checks tokens and permissions with the Kubernetes API server.
 pub(crate) async fn access(who: AccessArg) -> Result<Arc<dyn Authenticator>, Failure> {
     let reviews = KubernetesReviews::connect().await.map_err(|error| Failure::failed(error.to_string()))?;
     Ok(Arc::new(KubernetesAccess::new(Arc::new(reviews), who == AccessArg::Kubernetes)))

@@ -1,4 +1,4 @@
-//! In place of `kubernetes` where the program is built without it: says so.
+//! Stub for `kubernetes` in builds without that feature. Every command fails with an explanation.
 
 use crate::args::{AccessArg, Cli};
 use crate::failure::Failure;
@@ -9,7 +9,7 @@ use siltstone_node::Authenticator;
 use std::ffi::OsString;
 use std::sync::Arc;
 
-/// Whatever is asked of it.
+/// Accepts any arguments.
 #[derive(Args, Debug)]
 pub(crate) struct AnyArgs {
     #[arg(hide = true, trailing_var_arg = true, allow_hyphen_values = true)]
@@ -19,19 +19,19 @@ pub(crate) struct AnyArgs {
 pub(crate) type OperatorArgs = AnyArgs;
 pub(crate) type KubectlArgs = AnyArgs;
 
-/// The program is no plugin, whatever it is called.
+/// This build never acts as a plugin, regardless of the binary's name.
 pub(crate) const fn plugin() -> Option<Cli> {
     None
 }
 
 pub(crate) async fn access(_: AccessArg) -> Result<Arc<dyn Authenticator>, Failure> {
-    Err(Failure::usage(format!("ask Kubernetes what callers may do: {}", left_out("Kubernetes"))))
+    Err(Failure::usage(format!("cannot use Kubernetes access control: {}", left_out("Kubernetes"))))
 }
 
 pub(crate) async fn operator(_: OperatorArgs) -> Result<(), Failure> {
-    Err(Failure::usage(format!("run the operator: {}", left_out("Kubernetes"))))
+    Err(Failure::usage(format!("cannot run the operator: {}", left_out("Kubernetes"))))
 }
 
 pub(crate) async fn kubectl(_: KubectlArgs, _: &dyn Clock, _: &mut Screen) -> Result<(), Failure> {
-    Err(Failure::usage(format!("search through Kubernetes: {}", left_out("Kubernetes"))))
+    Err(Failure::usage(format!("cannot search through Kubernetes: {}", left_out("Kubernetes"))))
 }

@@ -1,4 +1,4 @@
-//! One binary for every role and for the people who ask. Parses, runs, prints failures, sets the exit code; everything else is elsewhere.
+//! The single binary for all server roles and client commands. This file parses arguments, dispatches, prints failures and sets the exit code.
 
 mod args;
 mod client;
@@ -26,20 +26,20 @@ use std::io::IsTerminal;
 use std::process::ExitCode;
 use tracing_subscriber::EnvFilter;
 
-/// Queries run on many threads, which must share what they free: `docs/decisions/0020-allocator.md`. Its options are in `.cargo/config.toml`.
+/// Queries run on many threads, which must be able to reuse each other's freed memory: `docs/decisions/0020-allocator.md`. The allocator options
+/// are in `.cargo/config.toml`.
 #[cfg(feature = "jemalloc")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-/// Does what the process's command line says, from the first byte of output to the exit code.
+/// Runs the command given on the process's command line and returns its exit code.
 #[must_use]
 pub fn run_program() -> ExitCode {
     let cli = kubernetes::plugin().unwrap_or_else(args::parse::<Cli>);
-    // RUST_LOG as everywhere; by default only what a human must look at.
-    // The operator tells what it writes, too.
+    // `RUST_LOG` sets the filter. By default only warnings and errors are logged, plus the operator's writes.
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("warn,openraft=off,siltstone_operator=info"));
     let is_coloured = std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    // A log that can't be written, as on a full disk, is no reason to panic; telling of that on the same standard error would be one.
+    // A failed log write, for example on a full disk, must not panic. Reporting it on the same standard error would.
     let log = tracing_subscriber::fmt().log_internal_errors(false).with_ansi(is_coloured);
     log.with_env_filter(filter).with_writer(std::io::stderr).init();
     let mut runtime = match &cli.command {
@@ -48,11 +48,11 @@ pub fn run_program() -> ExitCode {
     };
     let runtime = match runtime.enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return end(&Failure::failed(format!("start the runtime: {error}"))),
+        Err(error) => return end(&Failure::failed(format!("failed to start the runtime: {error}"))),
     };
     let mut screen = Screen::stdout();
     let outcome = runtime.block_on(run(cli.command, &mut screen)).and_then(|()| screen.flush());
-    // Threads that wait for standard input or a slow disk must not hold up the end.
+    // Threads blocked on standard input or a slow disk must not delay the exit.
     runtime.shutdown_background();
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -62,7 +62,7 @@ pub fn run_program() -> ExitCode {
 
 fn end(failure: &Failure) -> ExitCode {
     if !failure.message.is_empty() {
-        // What the parser renders begins with the word already.
+        // Errors rendered by the query parser already have the prefix.
         let message = failure.message.strip_prefix("error: ").unwrap_or(&failure.message);
         eprintln!("error: {message}");
     }

@@ -1,4 +1,4 @@
-//! In place of `metadata` where the program is built without it: says so.
+//! Stub for `metadata` in builds without that feature. Every command fails with an explanation.
 
 use crate::failure::Failure;
 use clap::{Args, Parser, Subcommand};
@@ -8,9 +8,9 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use tokio::runtime::Builder;
 
-const PART: &str = "the commands of the metadata group";
+const PART: &str = "the metadata group commands";
 
-/// Whatever is asked of the group.
+/// Accepts any subcommand.
 #[derive(Subcommand, Debug)]
 pub(crate) enum MetadataCommand {
     #[command(external_subcommand)]
@@ -26,15 +26,15 @@ impl MetadataCommand {
 pub(crate) async fn metadata(command: &MetadataCommand) -> Result<(), Failure> {
     let MetadataCommand::Any(words) = command;
     let word = words.first().map_or_else(String::new, |word| format!(" {}", word.display()));
-    Err(Failure::usage(format!("run metadata{word}: {}", left_out(PART))))
+    Err(Failure::usage(format!("cannot run metadata{word}: {}", left_out(PART))))
 }
 
-/// As [`Parser::parse_from`]: no pod runs this program, and others leave a variable out.
+/// Same as [`Parser::parse_from`]. This build never runs in a pod, so it does not treat empty environment variables as unset.
 pub(crate) fn parse<P: Parser>(args: Vec<OsString>) -> P {
     P::parse_from(args)
 }
 
-/// The flags of TLS towards the group.
+/// TLS flags for connections to the metadata group.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct TlsArgs {
     #[arg(long, hide = true, value_name = "FILE")]

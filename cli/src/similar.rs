@@ -1,16 +1,16 @@
-//! Names that are nearly right.
+//! "Did you mean" suggestions for mistyped names.
 
-/// The name that a word was probably meant to be: the nearest, a letter in three away at most.
+/// Returns the name closest to `word`, allowing at most one edit per three letters.
 pub(crate) fn similar<'n>(word: &str, names: impl IntoIterator<Item = &'n str>) -> Option<&'n str> {
     let word = word.to_lowercase();
     let near = names.into_iter().map(|name| (edits(&word, &name.to_lowercase()), name)).filter(|(edits, name)| {
-        // One name may be the beginning of the other: `checkout` of `checkout-prod`.
+        // One name may be a prefix of the other, such as `checkout` and `checkout-prod`.
         *edits * 3 <= name.chars().count().max(3) || (word.len() > 2 && (name.starts_with(&word) || word.starts_with(*name)))
     });
     near.min().map(|(_, name)| name)
 }
 
-/// Levenshtein's distance, where two neighbours that change places are one edit as well.
+/// Levenshtein distance, with a transposition of adjacent letters counted as one edit.
 fn edits(left: &str, right: &str) -> usize {
     let right: Vec<char> = right.chars().collect();
     let mut rows = [Vec::new(), (0..=right.len()).collect::<Vec<usize>>()];

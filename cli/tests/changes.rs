@@ -1,16 +1,16 @@
-//! "What changed?" on generated days, whose incidents are known.
+//! Change detection on generated days of logs with known incidents.
 
 use crate::support::indexers::Indexers;
 use crate::support::{Server, settle, spec};
 use siltstone_loggen::{Config, Generator, Incident};
 use siltstone_proto::v1::{Change, ChangesRequest, ChangesResponse, CountByRequest, CountRequest, QuerySpec};
 
-/// The demo's day.
+/// The seed of the demo.
 const DEMO_SEED: u64 = 20;
 const DEMO_LINES: u64 = 200_000;
 const END_MS: i64 = 1_780_272_000_000;
 
-/// Seeds of the long run begin here.
+/// The first seed of the long run.
 const OTHER_SEEDS: u64 = 1_000;
 
 const HOUR_MS: i64 = 3_600_000;
@@ -28,7 +28,7 @@ fn everywhere(query: &str) -> QuerySpec {
     spec(&["*".to_owned()], query)
 }
 
-/// Of all namespaces and without a filter, in the hour of the clock that has most of an incident.
+/// Queries all namespaces, without a filter, for the clock hour that contains most of an incident.
 async fn changes_in_hour(server: &Server, incident: &Incident, limit: u32) -> ChangesResponse {
     let hour_ms = incident.start_ms.midpoint(incident.end_ms) / HOUR_MS * HOUR_MS;
     let spec = Some(QuerySpec { end_ns: Some((hour_ms + HOUR_MS) * MS), ..everywhere("") });
@@ -36,7 +36,7 @@ async fn changes_in_hour(server: &Server, incident: &Incident, limit: u32) -> Ch
     ChangesResponse { info: None, ..server.search().await.changes(request).await.unwrap().into_inner() }
 }
 
-/// Whether a change has three lines or more, and all that the whole day has of them lie within the minutes of an incident.
+/// Whether a change has at least three lines, and all of its lines that day fall within the incident.
 async fn is_of(server: &Server, change: &Change, incident: &Incident) -> bool {
     let count = async |spec| server.search().await.count(CountRequest { spec: Some(spec) }).await.unwrap().into_inner().count;
     let within = count(QuerySpec { start_ns: Some(incident.start_ms * MS), end_ns: Some(incident.end_ms * MS), ..everywhere(&change.query) }).await;

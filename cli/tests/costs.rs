@@ -1,4 +1,4 @@
-//! `siltstone cost` against real processes: what it adds up to, what outlasts them, and who sees what.
+//! `siltstone cost` against real processes: totals, persistence across restarts, and permissions.
 
 use crate::support::indexers::Indexers;
 use crate::support::{Server, cli_with, text, wait_until};
@@ -10,7 +10,7 @@ use std::path::Path;
 
 const ADMIN: [&str; 2] = ["--token", "the-token-of-the-admin"];
 const SHOP: [&str; 2] = ["--token", "the-token-of-the-shop"];
-/// Not the default, which a month's end would cut.
+/// Avoids the default period, which resets at the end of a month.
 const COST: [&str; 3] = ["cost", "--since", "1d"];
 
 fn import(server: &Server, namespace: &str, flags: &[&str]) {
@@ -29,7 +29,7 @@ fn newest_record(store: &Path) -> Option<std::ffi::OsString> {
     names.filter(|name| !name.to_string_lossy().starts_with('.')).max()
 }
 
-/// Of the rows that have these values.
+/// Sums the rows that have the given values.
 fn sum(report: &Value, values: &[(&str, &str)]) -> u64 {
     let rows = report["rows"].as_array().unwrap().iter().filter(|row| values.iter().all(|(name, value)| row[name] == *value));
     rows.map(|row| row["cost_micros"].as_u64().unwrap()).sum()
@@ -51,7 +51,7 @@ fn every_format_adds_up_and_a_team_sees_only_its_own() {
     ["shop", "bank"].into_iter().for_each(|namespace| import(&server, namespace, &ADMIN));
     wait_until("both have cost something", || ["shop", "bank"].into_iter().all(|name| sum(&report(&server, &ADMIN), &[("namespace", name)]) > 0));
 
-    // From here on all is free, so that the total stands still.
+    // From here on all prices are zero, so that the total stays constant.
     let configure =
         |settings: &Value, who: [&str; 2]| server.cli(&["cost", "--settings", &written(folder.path(), "settings", settings), who[0], who[1]]);
     let free = json!({"teams": {"shop": "retail, \"web\""}, "prices": {"source": "a gift", "asOf": "2026-01-31", "cpuCoreHour": "0",
@@ -97,7 +97,7 @@ fn usage_outlasts_indexers_that_stop_or_are_killed() {
     let killed = indexers.add(&["--pool", "killed", "--usage-save-interval", "100ms"]);
     import(&indexers[killed], "bank", &[]);
     wait_until("the write is counted", || puts(&report(&indexers[killed], &[]), "killed", "bank") > 0);
-    // One save may have begun before that, and at midnight it has two files.
+    // One save may have started earlier, and at midnight a save writes two files.
     for _ in 0..3 {
         let before = stored();
         wait_until("it saves again", || !indexers[killed].ok(&["count", "-n", "bank"]).is_empty() && stored() != before);

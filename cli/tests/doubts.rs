@@ -1,4 +1,4 @@
-//! What somebody who trusts nothing tries: connections without end, wrong addresses, other people's volume, inputs of which nothing can be taken.
+//! Robustness: unlimited connections, wrong addresses, other tenants' usage, and inputs that are rejected entirely.
 
 use crate::support;
 use crate::support::group::Group;
@@ -22,7 +22,8 @@ fn json(output: &Output) -> Value {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {} {}", text(&output.stdout), text(&output.stderr)))
 }
 
-/// Connections that say nothing take no descriptor from the store: beyond a share of the limit they wait, and writing goes on when they leave.
+/// Idle connections must not exhaust the file descriptors that the store needs. Beyond a share of the limit they wait, and writes resume when
+/// they close.
 #[test]
 fn connections_without_end_stop_no_write_for_good() {
     let data = tempfile::tempdir().unwrap();
@@ -146,7 +147,7 @@ fn status_tells_nobody_how_much_others_have() {
     let status = |token: &str| json(&cli_with(&["status", "--output", "json", "--token", token], Some(server.grpc), None));
     let volume = |status: &Value| ["stored_bytes", "batches_live", "objects"].map(|field| status[field].as_u64().unwrap());
     write("shop", 100);
-    // The shop's own pattern gets its vector in the background: only then does nothing change any more.
+    // The shop's pattern is embedded in the background. The status is stable only after that.
     wait_until("the pattern has its vector", || volume(&status("reader-reader-reader"))[2] == 1);
     let before = status("reader-reader-reader");
     assert!(volume(&before)[0] > 0 && volume(&before)[1] == 1, "{before}");
@@ -224,7 +225,7 @@ fn an_interrupted_import_says_how_to_go_on() {
     command.args(["import", "-", "--format", "text", "--namespace", "shop", "--source-id", "s", "--json"]);
     command.env("SILTSTONE_SERVER", server.grpc.to_string()).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().unwrap();
-    // The pipe stays open, so the import waits for more until it is interrupted. Before it listens for that, a signal would just end it.
+    // The pipe stays open, so the import waits until it is interrupted. A signal sent before its handler is installed would just kill it.
     let _stdin = child.stdin.take().unwrap();
     wait_until("the import listens for SIGINT", || {
         let status = std::fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap();

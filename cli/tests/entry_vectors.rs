@@ -1,5 +1,4 @@
-//! Entries with vectors of their own, end to end: taken from NPY and over gRPC, kept exactly, searched by distance with every filter, live and
-//! sealed, against brute force.
+//! Entry vectors end to end: ingested from NPY and gRPC, stored exactly, and searched with every filter, both live and sealed, against brute force.
 
 use crate::support::vectors::{self, distance, npy, numbers};
 use crate::support::{Server, cli_with, settle};
@@ -20,7 +19,7 @@ struct Entry {
 
 fn entries() -> Vec<Entry> {
     let deployment = |row: usize| ["web", "cart", "cart", "db"][row % 4];
-    // Every hundredth is the one before it once more: ties.
+    // Every hundredth vector repeats the previous one, to create ties.
     let vector = |row: usize| numbers(row as u64 + 1 - u64::from(row % 100 == 7)).take(DIMENSION).collect();
     (0..ROWS).map(|row| Entry { deployment: deployment(row), vector: vector(row) }).collect()
 }
@@ -30,7 +29,7 @@ fn import(server: &Server, folder: &Path, entries: &[Entry], first_row: usize) {
     for (row, entry) in (first_row..).zip(entries) {
         let timestamp_ms = 1_700_000_000_000 + row as u64;
         let deployment = entry.deployment;
-        // A reference to a shard of logs has no body.
+        // A reference to a log shard has no body.
         let rest = if row % 10 == 3 { format!("\"shard_uri\":\"s3://logs/{row}\"") } else { format!("\"body\":\"line {row}\"") };
         writeln!(lines, "{{\"timestamp_ms\":{timestamp_ms},\"namespace\":\"shop\",\"deployment\":\"{deployment}\",\"row\":{row},{rest}}}").unwrap();
     }
@@ -57,7 +56,7 @@ fn row_of(found: &Value) -> usize {
     usize::try_from(found["attributes"]["row"].as_u64().unwrap()).unwrap()
 }
 
-/// Compares answers with those of brute force: the same distances, and rows that have them.
+/// Compares results with brute force: the distances must match, and so must each row's own distance.
 fn check(server: &Server, entries: &[Entry], vector: &Path, query: &[f32]) {
     let vector = vector.to_str().unwrap();
     for metric in ["cosine", "l2", "dot"] {
@@ -78,7 +77,7 @@ fn check(server: &Server, entries: &[Entry], vector: &Path, query: &[f32]) {
                 assert!(keep(row, &entries[row]), "{metric} {filter}: {found}");
                 assert!((shown - expected).abs() < 1e-5 && (distance(metric, query, &entries[row].vector) - shown).abs() < 1e-5, "{metric} {filter}");
             }
-            // Between two distances, so that rounding decides nothing.
+            // Use a threshold between two distances, so that rounding does not affect the result.
             let Some(within) = expected.windows(2).find(|pair| pair[1] - pair[0] > 1e-4).map(|pair| f64::midpoint(pair[0], pair[1])) else {
                 continue;
             };
@@ -121,7 +120,7 @@ async fn the_nearest_entries_are_found_live_and_sealed_with_every_filter() {
     let plain = search(&server, &["row:4321"]);
     assert_eq!(plain[0]["vectors"], serde_json::json!({"text": true}), "the numbers are not shown unasked");
 
-    // By the address of an entry: itself first, and its twin.
+    // Search by entry address: the entry and its duplicate come first.
     let address = after.iter().find(|found| row_of(found) % 100 == 7).map_or_else(|| search(&server, &["row:107"])[0].clone(), Clone::clone);
     let like = search(&server, &["--like", address["address"].as_str().unwrap(), "--limit", "3"]);
     assert_eq!((like[0]["distance"].as_f64(), like[1]["distance"].as_f64()), (Some(0.0), Some(0.0)));
@@ -180,7 +179,7 @@ async fn what_cannot_be_is_said_and_fields_stand_beside_each_other() {
     assert_eq!(image.len(), 2);
     assert_eq!(image[0]["vectors"]["image"], serde_json::json!([0.5, 0.5]));
 
-    // A wrong number of rows is an error, and so is what is no array.
+    // A wrong number of rows is an error, and so is a file that is not an array.
     let (lines, vectors) = (folder.path().join("lines.txt"), folder.path().join("vectors.npy"));
     std::fs::write(&lines, "a\nb\n").unwrap();
     std::fs::write(&vectors, npy(&[&[1.0, 0.0, 0.0]])).unwrap();
@@ -202,7 +201,7 @@ fn vectors_that_cannot_be_are_refused_at_import_with_what_is_wrong() {
         let of_line = said.lines().find(|text| text.contains(&format!("line {line}, "))).unwrap_or_else(|| panic!("{line}: {said}"));
         assert!(of_line.contains("invalid_vector") && of_line.contains(reason), "{of_line}");
     }
-    // The field has three numbers now.
+    // The field now has dimension three.
     let args = vectors::write_import(folder.path(), "{\"namespace\":\"shop\",\"body\":\"flat\"}\n", &[&[1.0, 0.0]]);
     let output = server.cli(&args.iter().map(String::as_str).collect::<Vec<_>>());
     let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
@@ -213,7 +212,7 @@ fn vectors_that_cannot_be_are_refused_at_import_with_what_is_wrong() {
     assert_eq!(count(&server, &["*"]), 1);
 }
 
-/// Every object of a data folder.
+/// Lists every object in a data directory.
 fn objects(folder: &Path, found: &mut Vec<std::path::PathBuf>) {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
@@ -255,7 +254,7 @@ async fn a_damaged_index_costs_no_answer_and_whoever_asks_is_told() {
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!((output.status.success(), String::from_utf8(output.stdout).unwrap()), (true, sound.clone()), "{said}");
     assert!(said.starts_with("degraded: read vector index ") && said.contains("compared one by one, until it is built anew"), "{said}");
-    // It is built anew by itself.
+    // The index is rebuilt automatically.
     settle(&server).await;
     let output = server.cli(&args);
     assert_eq!((String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap()), (sound, String::new()));

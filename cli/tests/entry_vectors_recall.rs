@@ -1,5 +1,5 @@
-//! The vectors of lines as vectors of entries: recall with the planner's choice and with the graph forced, at filters of 50, 10, 1 and 0.1 % by
-//! namespace, team, deployment and time, and the same answers when they arrive in many imports.
+//! Vector search recall on embedded log lines, with the planner's choice and with the graph forced. Filters by namespace, team, deployment and
+//! time select 50, 10, 1 and 0.1 % of the rows. Results must be the same when the data arrives in many imports.
 
 use crate::support::vectors::{nearest, number_of, numbers, spec, write_import};
 use crate::support::{Server, settle};
@@ -15,13 +15,13 @@ use std::time::Instant;
 use tonic::transport::Channel;
 
 const K: usize = 10;
-/// Numbers of a vector where it is not that of the test material.
+/// The vector dimension, unless the vectors come from the test data set.
 const DIMENSION: usize = 64;
-/// Of so many queries one is asked by a scan.
+/// One in this many queries is run as an exact scan.
 const EXACT_STEP: usize = 10;
-/// The parts of all rows that filters leave, and namespaces have.
+/// The fractions of all rows that filters select and namespaces contain.
 const PARTS: [(&str, f64); 4] = [("half", 0.5), ("tenth", 0.1), ("hundredth", 0.01), ("thousandth", 0.001)];
-/// A hit is a row whose cosine is that of the k-th true one, but for this.
+/// A row counts as a hit if its cosine is within this tolerance of the true k-th result.
 const TIE: f32 = 1e-6;
 
 fn cosines(query: &[f32], vectors: &[Vec<f32>]) -> Vec<f32> {
@@ -41,7 +41,7 @@ struct Corpus {
     lines: Vec<Line>,
     vectors: Vec<Vec<f32>>,
     queries: Vec<Vec<f32>>,
-    /// By query: the cosine of each row.
+    /// The cosine of each row, per query.
     cosines: Vec<Vec<f32>>,
 }
 
@@ -52,7 +52,7 @@ impl Corpus {
         Self { lines, vectors, queries, cosines }
     }
 
-    /// Imports rows, in their order; what was the namespace is the team, and the number of a row an attribute.
+    /// Imports rows in order. The original namespace becomes the team, and the row number becomes an attribute.
     fn import(&self, server: &Server, folder: &Path, rows: std::ops::Range<usize>, namespace_of: &dyn Fn(usize) -> &'static str) {
         let mut text = String::new();
         for row in rows.clone() {
@@ -66,7 +66,7 @@ impl Corpus {
         server.ok(&args.iter().map(String::as_str).collect::<Vec<_>>());
     }
 
-    /// A namespace for each row: whole teams, so that the namespaces have these parts of all rows and the last the rest.
+    /// Assigns whole teams to namespaces, so that each has its target fraction of the rows and the last has the rest.
     fn namespaces(&self) -> Vec<&'static str> {
         let mut teams = BTreeMap::<&str, usize>::new();
         self.lines.iter().for_each(|line| *teams.entry(&line.namespace).or_default() += 1);
@@ -74,7 +74,7 @@ impl Corpus {
         let mut teams: Vec<(&str, usize)> = teams.into_iter().collect();
         teams.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
         let mut of_team = BTreeMap::new();
-        // The smallest first, or the large ones take all small teams.
+        // Fill the smallest first, or the large ones would take all the small teams.
         for (name, room) in rooms.iter_mut().rev() {
             for (team, count) in &teams {
                 if count <= room && !of_team.contains_key(team) {
@@ -86,13 +86,13 @@ impl Corpus {
         self.lines.iter().map(|line| of_team.get(line.namespace.as_str()).copied().unwrap_or("rest")).collect()
     }
 
-    /// The caller searches these namespaces and no other.
+    /// A filter that searches only these namespaces.
     fn by_namespace(&self, of_row: &[&'static str], names: &[&'static str]) -> Filter {
         let keeps = of_row.iter().map(|name| names.contains(name)).collect();
         Filter { name: format!("in {}", names.join("+")), namespaces: names.to_vec(), query: "*".into(), range: None, keeps }
     }
 
-    /// A filter that leaves about this part of the rows, by the values of a field: the query, and which rows it leaves.
+    /// A filter on a field's values that selects about this fraction of the rows.
     fn by_values(&self, of_line: fn(&Line) -> &str, field: &str, part: f64) -> Filter {
         let mut values = BTreeMap::<&str, usize>::new();
         self.lines.iter().for_each(|line| *values.entry(of_line(line)).or_default() += 1);
@@ -155,13 +155,13 @@ impl Filter {
     }
 }
 
-/// The answers to all queries: rows and distances.
+/// The rows and distances returned for all queries.
 type Answers = Vec<Vec<(usize, f32)>>;
 
-/// The answers and their recall, and searches a second, one after the other.
+/// Runs the queries sequentially. Returns the results, their recall and the searches per second.
 async fn ask(search: &mut SearchClient<Channel>, corpus: &Corpus, filter: &Filter, way: SearchWay) -> (Answers, f64, f64) {
     let (mut answers, mut hits, mut wanted, mut seconds) = (Vec::new(), 0, 0, 0.0);
-    // A scan of all columns is exact or wrong, and slow: few queries tell which.
+    // A scan of all columns is slow and either exact or wrong, so a few queries are enough.
     let step = if way == SearchWay::Exact { EXACT_STEP } else { 1 };
     for (query, cosines) in corpus.queries.iter().zip(&corpus.cosines).step_by(step) {
         let mut truth: Vec<f32> = cosines.iter().zip(&filter.keeps).filter(|(_, keep)| **keep).map(|(cosine, _)| *cosine).collect();
@@ -187,14 +187,14 @@ async fn ask(search: &mut SearchClient<Channel>, corpus: &Corpus, filter: &Filte
     (answers, hits as f64 / wanted as f64, qps)
 }
 
-/// Asks with the planner's choice and with the graph forced, and prints a line for each.
+/// Searches with the planner's choice and with the graph forced, and prints a line for each.
 async fn measure(search: &mut SearchClient<Channel>, corpus: &Corpus, filter: &Filter) {
     let left = filter.keeps.iter().filter(|keep| **keep).count();
     let request = ExplainRequest { spec: Some(filter.spec(&corpus.queries[0], SearchWay::Unspecified)) };
     let plan = search.explain(request).await.unwrap().into_inner().plan;
     let chosen: Vec<&str> = plan.lines().filter(|line| line.contains("µs)")).map(str::trim).collect();
     for (name, way) in [("planned", SearchWay::Unspecified), ("graph", SearchWay::Graph), ("exact", SearchWay::Exact)] {
-        // The scan of columns is measured once: it does not depend on the filter's kind.
+        // The column scan is measured once, because it does not depend on the kind of filter.
         if way == SearchWay::Exact && filter.name != "all" {
             continue;
         }
@@ -205,18 +205,18 @@ async fn measure(search: &mut SearchClient<Channel>, corpus: &Corpus, filter: &F
     }
 }
 
-/// The first numbers of vectors, with noise: lines that differ in numbers alone have nearly the same vector.
+/// Truncates vectors and adds noise, because lines that differ only in numbers have nearly identical vectors.
 fn shortened(vectors: &[Vec<f32>], seed: u64) -> Vec<Vec<f32>> {
     let mut noise = numbers(seed);
     vectors.iter().map(|vector| vector[..DIMENSION].iter().zip(&mut noise).map(|(number, noise)| number + 0.02 * noise).collect()).collect()
 }
 
-/// Lines of our own and their vectors by the built-in model: as many as make a graph.
+/// Uses generated lines embedded by the built-in model, enough to build a graph.
 #[tokio::test(flavor = "multi_thread")]
 async fn recall_holds_with_filters_and_when_the_data_comes_in_small_parts() {
     let model = StaticModel::built_in();
     let mut lines = own_lines(10_100);
-    // Workloads and pods are many enough to leave a thousandth of all.
+    // There are enough workloads and pods for a filter to select 0.1 % of the rows.
     lines.iter_mut().for_each(|line| (line.namespace, line.deployment) = (std::mem::take(&mut line.deployment), line.pod.clone()));
     let vectors = model.embed(&lines.iter().map(|line| line.body.as_str()).collect::<Vec<_>>()).unwrap();
     let vectors: Vec<Vec<f32>> = vectors.chunks_exact(model.dimension()).map(<[f32]>::to_vec).collect();
@@ -238,7 +238,7 @@ async fn recall_of_real_lines_holds_with_filters_and_when_the_data_comes_in_smal
     check(&Corpus::new(real.lines, shortened(&vectors, 1), shortened(&queries, 2)), None).await;
 }
 
-/// Everything is imported whole and searched by every filter; then, where `parts` are given, by namespaces and in so many parts.
+/// Imports everything in one go and searches with every filter. If `parts` is given, repeats this by namespace and in that many imports.
 async fn check(corpus: &Corpus, parts: Option<usize>) {
     let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let server = Server::start(data.path(), &[]);
@@ -255,7 +255,7 @@ async fn check(corpus: &Corpus, parts: Option<usize>) {
     let Some(parts) = parts else { return };
     let (whole, recall, _) = ask(&mut search, corpus, &corpus.filters()[0], SearchWay::Graph).await;
 
-    // The same rows in namespaces of 50, 10, 1 and 0.1 % and one of the rest: the caller searches one or several.
+    // The same rows in namespaces with 50, 10, 1 and 0.1 % and the rest. Queries search one or several of them.
     let of_row = corpus.namespaces();
     corpus.import(&server, folder.path(), 0..corpus.lines.len(), &|row| of_row[row]);
     settle(&server).await;
@@ -278,6 +278,6 @@ async fn check(corpus: &Corpus, parts: Option<usize>) {
     let mut search = server.search().await;
     let (merged, merged_recall, qps) = ask(&mut search, corpus, &corpus.filters()[0], SearchWay::Graph).await;
     println!("in {parts} imports, merged: recall@{K} {merged_recall:.4}, {qps:.0} QPS; in one: {recall:.4}");
-    // An index is built from the stored vectors in the order of arrival, whatever parts they came in and whatever was indexed on the way.
+    // An index is built from the stored vectors in arrival order, regardless of how they were imported or indexed along the way.
     assert_eq!((merged_recall, merged), (recall, whole), "the same rows, in the same order, to the last digit");
 }

@@ -1,5 +1,5 @@
-//! A day of the GPU pool, with processes and the CPU backend: a peak begins, hard searches move to the workers, workers die and drain, the cap is
-//! reached (BG-1), searches come back. No search fails, and each has the rows and distances of brute force.
+//! A day of the GPU pool, with real processes and the CPU backend: a peak starts, expensive searches move to the workers, workers crash and
+//! drain, the budget cap is reached (BG-1), and searches move back. No search fails, and all results match brute force.
 
 use crate::support::indexers::Indexers;
 use crate::support::vectors::{distance, import, nearest, number_of, numbers, spec};
@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 const DIMENSION: usize = 256;
-/// So many that the cost model expects an exact search to take more than a millisecond, and too few for a graph.
+/// Enough rows that the cost model estimates over a millisecond for an exact search, but too few for a graph.
 const INDEXED: usize = 7_000;
 const LIVE: usize = 300;
 /// Later rows repeat these vectors, so that there are ties.
@@ -18,12 +18,12 @@ const DISTINCT: usize = 5_000;
 const K: usize = 10;
 const WORKER: [&str; 4] = ["--roles", "gpu", "--gpu-backend", "cpu"];
 const ALL_DAY: &str = "00:00-24:00";
-/// A millisecond costs 1.
+/// A price at which one millisecond costs 1.
 const PRICE: &str = "3600000";
 const MILLION: u64 = 1_000_000;
 const CAP: u64 = 100_000;
 
-/// A search, and its rows and distances as the CPU gave them before there was a pool.
+/// A search, with the rows and distances that the CPU returned before the pool existed.
 struct Question {
     spec: QuerySpec,
     found: Vec<(usize, f32)>,
@@ -32,7 +32,7 @@ struct Question {
 struct Bed {
     indexers: Indexers,
     vectors: Vec<Vec<f32>>,
-    /// One in which it is noon, so that no day ends during the test.
+    /// A time zone in which it is noon, so that the day does not end during the test.
     zone: String,
 }
 
@@ -67,7 +67,7 @@ impl Bed {
         self.gpu_pool(&line.split(' ').collect::<Vec<_>>());
     }
 
-    /// What queries have settled and reserved today.
+    /// Returns the budget that queries have settled and reserved today.
     fn ledger(&self) -> [u64; 2] {
         let shown = self.gpu_pool(&["show", "--json"]);
         let mut rows = shown.lines().map(|line| line.parse::<serde_json::Value>().unwrap());
@@ -94,7 +94,7 @@ impl Bed {
         Question { spec, found }
     }
 
-    /// Asks both indexers until each says that it ran there, and why: `cpu REASON`, of which the beginning is enough, or `gpu.` without a reason.
+    /// Queries both indexers until each reports the expected placement: a prefix of `cpu REASON`, or `gpu.` without a reason.
     async fn until(&self, question: &Question, expected: &str) {
         for indexer in 0..2 {
             let begun = Instant::now();
@@ -134,7 +134,7 @@ async fn hard_searches_go_to_the_pool_at_a_peak_and_come_back_at_the_cap() {
     bed.indexers.kill(first);
     bed.until(&hard, "cpu no worker of the GPU pool is up.").await;
 
-    // Blocks come back when there is no worker. One that was lost in an election stays out, so that is not waited for to the end.
+    // Budget blocks are returned when there is no worker. A block lost in an election is never returned, so the wait is bounded.
     let begun = Instant::now();
     wait_until("blocks come back", || bed.ledger()[1] == 0 || begun.elapsed() > PATIENCE / 2);
     let cap = bed.ledger().iter().sum::<u64>() / MILLION + 40;

@@ -1,4 +1,4 @@
-//! Loki's HTTP API of a real server, as Grafana and push clients use it.
+//! The Loki HTTP API of a real server, as Grafana and push clients use it.
 
 use crate::support::{PATIENCE, Server, get, post, settle, text};
 use serde_json::{Value, json};
@@ -10,14 +10,14 @@ use tokio_stream::StreamExt;
 
 const NS_PER_S: i64 = 1_000_000_000;
 
-/// Pushes streams as JSON; the status and what was answered.
+/// Pushes streams as JSON. Returns the status and the response body.
 fn push(server: &Server, head: &str, streams: &Value) -> (u16, String) {
     let body = json!({"streams": streams}).to_string();
     let (status, answer) = post(server.http, "/loki/api/v1/push", &format!("content-type: application/json\r\n{head}"), body.as_bytes());
     (status, text(&answer))
 }
 
-/// Asks with parameters as a form.
+/// Sends a request with form-encoded parameters.
 pub(crate) fn ask_with(server: &Server, endpoint: &str, head: &str, params: &[(&str, &str)]) -> (u16, String) {
     let form: Vec<String> = params.iter().map(|(name, value)| format!("{name}={}", encoded(value))).collect();
     let head = format!("content-type: application/x-www-form-urlencoded\r\n{head}");
@@ -25,7 +25,7 @@ pub(crate) fn ask_with(server: &Server, endpoint: &str, head: &str, params: &[(&
     (status, text(&answer))
 }
 
-/// An answer that there must be.
+/// Sends a request that must succeed.
 fn ask(server: &Server, endpoint: &str, params: &[(&str, &str)]) -> Value {
     let (status, answer) = ask_with(server, endpoint, "", params);
     assert_eq!(status, 200, "{endpoint} {params:?}: {answer}");
@@ -36,7 +36,7 @@ fn encoded(text: &str) -> String {
     text.bytes().map(|byte| if byte.is_ascii_alphanumeric() { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
 }
 
-/// Three lines of two pods, a second apart, the last one now.
+/// Three lines from two pods, one second apart and ending now.
 fn shop(now_ns: i64) -> Value {
     let time = |seconds_ago: i64| (now_ns - seconds_ago * NS_PER_S).to_string();
     json!([
@@ -176,7 +176,7 @@ fn tokens_and_tenants_narrow_what_grafana_sees() {
     assert_eq!(found("authorization: Bearer reader-reader-reader\r\n"), (200, json!(["shop"])), "NS-2");
     assert_eq!(found(&format!("{writer}x-scope-orgid: bank\r\n")), (200, json!(["bank"])));
     assert_eq!(found("authorization: Bearer reader-reader-reader\r\nx-scope-orgid: bank|shop\r\n"), (403, Value::Null), "it never widens");
-    // `grafana:reader-reader-reader`, and the empty pair that older versions of logcli send where none was given.
+    // `grafana:reader-reader-reader`, and the empty credentials that older versions of logcli send by default.
     assert_eq!(found("authorization: Basic Z3JhZmFuYTpyZWFkZXItcmVhZGVyLXJlYWRlcg==\r\n"), (200, json!(["shop"])));
     assert_eq!((found("").0, found("authorization: Basic Og==\r\n").0), (401, 401));
 }
@@ -220,7 +220,7 @@ async fn a_live_tail_does_not_show_more_than_was_asked_for() {
     }
 }
 
-/// Series or streams by their labels: times with numbers or lines.
+/// Series or streams keyed by their labels, as timestamps with values or lines.
 type Answer = BTreeMap<String, Vec<(String, String)>>;
 
 #[test]
@@ -262,11 +262,11 @@ fn answer_of(data: &Value) -> Answer {
     let names = if data["resultType"] == "streams" { "stream" } else { "metric" };
     let plain = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let values = |series: &Value| series["values"].as_array().unwrap().iter().map(|pair| (plain(&pair[0]), plain(&pair[1]))).collect();
-    // The names of an object are sorted.
+    // Object keys are sorted.
     data["result"].as_array().unwrap().iter().map(|series| (series[names].to_string(), values(series))).collect()
 }
 
-/// What is different, if anything is. Numbers may differ in their last digits.
+/// Describes the difference, if any. Numbers may differ in their last digits.
 fn difference(found: &Answer, expected: &Answer) -> Option<String> {
     if !found.keys().eq(expected.keys()) {
         let (found, expected) = (found.keys().next(), expected.keys().next());

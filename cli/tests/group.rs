@@ -1,4 +1,4 @@
-//! Every role but the metadata group in one process, and the group in three others: killed one by one, all at once, and never there.
+//! An indexer with an external three-member metadata group, whose members are killed one at a time, killed together, or never started.
 
 use crate::support;
 use crate::support::group::Group;
@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tonic::Status;
 
-/// Flushes, chunks and seals within moments, so that seals and merges go through the group, too; and little patience with a group that is away.
+/// Fast flushes and seals, so that seals and merges also go through the group, and a short timeout for an unavailable group.
 const TUNING: [&str; 10] =
     ["--flush-interval-ms", "5", "--chunk-age-ms-max", "200", "--seal-wait-ms-max", "20", "--merge-fan-in", "3", "--group-patience-ms", "3000"];
 
@@ -25,7 +25,7 @@ fn server(data: &Path, group: &Group) -> Server {
     Server::start(data, &[["--group", &addresses].as_slice(), &TUNING].concat())
 }
 
-/// Starts a process that is to fail, and returns what it says.
+/// Starts a process that is expected to fail, and returns its error output.
 fn failing(data: &Path, more: &[&str]) -> String {
     let mut command = Command::new(SILTSTONE);
     command.args(["dev", "--listen", "127.0.0.1:0", "--data"]).arg(data).args(more).args(TUNING);
@@ -41,7 +41,7 @@ async fn write(server: &Server, sequence: u64) -> Result<WriteResponse, Status> 
     ingest.write(request).await.map(tonic::Response::into_inner)
 }
 
-/// Writes one entry after the other, each until it is acknowledged; asks for each commit whether it is covered.
+/// Writes entries one at a time, retrying each until it is acknowledged, and checks that every commit is visible.
 struct Till {
     acknowledged: watch::Receiver<u64>,
     stop: Arc<AtomicBool>,
@@ -78,13 +78,13 @@ impl Till {
         Self { acknowledged, stop, task }
     }
 
-    /// Waits until so many more are acknowledged.
+    /// Waits until `more` further entries are acknowledged.
     async fn progress(&mut self, more: u64) {
         let wanted = *self.acknowledged.borrow() + more;
         tokio::time::timeout(PATIENCE, self.acknowledged.wait_for(|acknowledged| *acknowledged >= wanted)).await.expect("writes go on").unwrap();
     }
 
-    /// The last that was acknowledged, and the token of its commit.
+    /// Stops, and returns the last acknowledged entry and its commit token.
     async fn end(self) -> (u64, String) {
         self.stop.store(true, Ordering::Relaxed);
         let token = self.task.await.unwrap();
@@ -107,7 +107,7 @@ async fn writes_go_on_when_leaders_are_killed_and_whatever_was_acknowledged_is_c
         till.progress(20).await;
     }
     let (acknowledged, token) = till.end().await;
-    // The indexer is killed too. Its successor takes the state, and then what follows.
+    // Kill the indexer too. Its successor loads the state and then follows the log.
     Arc::into_inner(indexer).unwrap().kill();
     let indexer = Arc::new(server(data.path(), &group));
     let covered = indexer.ok(&["count", "order", "-n", "shop", "--min-commit", &token, "-o", "json"]);
@@ -195,7 +195,7 @@ async fn a_process_waits_for_its_group_and_says_so_and_ends_when_it_is_told_to()
 
     let mut waiting = start();
     support::wait_until("it listens", || ready(http).starts_with("HTTP/1.1 503 "));
-    // A connection of that time stays.
+    // A connection opened during that time stays usable.
     let mut ingest = IngestClient::connect(format!("http://{grpc}")).await.unwrap();
     group.spawn_all();
     let mut line = String::new();

@@ -1,4 +1,4 @@
-//! Files that live, and streams: what grew, was rotated or is being written is read on, by commands that end at any moment.
+//! Imports of streams and of files that grow, are rotated or are still being written, with commands that may stop at any moment.
 
 use crate::support::{SILTSTONE, Server, count, text, wait_until};
 use serde_json::Value;
@@ -16,7 +16,7 @@ fn accepted(server: &Server, args: &[&str]) -> u64 {
     import(server, args)["accepted"].as_u64().unwrap()
 }
 
-/// An import that does not end by itself. It is killed where a test fails.
+/// A long-running import. It is killed if the test fails.
 struct Running(Option<Child>);
 
 impl Running {
@@ -54,7 +54,7 @@ fn append(path: &Path, lines: &str) {
 
 fn found(server: &Server, query: &str) -> u64 {
     let output = server.cli(&["count", "-n", "shop", query, "-o", "raw"]);
-    // The namespace may not be there yet.
+    // The namespace may not exist yet.
     text(&output.stdout).trim().parse().unwrap_or(0)
 }
 
@@ -83,7 +83,7 @@ fn a_log_is_read_on_and_equal_logs_are_both_kept() {
     assert_eq!(found(&server, "*"), 8);
 }
 
-/// Exit code, accepted and refused entries of a strict import.
+/// Returns the exit code and the accepted and rejected counts of a strict import.
 fn strict(server: &Server, log: &Path, args: &[&str]) -> (i32, u64, u64) {
     let output = server.cli(&[&["import", "--json", "--strict", log.to_str().unwrap()], args].concat());
     let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -104,7 +104,7 @@ fn a_strict_import_fails_for_as_long_as_a_line_of_its_file_is_missing() {
         (format!("{good}{half}"), 1, 1),
         // The line was only half written.
         (rest.to_owned(), 1, 0),
-        // The reader refuses one and the server one, in the first of two batches.
+        // The reader and the server each reject one entry, in the first of two batches.
         (line_of("") + &line_of("No Name") + &good.repeat(2_500), 2_500, 2),
         (line_of(""), 0, 3),
         (line_of("No Name"), 0, 4),
@@ -137,7 +137,7 @@ fn a_repeated_import_adds_what_was_not_allowed_before() {
     assert_eq!(strict(&server, &log, &wide), (0, 2, 0));
     assert_eq!(strict(&server, &log, &wide), (0, 0, 0));
 
-    // A file that only begins like the one that is to be sent again is another.
+    // A file that only shares a prefix with the one to be resent is a different file.
     fs::write(&edited, line_of("shop").repeat(50) + &line_of("bank")).unwrap();
     assert_eq!(strict(&server, &edited, &narrow), (1, 50, 1));
     fs::write(&edited, line_of("shop").repeat(51)).unwrap();
@@ -157,14 +157,14 @@ fn followed_files_are_found_while_they_grow_through_rotation() {
     wait("two", 1);
     append(&late, "late one\n");
     wait("late", 1);
-    // Whoever writes keeps the old file for a moment.
+    // The writer keeps the old file open for a moment.
     let mut old = OpenOptions::new().append(true).open(&log).unwrap();
     fs::rename(&log, folder.path().join("app.log.1")).unwrap();
     old.write_all(b"last words\n").unwrap();
     append(&log, "three\n");
     wait("three", 1);
     wait("\"last words\"", 1);
-    // The same file begins anew.
+    // The same file is truncated and restarted.
     File::create(&late).unwrap();
     append(&late, "anew\n");
     wait("anew", 1);
@@ -185,7 +185,7 @@ fn a_followed_file_that_is_cut_and_filled_again_between_two_looks_is_read_from_i
     let server = Server::start(&folder.path().join("data"), &[]);
     let log = folder.path().join("app.log");
     let mut import = spawn(&server, &["--follow", log.to_str().unwrap()]);
-    // As long as before, then longer.
+    // First the same length as before, then longer.
     for (word, lines) in [("monday", 2), ("friday", 2), ("saturday", 5)] {
         signal(import.child(), "-STOP");
         fs::write(&log, format!("{word}\n").repeat(lines)).unwrap();

@@ -1,6 +1,6 @@
-//! Processes that are killed in the midst of building indexes over entries' vectors: while the graph grows, while the index is put on the store,
-//! between that and its commit, and while entries arrive. Nothing is lost, every row is found all the time, and the index is completed in the end.
-//! `SILTSTONE_INDEX_LIVES` makes it longer; `cargo xtask soak index-kills` is the long one.
+//! Kills processes while they build vector indexes: during graph construction, during the upload, between upload and commit, and during
+//! ingestion. No data is lost, every row stays searchable, and the index is eventually completed. `SILTSTONE_INDEX_LIVES` sets the number of
+//! kills; `cargo xtask soak index-kills` is the long run.
 
 use crate::support::vectors::{distance, nearest, number_of, numbers, spec, status_of, write_import};
 use crate::support::{Server, cli_with, settle};
@@ -16,31 +16,31 @@ use std::time::{Duration, Instant};
 use tonic::Code;
 
 const DIMENSION: usize = 12;
-/// As many as make an index, and a graph in it.
+/// Enough rows to build an index with a graph.
 const ROWS: usize = 10_000;
 const K: usize = 10;
 const QUERIES: u64 = 8;
-/// A file of the store that is larger is an index: packs of so many rows are smaller.
+/// Any larger file in the store is an index, because packs with this many rows are smaller.
 const INDEX_BYTES_MIN: u64 = 900_000;
-/// What has not happened by then does not happen.
+/// The timeout for every wait.
 const BOUND: Duration = Duration::from_secs(120);
-/// Everything is sealed at once, and nothing is merged: what is put on the store while all is sealed is an index.
+/// Seal immediately and never merge, so that any object written while everything is sealed is an index.
 const TUNING: [&str; 8] = ["--flush-interval-ms", "5", "--chunk-age-ms-max", "50", "--seal-wait-ms-max", "5", "--merge-fan-in", "1000"];
 
-/// When a life ends.
+/// When a process is killed.
 #[derive(Clone, Copy, Debug)]
 enum Moment {
-    /// After this part of the time that a build takes.
+    /// After this fraction of the build time.
     Building(f64),
-    /// Once the index's bytes are being written.
+    /// Once the index is being written.
     Putting,
-    /// Once the index lies on the store: its commit is on the way.
+    /// Once the index is stored and its commit is in flight.
     Put,
-    /// So many milliseconds after an import began.
+    /// This many milliseconds after an import started.
     Importing(u64),
 }
 
-/// One life after the other, from the first again after the last.
+/// The kill moments, used cyclically.
 const MOMENTS: [Moment; 12] = [
     Moment::Put,
     Moment::Building(0.2),
@@ -56,10 +56,10 @@ const MOMENTS: [Moment; 12] = [
     Moment::Put,
 ];
 
-/// Lives unless the environment has another number: each kind of moment.
+/// The default number of kills: one for each kind of moment.
 const LIVES: usize = 4;
 
-/// What was imported, and the true answers.
+/// The imported data and the ground truth.
 struct Corpus {
     vectors: Vec<Vec<f32>>,
     queries: Vec<Vec<f32>>,
@@ -86,7 +86,7 @@ impl Corpus {
         write_import(folder, &lines, &self.vectors[first..].iter().map(Vec::as_slice).collect::<Vec<_>>())
     }
 
-    /// Of each query the nearest distances, nearest first.
+    /// Returns the nearest distances for each query, in ascending order.
     fn truth(&self) -> Vec<Vec<f64>> {
         let of = |query: &Vec<f32>| {
             let mut distances: Vec<f64> = self.vectors.iter().map(|vector| distance("cosine", query, vector)).collect();
@@ -98,7 +98,7 @@ impl Corpus {
     }
 }
 
-/// Asks everything once. Hits among the nearest; an error of the server is given back.
+/// Runs every query once. Returns the number of true nearest neighbours found, or the server's error.
 async fn ask(server: SocketAddr, corpus: &Corpus, truth: &[Vec<f64>], way: SearchWay) -> Result<usize, tonic::Status> {
     let connect = siltstone_proto::v1::search_client::SearchClient::connect(format!("http://{server}")).await;
     let mut search = connect.map_err(|error| tonic::Status::unavailable(error.to_string()))?;
@@ -120,7 +120,7 @@ async fn ask(server: SocketAddr, corpus: &Corpus, truth: &[Vec<f64>], way: Searc
     Ok(hits)
 }
 
-/// Every answer is right, or as good as a graph's must be.
+/// Checks that every result is exact, or meets the recall required of a graph.
 async fn check(server: &Server, corpus: &Corpus, when: &str) {
     let (truth, all) = (corpus.truth(), corpus.queries.len() * K);
     assert_eq!(ask(server.grpc, corpus, &truth, SearchWay::Exact).await.unwrap(), all, "{when}: brute force");
@@ -128,13 +128,13 @@ async fn check(server: &Server, corpus: &Corpus, when: &str) {
     assert!(hits as f64 >= 0.98 * all as f64, "{when}: {hits} of {all}");
 }
 
-/// Objects and temporary files of the store that are as large as an index.
+/// Lists the store's objects and temporary files that are as large as an index.
 fn large_files(data: &Path) -> BTreeSet<PathBuf> {
     let mut found = BTreeSet::new();
     let mut folders = vec![data.join("objects")];
     while let Some(folder) = folders.pop() {
         for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
-            // What is renamed at this moment is seen the next time.
+            // A file that is being renamed is picked up next time.
             let Ok(about) = entry.metadata() else { continue };
             if about.is_dir() {
                 folders.push(entry.path());
@@ -150,7 +150,7 @@ fn is_temporary(path: &Path) -> bool {
     !path.file_name().unwrap().to_str().unwrap().bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// Waits for the moment. Whether it came: it does not where the index was committed before.
+/// Waits for the moment. Returns false if the index was committed first.
 fn wait_for(moment: Moment, data: &Path, before: &BTreeSet<PathBuf>, build: Duration, is_indexed: &AtomicBool) -> bool {
     let begun = Instant::now();
     loop {
@@ -170,14 +170,14 @@ fn wait_for(moment: Moment, data: &Path, before: &BTreeSet<PathBuf>, build: Dura
     }
 }
 
-/// What asks all the while, until the server is gone.
+/// The state of the task that queries continuously until the server is killed.
 struct Asking {
     corpus: Corpus,
     rounds: usize,
     hits: usize,
 }
 
-/// By turns as the planner chooses and by brute force.
+/// Alternates between the planner's choice and brute force.
 async fn ask_until_killed(addr: SocketAddr, corpus: Corpus, is_killed: Arc<AtomicBool>, is_indexed: Arc<AtomicBool>) -> Asking {
     let (truth, all) = (corpus.truth(), corpus.queries.len() * K);
     let mut admin = AdminClient::connect(format!("http://{addr}")).await.unwrap();
@@ -194,7 +194,7 @@ async fn ask_until_killed(addr: SocketAddr, corpus: Corpus, is_killed: Arc<Atomi
             Ok((found, exact)) => {
                 assert_eq!(exact, all, "brute force");
                 (rounds, hits) = (rounds + 1, hits + found);
-                // The build wants the processor too: it gets three quarters of the time.
+                // Leave three quarters of the CPU time to the build.
                 tokio::time::sleep(3 * begun.elapsed()).await;
             }
             Err(error) => {
@@ -216,7 +216,7 @@ async fn kills_while_an_index_is_built_lose_nothing_and_it_is_completed_in_the_e
     let mut corpus = Corpus::new();
     let mut build = Duration::from_millis(1_000);
     let mut seen = BTreeSet::new();
-    // An import that a kill cut off: it is done once more, and what came is not taken twice.
+    // An import interrupted by a kill is repeated, and must create no duplicates.
     let mut pending: Option<Vec<String>> = None;
     let (mut in_build, mut in_put, mut all_rounds) = (0, 0, 0);
     let lives = std::env::var("SILTSTONE_INDEX_LIVES").map_or(LIVES, |lives| lives.parse().unwrap());
@@ -237,7 +237,7 @@ async fn kills_while_an_index_is_built_lose_nothing_and_it_is_completed_in_the_e
             importing.join().unwrap();
             continue;
         }
-        // Where the last life's build was cut off, this one began another as it began; else there is something new to index.
+        // If the previous build was interrupted, this process restarted it at startup. Otherwise, add new data to index.
         if corpus.vectors.len() as u64 - status_of(&mut admin, "shop").await.unwrap().vectors_indexed < ROWS as u64 {
             run(&server, &corpus.grow(folder.path()));
         }
@@ -270,7 +270,7 @@ async fn kills_while_an_index_is_built_lose_nothing_and_it_is_completed_in_the_e
     check(&server, &corpus, "at last").await;
     let mut admin = AdminClient::connect(format!("http://{}", server.grpc)).await.unwrap();
     let begun = Instant::now();
-    // Nobody asks for it: the job takes up by itself what was not done.
+    // The job resumes unfinished work without being triggered.
     while status_of(&mut admin, "shop").await.unwrap().vectors_indexed + ROWS as u64 <= corpus.vectors.len() as u64 {
         assert!(begun.elapsed() < BOUND, "the index is not completed");
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -280,13 +280,14 @@ async fn kills_while_an_index_is_built_lose_nothing_and_it_is_completed_in_the_e
     let status = status_of(&mut admin, "shop").await.unwrap();
     assert_eq!((status.vector_indexes, status.vectors_indexed, status.rows), (1, corpus.vectors.len() as u64, corpus.vectors.len() as u64));
     check(&server, &corpus, "joined").await;
-    // What was retired is kept for a day, so a file that is gone was put and never committed: the collector took it once its epoch was fenced.
+    // Retired objects are retained for a day, so a missing file was uploaded but never committed, and was garbage collected once its epoch was
+    // fenced.
     let between = seen.iter().filter(|path| !path.exists()).count();
     println!(
         "{} rows, {all_rounds} rounds; kills while the graph grew: {in_build}, in a put: {in_put}, between put and commit: {between}",
         corpus.vectors.len()
     );
-    // When exactly a kill hits is chance: few lives need not have all kinds.
+    // The exact timing of a kill is random, so a short run need not hit every kind of moment.
     assert!(in_build + in_put + between >= 1 && all_rounds > 0, "{in_build} {in_put} {between} {all_rounds}");
     assert!(lives < MOMENTS.len() || in_build >= 3 && in_put + between >= 1, "{in_build} {in_put} {between}");
     let problems = admin.status(StatusRequest {}).await.unwrap().into_inner().problems;

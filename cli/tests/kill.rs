@@ -1,5 +1,5 @@
-//! AK-1, AK-2, CT-1, RA-1 of `siltstone dev` processes that are killed again and again. `SILTSTONE_KILL_LIVES` and `SILTSTONE_CRASH_SEED` make it
-//! longer or another one; `cargo xtask soak kill` is the long one.
+//! Checks AK-1, AK-2, CT-1 and RA-1 while `siltstone dev` is killed repeatedly. `SILTSTONE_KILL_LIVES` sets the number of kills and
+//! `SILTSTONE_CRASH_SEED` the seed; `cargo xtask soak kill` is the long run.
 
 use siltstone_crash::kill::{KillConfig, run};
 

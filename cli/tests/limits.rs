@@ -1,4 +1,4 @@
-//! Limits of queries as callers meet them, and what the metrics say that work has cost.
+//! Query limits as clients see them, and the usage metrics.
 
 use crate::support::{Server, cli_with, get, settle, text, wait_until};
 use serde_json::json;
@@ -6,7 +6,7 @@ use std::path::Path;
 
 const LINES: &str = "/loki/api/v1/query_range?query=%7Bnamespace%3D%22shop%22%7D&limit=";
 
-/// A server with 500 entries of some 1,000 bytes in each of two namespaces, sealed.
+/// Starts a server with 500 sealed entries of about 1,000 bytes in each of two namespaces.
 async fn filled(data: &Path, variables: &[(&str, &str)]) -> Server {
     let server = Server::start_with(data, &["--listen-metrics", "127.0.0.1:0", "--store-answer-ms-max", "20000"], variables);
     let lines: String = (0..500).map(|number| format!("order {number} placed {}\n", "and waits ".repeat(100))).collect();
@@ -22,7 +22,7 @@ fn metrics(server: &Server) -> String {
     get(server.ready.split_whitespace().find_map(|word| word.strip_prefix("metrics=")).unwrap(), "/metrics")
 }
 
-/// The sum of the series of a metric that have all of these values among their labels.
+/// Sums the series of a metric whose labels include all of the given values.
 fn sum(metrics: &str, name: &str, values: &[&str]) -> u64 {
     let start = format!("siltstone_indexer_{name}{{");
     let series = metrics.lines().filter(|line| line.starts_with(&start) && values.iter().all(|value| line.contains(&format!("=\"{value}\""))));

@@ -4,7 +4,7 @@ use crate::support::indexers::Indexers;
 use crate::support::{Server, cli_with, text, wait_until};
 use serde_json::Value;
 
-/// A loaded machine must not look like a store that is away.
+/// A long store timeout, so that a busy machine is not mistaken for a store outage.
 const PATIENT: [&str; 2] = ["--store-answer-ms-max", "20000"];
 
 #[test]

@@ -1,4 +1,4 @@
-//! Log shards, end to end: tables that list them become entries, once, which are found by their tags and vectors, and lead to the shards.
+//! Log shards end to end: tables are imported exactly once, and the entries can be found by tag and vector and used to download the shards.
 
 use crate::support::vectors::npy;
 use crate::support::{SILTSTONE, Server, text};
@@ -17,7 +17,7 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
     encoder.finish().unwrap()
 }
 
-/// A row of a table, for the hour that the shard is of.
+/// A table row for a shard that covers the given hour.
 fn row(uri: &str, deployment: &str, hour: u64) -> String {
     let (start, end) = (1_772_409_600 + 3_600 * hour, 1_772_409_600 + 3_600 * (hour + 1));
     format!("{{\"uri\":\"{uri}\",\"size\":1500,\"start_time\":{start},\"end_time\":{end},\"deployment\":\"{deployment}\",\"region\":\"eu-1\"}}\n")
@@ -50,7 +50,7 @@ fn the_shards_of_a_folder_are_entries_once_and_lead_to_files_only_where_these_ar
 
     let import = ["import", "shards", tables.to_str().unwrap(), "-n", "shards", "--json"];
     assert_eq!(numbers(server.ok(&import).as_bytes()), (3, 0, 1));
-    // Of a file that is read on, refused lines are not read again.
+    // When a file is resumed, its rejected lines are not read again.
     let (accepted, duplicates, _) = numbers(server.ok(&import).as_bytes());
     assert_eq!((accepted, duplicates), (0, 3), "a repeat adds nothing twice");
 

@@ -1,12 +1,12 @@
-//! Search by meaning, end to end: vectors come by themselves, rank patterns and rows, stand beside words, survive a kill, and give way to another
-//! model's.
+//! Semantic search end to end: vectors are computed automatically, rank patterns and rows, combine with keywords, survive a kill, and can be
+//! replaced by another model's.
 
 use crate::support::{Server, cli_with};
 use serde_json::Value;
 use std::fmt::Write as _;
 use std::path::Path;
 
-/// Lives that end by a kill while patterns are embedded, sealed, and a second model fills.
+/// Number of kills while patterns are embedded and sealed, and a second model is filling.
 const LIVES: u64 = 8;
 
 const KINDS: [(&str, &str); 6] = [
@@ -69,14 +69,14 @@ fn rows_like_a_description_come_first_and_say_why() {
     assert!(first["similarity"].as_f64().unwrap() > 0.3 && first["words"] == 0.0, "{first}");
     assert!((first["score"].as_f64().unwrap() - first["similarity"].as_f64().unwrap()).abs() < 1e-6, "vectors alone: {first}");
 
-    // Filters hold; one row a pattern.
+    // Filters apply, and there is one row per pattern.
     let collapsed = rows(&server, &["near:\"the database refuses connections\" -deployment:postgres", "--collapse", "pattern"]);
     assert_eq!(collapsed.len(), 4);
     assert!(!collapsed.iter().any(is_database));
     let narrowed = rows(&server, &[&format!("pattern:{}", first["pattern"].as_str().unwrap()), "--limit", "100"]);
     assert_eq!(narrowed.len(), 40, "a pattern's id narrows");
 
-    // Patterns by meaning.
+    // Semantic search over patterns.
     let text = server.ok(&["patterns", "-n", "shop", "*", "--near", "running out of \"memory\"", "-o", "json", "--wait-vectors"]);
     let patterns: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert_eq!((patterns.len(), patterns[0]["count"].as_u64()), (6, Some(40)));
@@ -195,7 +195,7 @@ fn a_model_whose_files_are_gone_stops_no_other() {
     let status = server.cli(&["status"]);
     assert!(String::from_utf8_lossy(&status.stderr).contains("cannot be read"), "{}", String::from_utf8_lossy(&status.stderr));
 
-    // Added anew, its files are back: patterns that it knew before are not forgotten.
+    // The model is added again with its files restored. Patterns that it had embedded before must not be skipped.
     server.ok(&["model", "remove", &id]);
     std::fs::create_dir(&folder).unwrap();
     for file in ["config.json", "tokenizer.json", "model.safetensors"] {
@@ -242,7 +242,7 @@ fn damaged_cut_and_foreign_models_are_refused_when_added_and_noticed_when_loaded
     restore();
     let id = server.ok(&["model", "add", folder.to_str().unwrap(), "--wait"]).trim().to_owned();
     server.kill();
-    // Other weights under a known model's name would be another model's vectors (VE-1): what the files say decides.
+    // Different weights under a known model name would produce different vectors (VE-1), so the file contents determine the model's identity.
     let mut other = sound("model.safetensors");
     let last = other.len() - 1;
     other[last] ^= 1;
@@ -262,7 +262,7 @@ fn kills_while_models_fill_lose_nothing_and_mix_nothing() {
     let mut is_added = false;
     for life in 0..LIVES {
         let server = Server::start(data.path(), &tuning);
-        // Other patterns in each life, so that there is always something to embed.
+        // Use new patterns after each restart, so that there is always something to embed.
         let words = ["alpha", "beta", "gamma", "delta", "epsilon", "zeta", "eta", "theta"][life as usize];
         let mut text = String::new();
         for number in 0..60 {
@@ -276,7 +276,7 @@ fn kills_while_models_fill_lose_nothing_and_mix_nothing() {
         if life > 0 && !is_added {
             is_added = server.cli(&["model", "add", folder.to_str().unwrap()]).status.success();
         }
-        // Anywhere between the first batch of a model and long after the last.
+        // Kill at any point from a model's first batch to well after its last.
         std::thread::sleep(std::time::Duration::from_millis((life * 37) % 120));
         server.kill();
     }

@@ -1,4 +1,4 @@
-//! Peak memory of an import is that of its requests on their way, whatever the file's size.
+//! The peak memory of an import depends on its requests in flight, not on the file size.
 
 use crate::support::{SILTSTONE, Server};
 use std::fmt::Write as _;
@@ -7,21 +7,20 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// Lines of the larger file; `cargo xtask soak memory` has more.
+/// Lines in the larger file. `cargo xtask soak memory` uses more.
 const LINES: u64 = 100_000;
 
-/// With so many requests on their way, three copies of each, and 11 batches read ahead, an import holds 23 MiB. The smaller file has more.
+/// With this many requests in flight, three copies of each, and 11 batches of read-ahead, an import holds 23 MiB. Even the smaller file exceeds that.
 const IN_FLIGHT: &str = "4";
 
-/// Bytes that make a line long: what a file weighs shows, and not how many entries it has.
+/// Padding per line, so that the test measures file size rather than entry count.
 const PADDING: usize = 900;
 
-/// More than all that an import holds, so it does not matter how much of that the smaller file happens to fill. A file that is read whole, or
-/// requests that gather, show as twice this: the files differ by 74 MiB.
+/// More than an import ever holds, so it does not matter how much of its buffers the smaller file fills. Reading a whole file or accumulating
+/// requests would show as twice this, because the files differ by 74 MiB.
 const GROWTH_BYTES_MAX: u64 = 36 << 20;
 
-/// Resident memory is to be what the import holds. Else the allocator adds tens of megabytes by chance: huge pages, and what was freed in the last
-/// second.
+/// Makes resident memory reflect live allocations. Otherwise the allocator randomly adds tens of megabytes of huge pages and recently freed memory.
 const STEADY_ALLOCATOR: [(&str, &str); 2] = [("_RJEM_MALLOC_CONF", "dirty_decay_ms:0,thp:never"), ("TOKIO_WORKER_THREADS", "1")];
 
 fn write_lines(path: &Path, lines: u64) {
@@ -39,8 +38,8 @@ fn write_lines(path: &Path, lines: u64) {
     file.flush().unwrap();
 }
 
-/// The resident memory of a process, in bytes (`RssAnon` of proc(5)); nothing once it is gone. The program's own pages are left out: how many of
-/// them are mapped depends on the page cache.
+/// Returns the resident memory of a process in bytes (`RssAnon` in proc(5)), or `None` once it has exited. The binary's own pages are excluded,
+/// because their number depends on the page cache.
 fn resident_bytes(process: u32) -> Option<u64> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;

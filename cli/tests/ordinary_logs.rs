@@ -1,10 +1,10 @@
-//! Logs as people have them, imported without a flag and asked as people ask.
+//! Common log formats, imported without flags and searched with typical queries.
 
 use crate::support::{Server, settle};
 use std::fs::{self, File};
 use std::time::{Duration, SystemTime};
 
-/// Each is one entry, and the only one with its words.
+/// Each line is one entry, with words that no other line has.
 const LINES: [&str; 13] = [
     r#"192.0.2.7 - - [02/Mar/2026:04:02:21 +0000] "GET /cart?id=7 HTTP/1.1" 502 200 "-" "curl/8.0""#,
     r#"192.0.2.8 - alice [02/Apr/2026:04:02:22 +0000] "POST /v1/orders HTTP/2.0" 200 502"#,

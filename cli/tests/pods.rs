@@ -1,4 +1,4 @@
-//! Processes as pods start them: a command without flags, and all that it needs in the environment.
+//! Processes started as in a pod: without flags, and configured entirely through the environment.
 
 use crate::support::{Process, SILTSTONE, Server, cli_with, get, text, wait_until};
 use std::io::{BufRead, BufReader};
@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// What a template sets for every cluster, and this one does not use.
+/// Variables that the pod template sets for every cluster, but that this cluster does not use.
 const UNSAID: [(&str, &str); 8] = [
     ("SILTSTONE_TLS_CA", ""),
     ("SILTSTONE_TLS_CERT", ""),
@@ -18,7 +18,7 @@ const UNSAID: [(&str, &str); 8] = [
     ("SILTSTONE_INSECURE", ""),
 ];
 
-/// A group of one, and where it listens.
+/// Starts a single-member group, and returns it with its address.
 fn member(data: &Path) -> (Process, String) {
     let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
     let mut command = Command::new(SILTSTONE);
@@ -87,7 +87,7 @@ fn every_metric_of_the_page_is_served_and_counts_what_happens() {
     for line in [
         "siltstone_indexer_entries_total{result=\"accepted\"} 2",
         "siltstone_indexer_body_bytes_total 28",
-        // The import looks once whether it is visible.
+        // The import sends one count request to check visibility.
         "siltstone_indexer_call_seconds_count{call=\"count\"} 3",
         "siltstone_indexer_call_failures_total{call=\"count\",code=\"invalid_argument\"} 1",
         "siltstone_indexer_live_rows 2",
@@ -99,7 +99,7 @@ fn every_metric_of_the_page_is_served_and_counts_what_happens() {
     let page = include_str!("../../docs/metrics.md");
     let named: Vec<&str> = page.split('`').filter(|word| word.starts_with("siltstone_indexer_")).collect();
     assert!(named.len() > 20, "{named:?}");
-    // Of what has never happened there is no sample, and with labels not even a name.
+    // An event that never happened has no sample, and a labelled metric then does not appear at all.
     let never = ["siltstone_indexer_refused_entries_total"];
     for name in named.iter().filter(|name| !never.contains(name)) {
         let name = name.strip_suffix("_total").unwrap_or(name);

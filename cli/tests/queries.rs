@@ -1,8 +1,8 @@
-//! Logs through the whole product: imported by the CLI, then many queries by gRPC: COUNT and the set of matches equal what brute force over the
-//! lines finds, before and after everything is sealed and merged, and after a restart.
+//! Query correctness end to end: logs are imported with the CLI and queried over gRPC. Counts and match sets must equal a brute-force scan,
+//! before and after sealing and merging, and after a restart.
 //!
-//! The real lines come with a file of queries and their counts. Its tokens are runs of ASCII letters and digits, the analyzer's are runs of any
-//! letters and digits: the referee by the first rule must agree with the file, the server with the one by the second.
+//! The real log lines come with a file of queries and expected counts. That file tokenizes on ASCII letters and digits, while the analyzer uses
+//! Unicode. The reference implementation must agree with the file under the first rule, and with the server under the second.
 
 use crate::support::indexers::Indexers;
 use crate::support::{Server, count, rows, settle};
@@ -11,7 +11,7 @@ use siltstone_proto::v1::Order;
 use siltstone_testkit::{Line, Referee, TextQuery, ascii_tokens, own_lines, own_queries, real_lines, real_queries, tokens, write_ndjson};
 use std::collections::BTreeSet;
 
-/// Sets of matches that are larger are counted alone.
+/// Larger match sets are compared by count only.
 const ROWS_MAX: usize = 2_000;
 
 struct Truth<'t> {
@@ -55,7 +55,7 @@ impl Truth<'_> {
         assert_eq!(import(), [all, 0, 0]);
         assert_eq!(import(), [0, all, 0], "AK-2: a repeated import adds nothing");
 
-        // A part of the queries while rows are live and sealed side by side, all of them at the end.
+        // Run a sample of the queries while rows are both live and sealed, and all of them at the end.
         self.check(&server, 9).await;
         settle(&server).await;
         server.kill();

@@ -1,4 +1,5 @@
-//! How good search by meaning is on judged questions, asked of a running server: what the bench of the ranking's parts promises holds for the whole.
+//! Semantic search quality on judged questions against a running server. The whole system must match what the ranking benchmark measures for its
+//! parts.
 
 use crate::support::{Server, cli_with, spec};
 use siltstone_core::pattern::{PatternHash, Split, split};
@@ -9,7 +10,7 @@ use std::path::Path;
 
 const LIMIT: usize = 10;
 
-/// What operators ask about the incidents of our own lines, and words of the lines that answer.
+/// Questions about the incidents in the generated lines, with words from the relevant lines.
 const OWN_QUESTIONS: [(&str, &[&str]); 8] = [
     ("why does the database refuse connections?", &["too many clients already", "no free connection", "Connection is not available"]),
     ("which disk is full?", &["No space left on device", "flood stage disk watermark", "attempting to reclaim", "NodeHasDiskPressure"]),
@@ -21,7 +22,7 @@ const OWN_QUESTIONS: [(&str, &[&str]); 8] = [
     ("which pods were evicted?", &["attempting to reclaim", "Evicted", "evicted"]),
 ];
 
-/// The grades of patterns by question.
+/// The relevance grades of patterns, by question.
 type Questions = BTreeMap<String, BTreeMap<PatternHash, u32>>;
 
 fn hash_of(body: &str) -> PatternHash {
@@ -38,7 +39,7 @@ fn own_questions(lines: &[Line]) -> Questions {
     OWN_QUESTIONS.iter().map(|(question, words)| ((*question).to_owned(), grades(words))).collect()
 }
 
-/// Those of the test material that have no pattern above 0 are left out, as the data's page says.
+/// Loads the test data set's questions. Those without a relevant pattern are skipped, as its documentation specifies.
 fn real_questions(folder: &Path, lines: &[Line]) -> Questions {
     let text = std::fs::read_to_string(folder.join("relevance.tsv")).unwrap();
     let mut questions = Questions::new();
@@ -63,7 +64,7 @@ fn ndcg(found: &[PatternHash], grades: &BTreeMap<PatternHash, u32>) -> f64 {
 
 /// The mean nDCG@10 of hybrid ranking with the built-in model.
 async fn mean_ndcg(mut lines: Vec<Line>, questions: &Questions) -> f64 {
-    // One namespace holds all: the judgements know none.
+    // Use a single namespace, because the judgments do not refer to namespaces.
     lines.iter_mut().for_each(|line| "judged".clone_into(&mut line.namespace));
     let data = tempfile::tempdir().unwrap();
     let server = Server::start(data.path(), &[]);
@@ -72,7 +73,7 @@ async fn mean_ndcg(mut lines: Vec<Line>, questions: &Questions) -> f64 {
     let mut search = server.search().await;
     let mut sum = 0.0;
     for (question, grades) in questions {
-        // As a question, so that words rank beside vectors; one with signs of a query in it is none.
+        // Send it as a question for hybrid ranking. A text that contains query syntax is not a question.
         let asked = format!("{}?", question.trim_end_matches('?'));
         let query = if siltstone_query::question_words(&asked).is_some() { asked } else { format!("near:\"{question}\"") };
         let spec = QuerySpec { wait_vectors: true, ..spec(&["judged".to_owned()], &query) };
@@ -107,7 +108,7 @@ async fn questions_find_the_real_lines_that_were_judged_right() {
     let mut lines = all_real_lines("vectors_entries.jsonl.gz").unwrap();
     let questions = real_questions(&folder, &lines);
     assert_eq!(questions.len(), 41);
-    // Patterns are ranked, and one line shows a pattern: fewer lines, the same documents. `cargo xtask soak real` takes all.
+    // Patterns are ranked, so one line per pattern gives the same documents with fewer lines. `cargo xtask soak real` uses all lines.
     if std::env::var_os("SILTSTONE_REAL_LINES").is_none() {
         let mut seen = HashSet::new();
         lines.retain(|line| seen.insert(hash_of(&line.body)));

@@ -1,4 +1,4 @@
-//! How long entries are kept, end to end: old ones go, with their bytes, and only for who may say so.
+//! Retention end to end: expired entries and their stored bytes are deleted, and changing the retention requires permission.
 
 use crate::support::{Server, cli_with, settle, text, wait_until};
 use serde_json::Value;
@@ -11,10 +11,10 @@ const LINES: u64 = 400;
 const ROOT: &str = "root-root-root-root";
 const ANN: &str = "ann-ann-ann-ann-ann";
 
-/// What each of the last three days tells, the oldest first.
+/// The message for each of the last three days, oldest first.
 const DAYS: [&str; 3] = ["connection to database refused by", "payment declined for card", "order placed by user"];
 
-/// Imports a day after the other, each sealed by itself.
+/// Imports the days in order, sealing each separately.
 async fn import_days(server: &Server) {
     let now_ms = SystemClock.now_ms();
     for (days_ago, told) in (1..=3).rev().zip(DAYS) {
@@ -37,13 +37,13 @@ fn count(server: &Server, query: &str) -> u64 {
     json(server, &["count", "-n", "shop", query, "-o", "json"])["count"].as_u64().unwrap()
 }
 
-/// How many batches and objects lie in the store, and their bytes.
+/// Returns the number and total size of the batches and objects in the store.
 fn stored(data: &Path) -> (u64, u64) {
     let mut stored = (0, 0);
     let folders = |path: &Path| std::fs::read_dir(path).into_iter().flatten().map(|entry| entry.unwrap().path()).collect::<Vec<_>>();
     for kind in folders(&data.join("objects/v1")).iter().flat_map(|incarnation| ["batches", "objects"].map(|kind| incarnation.join(kind))) {
         for file in folders(&kind).iter().flat_map(|epoch| folders(epoch)) {
-            // It may be deleted at this moment.
+            // The file may have just been deleted.
             let Ok(found) = std::fs::metadata(&file) else { continue };
             stored = (stored.0 + 1, stored.1 + found.len());
         }
@@ -51,7 +51,7 @@ fn stored(data: &Path) -> (u64, u64) {
     stored
 }
 
-/// Waits until nothing is stored but what is in use; its bytes.
+/// Waits until garbage collection has removed all unused objects, and returns the stored bytes.
 fn collected(server: &Server, data: &Path) -> u64 {
     wait_until("nothing is left but what is in use", || {
         let status = json(server, &["status", "-o", "json"]);

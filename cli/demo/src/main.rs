@@ -1,5 +1,5 @@
-//! `siltstone` without what its demo has no use for, so that a first build is short. It knows all commands, and says of those that it can't do which
-//! program can.
+//! `siltstone` without the features that the demo does not need, to keep the first build short. It accepts every command; an unavailable one
+//! explains how to build the full binary.
 
 use std::process::ExitCode;
 

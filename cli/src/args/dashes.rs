@@ -1,9 +1,9 @@
-//! The words of a query, told from options and put behind `--` as one argument, where clap takes it as it stands: people forget the quotes around
-//! them, and a query may begin with a dash, such as `-retry`.
+//! Separates the words of a query from the options, and moves them after `--` as a single argument so that clap takes them literally. Users often
+//! forget to quote a query, and a query may begin with a dash, such as `-retry`.
 //!
-//! The rule: what begins with one dash and has more than one letter is a query, unless it is an option with its value attached: `-l5`, `-ojson`, and
-//! `-nshop` where no other namespace is given, or the name of one before `=`. So a mistyped option is an error, and never a query that finds
-//! something else.
+//! An argument with a single dash and more than one letter is part of the query, unless it is an option with an attached value (`-l5`, `-ojson`,
+//! or `-nshop` if no other namespace is given) or a long option's name followed by `=`. A mistyped option is therefore an error, and never
+//! silently changes the query.
 
 use clap::{Arg, Command};
 use std::collections::VecDeque;
@@ -12,10 +12,10 @@ use std::ffi::{OsStr, OsString};
 /// The id of the argument that may begin with a dash.
 const QUERY: &str = "query";
 
-/// The command line as clap reads it right.
+/// Rewrites the command line so that clap parses the query correctly.
 pub(crate) fn with_query_behind(command: &Command, args: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     let mut command = command.clone();
-    // So that subcommands know the options of those above them.
+    // Propagates global options to the subcommands.
     command.build();
     let mut command = &command;
     let mut rest: VecDeque<OsString> = args.into_iter().collect();
@@ -54,9 +54,9 @@ pub(crate) fn with_query_behind(command: &Command, args: impl IntoIterator<Item 
     read
 }
 
-/// Whether what stands where an option may stand is a query.
+/// Whether an argument in option position is part of the query.
 fn is_query(command: &Command, arg: &OsStr, has_namespace: bool) -> bool {
-    // What is not Unicode is no option either, and clap says so.
+    // An argument that is not Unicode is invalid either way; clap reports it.
     let Some(letters) = arg.to_str().and_then(|arg| arg.strip_prefix('-')) else { return false };
     let mut rest = letters.chars();
     let Some(first) = rest.next().filter(|first| *first != '-') else { return false };
@@ -74,7 +74,7 @@ fn is_query(command: &Command, arg: &OsStr, has_namespace: bool) -> bool {
     !(is_number || is_known || (option.get_id() == "namespace" && !has_namespace))
 }
 
-/// The option that an argument names, where its value does not stand in the same argument.
+/// Returns the option that an argument names, unless its value is attached.
 fn option_of<'c>(command: &'c Command, arg: &OsStr) -> Option<&'c Arg> {
     let name = arg.to_str()?.strip_prefix('-')?;
     let mut options = command.get_arguments();
@@ -84,7 +84,7 @@ fn option_of<'c>(command: &'c Command, arg: &OsStr) -> Option<&'c Arg> {
     }
 }
 
-/// Takes the value of an option. What begins with a dash is one only where the option says so.
+/// Takes the value of an option. A value may begin with a dash only if the option allows it.
 fn value_of(option: &Arg, rest: &mut VecDeque<OsString>) -> Option<OsString> {
     let begins_with_dash = rest.front()?.as_encoded_bytes().starts_with(b"-");
     if begins_with_dash && !option.is_allow_hyphen_values_set() { None } else { rest.pop_front() }

@@ -1,4 +1,4 @@
-//! The arguments of processes that serve: `dev`, `indexer` and `demo`.
+//! Arguments of the server commands: `dev`, `indexer` and `demo`.
 
 use super::LimitArgs;
 use crate::metadata::TlsArgs;
@@ -9,18 +9,18 @@ use std::path::PathBuf;
 
 #[derive(Args, Debug, Clone)]
 pub(crate) struct DevArgs {
-    /// Where everything is kept. Made if it does not exist. With --group and --store: only this process's lock and cache.
+    /// Data directory, created if it does not exist. With --group and --store, it holds only the lock file and the cache.
     #[arg(long, env = "SILTSTONE_DATA", value_name = "DIR")]
     pub data: PathBuf,
-    /// Follows a metadata group of its own processes (siltstone metadata serve) instead of having one inside: HOST:PORT of its members, several with
-    /// commas. Any that lives will do.
-    // Without a variable, as the store: those that say where a group and its store are were there before this command had any.
+    /// Use an external metadata group (siltstone metadata serve) instead of the embedded one: comma-separated HOST:PORT addresses of its members.
+    /// Any reachable member is sufficient.
+    // No environment variable here or for `--store`: those variables existed before this command had the flags, and must not affect it.
     #[arg(long, value_name = "ADDRS", value_delimiter = ',')]
     pub group: Vec<String>,
-    /// What members of the group are met with.
+    /// TLS settings for connections to the metadata group.
     #[command(flatten)]
     pub tls: TlsArgs,
-    /// An object store other than DIR/objects: a directory, or s3://BUCKET/PREFIX?endpoint=URL&region=NAME.
+    /// Object store: a directory or s3://BUCKET/PREFIX?endpoint=URL&region=NAME. Default: objects in the data directory.
     #[arg(long, value_name = "URL")]
     pub store: Option<String>,
     #[command(flatten)]
@@ -30,7 +30,7 @@ pub(crate) struct DevArgs {
 }
 
 impl DevArgs {
-    /// Everything in a directory, for callers on this machine.
+    /// Returns the arguments for a local server that stores everything in one directory.
     pub(crate) fn new(data: PathBuf, listen: SocketAddr) -> Self {
         let (tls, ports, tuning) = (TlsArgs::default(), PortArgs { listen, ..PortArgs::default() }, TuningArgs::default());
         Self { data, group: Vec::new(), tls, store: None, ports, tuning }
@@ -39,23 +39,23 @@ impl DevArgs {
 
 #[derive(Args, Debug, Clone)]
 pub(crate) struct IndexerArgs {
-    /// A directory of this process alone, for its lock and its cache. Made if it does not exist.
+    /// Directory for the lock file and the cache, created if it does not exist. Must not be shared with another process.
     #[arg(long, env = "SILTSTONE_DATA", value_name = "DIR")]
     pub data: PathBuf,
-    /// The metadata group that it works under (siltstone metadata serve): HOST:PORT of its members, several with commas. Any that lives will do.
+    /// Metadata group (siltstone metadata serve): comma-separated HOST:PORT addresses of its members. Any reachable member is sufficient.
     #[arg(long, env = "SILTSTONE_METADATA", value_name = "ADDRS", value_delimiter = ',', required = true)]
     pub group: Vec<String>,
-    /// What members of the group are met with.
+    /// TLS settings for connections to the metadata group.
     #[command(flatten)]
     pub tls: TlsArgs,
-    /// The object store of the cluster: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or a directory.
+    /// Object store of the cluster: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or a directory.
     #[arg(long, env = "SILTSTONE_STORE", value_name = "URL")]
     pub store: String,
-    /// What this process does, with commas: ingest (take entries in), build (seal, merge, index, delete garbage), search, embed (vectors by models),
-    /// gpu (a worker of the GPU pool).
+    /// Comma-separated roles: ingest (accept writes), build (sealing, compaction, indexing, garbage collection), search (run queries), embed
+    /// (compute embeddings for semantic search), gpu (GPU pool worker).
     #[arg(long, env = "SILTSTONE_ROLES", value_name = "ROLES", default_value = "ingest,build,search,embed", value_parser = roles_under_a_group)]
     pub roles: Roles,
-    /// What the role gpu searches with: cuda or cpu.
+    /// Backend of the gpu role: cuda or cpu.
     #[arg(long, env = "SILTSTONE_GPU_BACKEND", value_name = "NAME", default_value = "cuda")]
     pub gpu_backend: BackendKind,
     #[command(flatten)]
@@ -67,49 +67,49 @@ pub(crate) struct IndexerArgs {
 fn roles_under_a_group(text: &str) -> Result<Roles, String> {
     let roles: Roles = text.parse().map_err(|error: siltstone_node::RoleError| error.to_string())?;
     if roles.has(Role::Metadata) {
-        return Err("the group runs elsewhere: siltstone metadata serve is a member of it".to_owned());
+        return Err("an indexer cannot have the metadata role; run a group member with siltstone metadata serve".to_owned());
     }
     Ok(roles)
 }
 
-/// Where a process listens, and to whom.
+/// Listen addresses, resource limits and access control of a server.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct PortArgs {
-    /// Where gRPC listens (search, ingest, OTLP). Port 0 chooses a free one.
+    /// gRPC listen address (search, ingest, OTLP). Port 0 selects a free port.
     #[arg(long, env = "SILTSTONE_LISTEN", default_value = "127.0.0.1:7070", value_name = "ADDR")]
     pub listen: SocketAddr,
-    /// Where HTTP listens (OTLP at /v1/logs). Left out: gRPC's address with the next port, or a free one when gRPC's is 0.
+    /// HTTP listen address (web UI, HTTP API, OTLP at /v1/logs). Default: the gRPC port plus one, or a free port if the gRPC port is 0.
     #[arg(long, env = "SILTSTONE_LISTEN_HTTP", value_name = "ADDR")]
     pub listen_http: Option<SocketAddr>,
-    /// Where metrics (/metrics, for Prometheus) and health (/healthz, /readyz) are served over HTTP, to whoever comes. Left out: nowhere.
+    /// HTTP listen address for Prometheus metrics (/metrics) and health checks (/healthz, /readyz). Served without authentication. Default: disabled.
     #[arg(long, env = "SILTSTONE_LISTEN_METRICS", value_name = "ADDR")]
     pub listen_metrics: Option<SocketAddr>,
-    /// With --group: where the other indexers call this one. Any address but loopback needs --tls-ca, --tls-cert and --tls-key. Left out: a free
-    /// port of 127.0.0.1.
+    /// With --group: listen address for requests from other indexers. A non-loopback address requires --tls-ca, --tls-cert and --tls-key.
+    /// Default: a free port on 127.0.0.1.
     #[arg(long, env = "SILTSTONE_LISTEN_PEERS", value_name = "ADDR")]
     pub listen_peers: Option<SocketAddr>,
-    /// The host that the other indexers dial. Left out: that of --listen-peers.
+    /// Host name or IP address that other indexers connect to. Default: the host of --listen-peers.
     #[arg(long, env = "SILTSTONE_ADVERTISE_HOST", value_name = "HOST")]
     pub advertise_host: Option<String>,
-    /// The name that the other indexers' certificates carry, where it is not the host that is dialled.
+    /// Name to verify in the TLS certificates of other indexers. Default: the host being connected to.
     #[arg(long, env = "SILTSTONE_PEER_NAME", value_name = "NAME")]
     pub peer_name: Option<String>,
-    /// The memory that this process may take, as 2GiB. Left out: the limit of its container, or the machine's memory.
+    /// Memory limit of this process, such as 2GiB. Default: the container's memory limit, or the machine's memory.
     #[arg(long, env = "SILTSTONE_MEMORY", value_name = "BYTES", value_parser = siltstone_node::parse_bytes)]
     pub memory: Option<u64>,
-    /// The size of the disk cache in DIR/cache, as 20GiB; 0 for none. Only a store on S3 has one. Left out: 1GiB.
+    /// Size of the disk cache in DIR/cache, such as 20GiB; 0 disables it. Used only with an S3 store. Default: 1GiB.
     #[arg(long, env = "SILTSTONE_CACHE_BYTES", value_name = "BYTES", value_parser = siltstone_node::parse_bytes)]
     pub cache_bytes: Option<u64>,
-    /// A JSON file of tokens and what each may do. Needed for any address that is not loopback.
+    /// JSON file that configures authentication tokens and their permissions. A non-loopback listen address requires this or --access.
     #[arg(long, env = "SILTSTONE_TOKENS", value_name = "FILE")]
     pub tokens: Option<PathBuf>,
-    /// Who says what callers may do that have no token of that file.
+    /// Authentication and authorization provider for tokens that are not in the --tokens file.
     #[arg(long, env = "SILTSTONE_ACCESS", value_enum, value_name = "WHO")]
     pub access: Option<AccessArg>,
-    /// The certificate that callers see on both ports, in PEM, with those of authorities between.
+    /// TLS certificate for the gRPC and HTTP ports, in PEM format, followed by any intermediate certificates.
     #[arg(long, env = "SILTSTONE_SERVE_CERT", value_name = "FILE", requires = "serve_key")]
     pub serve_cert: Option<PathBuf>,
-    /// The key of that certificate, in PEM.
+    /// Private key for --serve-cert, in PEM format.
     #[arg(long, env = "SILTSTONE_SERVE_KEY", value_name = "FILE", requires = "serve_cert")]
     pub serve_key: Option<PathBuf>,
     #[command(flatten)]
@@ -137,68 +137,68 @@ impl Default for PortArgs {
     }
 }
 
-/// Who says what callers may do.
+/// Authentication and authorization provider.
 #[derive(ValueEnum, Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AccessArg {
-    /// The API server of Kubernetes, by the tokens of its users and service accounts.
+    /// Check the tokens and RBAC permissions of users and service accounts with the Kubernetes API server.
     Kubernetes,
-    /// The same, and only tokens that are made for Siltstone (audience siltstone): none with which the API server could be called.
+    /// Like kubernetes, but accept only tokens issued for the audience siltstone, which cannot be used to call the API server.
     KubernetesStrict,
 }
 
-/// How eager the roles are, for tests that want to see everything happen within moments. Left out: what suits a laptop.
+/// Hidden flags that let tests speed up background work. The defaults suit a laptop.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct TuningArgs {
-    /// The shortest time between two flushes.
+    /// Minimum interval between flushes.
     #[arg(long, hide = true, value_name = "MS")]
     pub flush_interval_ms: Option<u64>,
-    /// Chunks are closed at this age.
+    /// Age at which a chunk is closed.
     #[arg(long, hide = true, value_name = "MS")]
     pub chunk_age_ms_max: Option<u64>,
-    /// Closed chunks are sealed at so many bytes of bodies.
+    /// Total body size at which closed chunks are sealed.
     #[arg(long, hide = true, value_name = "BYTES")]
     pub seal_body_bytes_min: Option<u64>,
-    /// Closed chunks are sealed after so long.
+    /// Maximum time that a closed chunk waits to be sealed.
     #[arg(long, hide = true, value_name = "MS")]
     pub seal_wait_ms_max: Option<u64>,
-    /// So many segments or packs of one size are merged.
+    /// Number of similarly sized segments or packs per merge.
     #[arg(long, hide = true, value_name = "N")]
     pub merge_fan_in: Option<usize>,
-    /// Segments of earlier versions are built anew with so many chunks each, or not at all.
+    /// Number of chunks per segment when rebuilding segments in an older format; 0 disables rebuilding.
     #[arg(long, hide = true, value_name = "N")]
     pub rebuild_chunks_max: Option<usize>,
-    /// Views with more bytes of segments are searched on all indexers.
+    /// Segment size of a view above which queries are distributed across all indexers.
     #[arg(long, hide = true, value_name = "BYTES")]
     pub small_view_bytes_max: Option<u64>,
-    /// What was retired is kept for so long.
+    /// Grace period before retired objects are deleted.
     #[arg(long, hide = true, value_name = "MS")]
     pub gc_keep_ms: Option<i64>,
-    /// The time between two rounds of garbage collection; each of them lists the store.
+    /// Interval between garbage collection rounds. When set, every round lists the store.
     #[arg(long, hide = true, value_name = "MS")]
     pub gc_round_ms: Option<u64>,
-    /// An object store that has not answered a small request after so long is taken to be gone.
+    /// Timeout for a small object store request, after which the store is considered unavailable.
     #[arg(long, hide = true, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=3_600_000))]
     pub store_answer_ms_max: Option<u64>,
-    /// A metadata group that does not answer is waited for so long.
+    /// How long to wait for an unavailable metadata group.
     #[arg(long, hide = true, value_name = "MS")]
     pub group_patience_ms: Option<u64>,
-    /// The metadata group takes a snapshot after so many entries of its log.
+    /// Number of log entries between snapshots of the metadata group.
     #[arg(long, hide = true, value_name = "N")]
     pub snapshot_entries: Option<u64>,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct DemoArgs {
-    /// Where everything is kept.
+    /// Data directory.
     #[arg(long, value_name = "DIR", default_value = "siltstone-data")]
     pub data: PathBuf,
-    /// Sample lines to write and import.
+    /// Number of sample log lines to generate and import.
     #[arg(long, default_value_t = 200_000, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
     pub lines: u64,
-    /// Where gRPC listens.
+    /// gRPC listen address.
     #[arg(long, default_value = "127.0.0.1:7070", value_name = "ADDR")]
     pub listen: SocketAddr,
-    /// Stop after the example queries instead of serving on.
+    /// Exit after the example queries instead of continuing to serve.
     #[arg(long)]
     pub once: bool,
 }

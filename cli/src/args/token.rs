@@ -1,9 +1,9 @@
-//! Who asks a server.
+//! Client authentication flags.
 
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, value_parser};
 use std::path::PathBuf;
 
-/// The token that says who asks, or a file with it. What clap derives does not tell where a value comes from, so this is written by hand.
+/// The caller's token, or a file that contains it. Implemented manually because the clap derive does not expose the source of a value.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TokenArgs {
     pub token: Option<String>,
@@ -15,8 +15,8 @@ impl Args for TokenArgs {
         let token = Arg::new("token").long("token").env("SILTSTONE_TOKEN").hide_env_values(true).value_name("TOKEN");
         let file = Arg::new("token_file").long("token-file").env("SILTSTONE_TOKEN_FILE").value_name("FILE").value_parser(value_parser!(PathBuf));
         command
-            .arg(token.help("The token that says who you are"))
-            .arg(file.help("A file with that token, where --token is not given. It is read anew as it changes"))
+            .arg(token.help("Authentication token"))
+            .arg(file.help("File that contains the authentication token, used if --token is not given. Reloaded when it changes"))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -26,7 +26,7 @@ impl Args for TokenArgs {
 
 impl FromArgMatches for TokenArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
-        // The command line is above the environment: whoever types a file means it, whatever token a shell exports.
+        // The command line takes precedence over the environment: an explicit file overrides an exported token.
         let is_file = matches.value_source("token_file") > matches.value_source("token");
         let token = matches.get_one::<String>("token").filter(|_| !is_file).cloned();
         Ok(Self { token, token_file: matches.get_one::<PathBuf>("token_file").cloned() })
@@ -44,7 +44,7 @@ mod tests {
 
     #[test]
     fn a_file_that_is_typed_goes_before_a_token_of_the_environment() {
-        // A variable that is there wherever tests run.
+        // Use a variable that is set in every test environment.
         let command = TokenArgs::augment_args(Command::new("test")).no_binary_name(true).mut_arg("token", |token| token.env("PATH"));
         let has_token = |flags: &[&str]| {
             let matches = command.clone().try_get_matches_from(flags).expect("they are flags");

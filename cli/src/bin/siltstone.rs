@@ -1,4 +1,4 @@
-//! The program `siltstone`, which is all in the library: another program may have the same commands with less built in.
+//! The `siltstone` binary. The implementation is in the library, so that another binary can offer the same commands with fewer features.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! model compare: the same queries by two models.
+//! `siltstone model compare`: runs the same queries against two models.
 
 use crate::args::{ModelCompareArgs, Output};
 use crate::client::{Client, connect};
@@ -9,10 +9,10 @@ use serde_json::json;
 use siltstone_proto::v1::{QuerySpec, SearchRequest};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Columns of a query in the table.
+/// Width of the query column.
 const QUERY_WIDTH: usize = 48;
 
-/// A query, and how good patterns are for it: 2 is what was asked, 1 is related, 0 is neither.
+/// A query with relevance grades for patterns: 2 is relevant, 1 is related, 0 is irrelevant.
 #[derive(Clone, PartialEq, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Judged {
@@ -21,21 +21,21 @@ struct Judged {
     judged: BTreeMap<String, u32>,
 }
 
-/// How two answers to one query compare.
+/// The comparison of two models' results for one query.
 struct Compared {
     query: String,
-    /// The share of patterns that both have.
+    /// The fraction of patterns that appear in both results.
     overlap: f64,
-    /// nDCG of each answer, where the query is judged.
+    /// The nDCG of each result, if the query is judged.
     quality: Option<[f64; 2]>,
 }
 
 pub(super) async fn compare(args: &ModelCompareArgs, screen: &mut Screen) -> Result<(), Failure> {
     let path = args.queries.display();
-    let text = std::fs::read_to_string(&args.queries).map_err(|error| Failure::failed(format!("read the queries in {path}: {error}")))?;
-    let queries = parse(&text).map_err(|(line, error)| Failure::usage(format!("read the queries in {path}, line {line}: {error}")))?;
+    let text = std::fs::read_to_string(&args.queries).map_err(|error| Failure::failed(format!("failed to read queries from {path}: {error}")))?;
+    let queries = parse(&text).map_err(|(line, error)| Failure::usage(format!("invalid query in {path}, line {line}: {error}")))?;
     if queries.is_empty() {
-        return Err(Failure::usage(format!("read the queries in {path}: there is none; write one a line")));
+        return Err(Failure::usage(format!("no queries in {path}; write one query per line")));
     }
     let client = connect(&args.server).await?;
     let mut compared = Vec::with_capacity(queries.len());
@@ -51,9 +51,9 @@ pub(super) async fn compare(args: &ModelCompareArgs, screen: &mut Screen) -> Res
     print(args, &compared, screen)
 }
 
-/// The patterns of an answer by one model, best first.
+/// Returns the patterns that one model finds for a query, best first.
 async fn patterns_of(client: &Client, args: &ModelCompareArgs, query: &str, model: &str) -> Result<Vec<String>, Failure> {
-    // A plain line is a description; what names near: itself is a query.
+    // A line that contains `near:` is a query; any other line is a description.
     let query = if query.contains("near:") { query.to_owned() } else { siltstone_query::near_query(query, "") };
     let spec = QuerySpec { namespaces: args.namespace.clone(), query, model: model.to_owned(), wait_vectors: true, ..QuerySpec::default() };
     let request = SearchRequest { spec: Some(spec), limit: args.limit, collapse_patterns: true, ..SearchRequest::default() };
@@ -77,7 +77,7 @@ fn parse(text: &str) -> Result<Vec<Judged>, (usize, String)> {
         .collect()
 }
 
-/// Normalised discounted cumulative gain, with gain 2^grade − 1; what is not judged counts as 0 (Järvelin and Kekäläinen, 2002).
+/// Normalised discounted cumulative gain, with gain 2^grade − 1. Unjudged patterns count as 0 (Järvelin and Kekäläinen, 2002).
 fn ndcg(answer: &[String], judged: &BTreeMap<String, u32>, limit: usize) -> f64 {
     let gain = |grade: u32| f64::from(grade.min(30)).exp2() - 1.0;
     let discounted =
@@ -129,7 +129,7 @@ mod tests {
         let orders = [&["a", "c", "b"][..], &["b", "a"], &["c", "x", "a"], &["x", "y"]].map(|order| ndcg(&answer(order), &judged, 10));
         assert!(orders.windows(2).all(|pair| pair[0] > pair[1]) && orders[3] == 0.0, "{orders:?}");
         assert_eq!(ndcg(&answer(&["a"]), &BTreeMap::new(), 10), 0.0);
-        // By hand: gains 1 and 3 in the order found, 3 and 1 in the best.
+        // Computed manually: gains 1 and 3 in the returned order, 3 and 1 in the ideal order.
         let by_hand = (1.0 + 3.0 / 3_f64.log2()) / (3.0 + 1.0 / 3_f64.log2());
         assert!((orders[1] - by_hand).abs() < 1e-12);
     }

@@ -1,4 +1,4 @@
-//! What stands around matches: entries of the same pod and container, before and after.
+//! Context for `search --context`: the entries before and after each match, from the same pod and container.
 
 use crate::client::Client;
 use crate::failure::Failure;
@@ -7,17 +7,17 @@ use siltstone_client::neighbours;
 use siltstone_proto::v1::{Order, Row};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Entries of one container that follow each other, by time and address: the order in which they arrived.
+/// Consecutive entries of one container, keyed by time and address, which is their arrival order.
 type Block = BTreeMap<(i64, u64), Row>;
 
-/// Matches with so many entries before and after each, in blocks. Each entry is there once: matches that stand near each other share a block.
+/// Matches with their context, grouped into blocks. Each entry appears once: matches with overlapping context share a block.
 pub(super) struct Surrounded {
     matches: BTreeSet<u64>,
     blocks: Vec<Block>,
 }
 
 impl Surrounded {
-    /// Asks for what surrounds each match. Blocks are in the order of their first match.
+    /// Fetches the context of each match. Blocks are ordered by their first match.
     pub(super) async fn ask(client: &Client, matches: &[Row], count: u32, min_commit: &str) -> Result<Self, Failure> {
         let mut surrounded = Self { matches: matches.iter().map(|row| row.address).collect(), blocks: Vec::new() };
         for row in matches {
@@ -30,7 +30,7 @@ impl Surrounded {
         Ok(surrounded)
     }
 
-    /// Joins a block with those that share an entry with it.
+    /// Adds a block, merging it with the blocks that it overlaps.
     fn add(&mut self, rows: Vec<Row>) {
         let mut block: Block = rows.into_iter().map(|row| ((row.timestamp_ns, row.address), row)).collect();
         let mut place = None;
@@ -46,7 +46,7 @@ impl Surrounded {
         self.blocks.insert(place.unwrap_or(self.blocks.len()), block);
     }
 
-    /// The blocks one after another, with a gap between two.
+    /// Returns all blocks in order, separated by gaps.
     pub(super) fn items(&self) -> Vec<Item<'_>> {
         let mut items = Vec::new();
         for block in &self.blocks {

@@ -1,4 +1,4 @@
-//! `siltstone demo`: sample logs, an import with progress, example queries of each kind, and a server to try more on.
+//! `siltstone demo`: generates and imports sample logs, runs example queries of each kind, and keeps serving.
 
 use super::dev;
 use super::import::{Ended, Patience, Progress, SERVER_PATIENCE, Sent, Stop, Way, connect_patiently, send_source};
@@ -18,16 +18,16 @@ use siltstone_proto::v1::{CountRequest, QuerySpec, SettleRequest};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-/// The cluster and the day that the demo shows.
+/// Seed for the generated cluster and day of logs.
 const SEED: u64 = 20;
 
 /// The sample file is written in pieces of about this many bytes.
 const WRITE_BYTES: usize = 1 << 20;
 
-/// What the demo asks by meaning.
+/// The demo's semantic search query.
 const MEANT: &str = "near:\"the database refuses connections\"";
 
-/// The sample logs end at this time, so that the same demo gives the same answers on every machine: 2026-06-01T00:00:00Z.
+/// End time of the sample logs, 2026-06-01T00:00:00Z. Fixed so that the demo gives the same results on every machine.
 const END_MS: i64 = 1_780_272_000_000;
 
 pub(crate) async fn demo(args: &DemoArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
@@ -51,15 +51,15 @@ async fn show(args: &DemoArgs, config: &Config, running: &Process, clock: &dyn C
     let client = connect_patiently(&server).await?;
     let incidents = Generator::new(config).incidents();
     let Some(incident) = incidents.iter().find(|incident| incident.name.contains("postgres")).or(incidents.first()) else {
-        return Err(Failure::failed("show examples: the sample logs have no incident"));
+        return Err(Failure::failed("cannot run the examples: the sample logs contain no incident"));
     };
-    screen.line(&format!("data     {}   (delete it to begin anew)", args.data.display()))?;
+    screen.line(&format!("data     {}   (delete it to start over)", args.data.display()))?;
     screen.line(&format!("server   gRPC {}, OTLP over HTTP {}", running.grpc, running.http))?;
     fill(args, config, &client, screen).await?;
     screen.line("")?;
     examples(&server, &shell, incident, clock, screen).await?;
     screen.line("")?;
-    screen.line(&screen.paint("1", "Go on"))?;
+    screen.line(&screen.paint("1", "Next steps"))?;
     if args.once {
         screen.line(&format!("  {} dev --data {}      serves this data again", shell.program, args.data.display()))?;
     } else {
@@ -74,24 +74,24 @@ async fn show(args: &DemoArgs, config: &Config, running: &Process, clock: &dyn C
         screen.line(&format!("  {}", shell.command(command)))?;
     }
     let import = shell.command("import FILE --namespace NAME");
-    screen.line(&format!("  The query language: docs/query-language.md.  Your own logs: {import}"))?;
+    screen.line(&format!("  Query language: docs/query-language.md.  Import your own logs: {import}"))?;
     let [since, until] = hour_of(incident);
     screen.line("")?;
     screen.line(
-        &screen.paint("1", if args.once { "Once it is served again, see the incident in a browser" } else { "See the incident in a browser" }),
+        &screen.paint("1", if args.once { "Restart the server, then view the incident in a browser" } else { "View the incident in a browser" }),
     )?;
     screen.line(&format!("  http://{}/?view=changes&since={since}&until={until}", running.http))?;
     screen.flush()
 }
 
-/// The start and the end of the hour in which an incident is at its height.
+/// Returns the start and end of the hour in which an incident peaks.
 fn hour_of(incident: &Incident) -> [String; 2] {
     const HOUR_MS: i64 = 3_600_000;
     let hour = incident.start_ms.midpoint(incident.end_ms) / HOUR_MS;
     [hour, hour + 1].map(|hour| time_text(hour * HOUR_MS * 1_000_000, 0))
 }
 
-/// Imports the sample logs, unless they are there: the keys of an import make a repeat harmless, the count makes it quick.
+/// Imports the sample logs unless they are already present. Repeating the import would be harmless; the count check only saves time.
 async fn fill(args: &DemoArgs, config: &Config, client: &Client, screen: &mut Screen) -> Result<(), Failure> {
     let found = rows_there(client).await?;
     if found >= args.lines {
@@ -100,17 +100,17 @@ async fn fill(args: &DemoArgs, config: &Config, client: &Client, screen: &mut Sc
     let path = args.data.join(format!("sample-{}.ndjson", args.lines));
     let generator_config = *config;
     let file = path.clone();
-    screen.line(&format!("sample   {} of a Kubernetes cluster's day, written to {}", counted(args.lines, "line", "lines"), path.display()))?;
+    screen.line(&format!("sample   {} covering one day of a Kubernetes cluster, written to {}", counted(args.lines, "line", "lines"), path.display()))?;
     screen.flush()?;
     let written = tokio::task::spawn_blocking(move || write_sample(&generator_config, &file)).await;
-    written.map_err(|error| Failure::failed(format!("write the sample: {error}")))??;
+    written.map_err(|error| Failure::failed(format!("failed to write the sample logs: {error}")))??;
     let name = path.display().to_string();
     let source = tokio::task::spawn_blocking(move || {
         let mut progress = Progress::new(&name);
         let opened = ImportSource::open(Input::File(path), &ImportOptions::default(), &mut |hashed| progress.hashed(&hashed));
         opened.map(|source| (source, progress))
     });
-    let opened = source.await.map_err(|error| Failure::failed(format!("read the sample: {error}")))?;
+    let opened = source.await.map_err(|error| Failure::failed(format!("failed to read the sample logs: {error}")))?;
     let (source, progress) = opened.map_err(|error| Failure::failed(error.to_string()))?;
     let started = std::time::Instant::now();
     let mut sent = Sent::default();
@@ -141,7 +141,7 @@ async fn rows_there(client: &Client) -> Result<u64, Failure> {
 }
 
 fn write_sample(config: &Config, path: &Path) -> Result<(), Failure> {
-    let failed = |error: std::io::Error| Failure::failed(format!("write the sample to {}: {error}", path.display()));
+    let failed = |error: std::io::Error| Failure::failed(format!("failed to write the sample logs to {}: {error}", path.display()));
     let partial = PathBuf::from(format!("{}.partial", path.display()));
     let mut file = std::fs::File::create(&partial).map_err(failed)?;
     let (mut generator, mut entry, mut bytes) = (Generator::new(config), LogEntry::default(), Vec::with_capacity(WRITE_BYTES * 2));
@@ -156,7 +156,7 @@ fn write_sample(config: &Config, path: &Path) -> Result<(), Failure> {
     std::fs::rename(&partial, path).map_err(failed)
 }
 
-/// A handful of queries of each kind, around an incident that the sample logs have.
+/// Runs a few queries of each kind about an incident in the sample logs.
 async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
     let mut namespaces: Vec<String> = incident.evidence.iter().map(|evidence| evidence.namespace.to_owned()).collect();
     namespaces.push(incident.root_cause.0.to_owned());
@@ -178,9 +178,9 @@ async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock
     let phrase = incident.evidence.first().map_or("error", |evidence| evidence.phrase);
     let root = vec![incident.root_cause.0.to_owned()];
 
-    heading(screen, shell, "How many?", "count", "severity>=error", &namespaces)?;
+    heading(screen, shell, "How many errors?", "count", "severity>=error", &namespaces)?;
     query::count(&CountArgs { query: ask("severity>=error", &namespaces), vectors: VectorArgs::default() }, clock, screen).await?;
-    heading(screen, shell, "What kinds of trouble?", "patterns --limit 8", "severity>=error", &namespaces)?;
+    heading(screen, shell, "What kinds of errors?", "patterns --limit 8", "severity>=error", &namespaces)?;
     query::patterns(&PatternsArgs { query: ask("severity>=error", &namespaces), near: None, new_since: None, limit: 8 }, clock, screen).await?;
     heading(screen, shell, "When?", "histogram --step 1h", "severity>=error", &namespaces)?;
     query::histogram(&HistogramArgs { query: ask("severity>=error", &namespaces), step: Some("1h".to_owned()) }, clock, screen).await?;
@@ -189,7 +189,7 @@ async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock
     let hour = QueryArgs { until: Some(until), ..ask("*", &namespaces) };
     query::patterns(&PatternsArgs { query: hour, near: None, new_since: Some(since), limit: 8 }, clock, screen).await?;
     let quoted = format!("\"{phrase}\"");
-    heading(screen, shell, "Where exactly? A phrase, newest first", "search --limit 5", &quoted, &namespaces)?;
+    heading(screen, shell, "Phrase search, newest first", "search --limit 5", &quoted, &namespaces)?;
     let search = |query: &str, names: &[String], order, limit| SearchArgs {
         query: ask(query, names),
         rows: RowArgs::default(),
@@ -201,18 +201,18 @@ async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock
         vectors: VectorArgs::default(),
     };
     query::search(&search(&quoted, &namespaces, None, 5), clock, screen).await?;
-    heading(screen, shell, "What is it like? By meaning, one entry a pattern", "search --limit 5 --collapse pattern", MEANT, &namespaces)?;
+    heading(screen, shell, "Semantic search, one entry per pattern", "search --limit 5 --collapse pattern", MEANT, &namespaces)?;
     let meant = SearchArgs { collapse: Some(CollapseArg::Pattern), ..search(MEANT, &namespaces, None, 5) };
     query::search(&meant, clock, screen).await?;
-    heading(screen, shell, "Words, best matches first", "search --limit 5 --order best", "connection AND (timeout OR refused) -debug", &namespaces)?;
+    heading(screen, shell, "Full-text search, best matches first", "search --limit 5 --order best", "connection AND (timeout OR refused) -debug", &namespaces)?;
     query::search(&search("connection AND (timeout OR refused) -debug", &namespaces, Some(OrderArg::Best), 5), clock, screen).await?;
     let slow = "latency_ms:>1000";
-    heading(screen, shell, "Any attribute", "search --limit 3", slow, &namespaces)?;
+    heading(screen, shell, "Filter by attribute", "search --limit 3", slow, &namespaces)?;
     query::search(&search(slow, &namespaces, None, 3), clock, screen).await?;
-    heading(screen, shell, "How is that answered?", "explain", &quoted, &root)?;
+    heading(screen, shell, "Query plan", "explain", &quoted, &root)?;
     query::explain(&CountArgs { query: ask(&quoted, &root), vectors: VectorArgs::default() }, clock, screen).await?;
     screen.line("")?;
-    screen.line(&format!("{}   $ {}", screen.paint("1", "What the server holds"), shell.command("status")))?;
+    screen.line(&format!("{}   $ {}", screen.paint("1", "Server status"), shell.command("status")))?;
     super::status::status(&StatusArgs { output: Output::Table, server: server.clone() }, screen).await
 }
 
@@ -225,17 +225,17 @@ fn heading(screen: &mut Screen, shell: &Shell, title: &str, command: &str, query
     screen.line(&format!("{}   $ {command}", screen.paint("1", title)))
 }
 
-/// How commands are shown: so that they work when they are pasted into another terminal in the same directory.
+/// Formats commands so that they work when pasted into another terminal in the same directory.
 struct Shell {
     program: String,
-    /// Where the server is, unless that is where commands look for it anyway.
+    /// The `--server` flag, or empty if the server is at the default address.
     at: String,
 }
 
 impl Shell {
     fn new(running: &Process) -> Self {
         let at = if running.grpc.port() == 7070 { String::new() } else { format!(" --server {}", running.grpc) };
-        // `cargo run` calls the program by its path, and there may be no other one.
+        // `cargo run` invokes the binary by path, and it may not be installed anywhere else.
         Self { program: std::env::args_os().next().map_or_else(|| "siltstone".to_owned(), |path| quoted(&path.to_string_lossy())), at }
     }
 
@@ -244,7 +244,7 @@ impl Shell {
     }
 }
 
-/// A word as a shell takes it.
+/// Quotes a word for the shell if necessary.
 fn quoted(word: &str) -> String {
     let is_plain = word.chars().all(|char| char.is_alphanumeric() || "/._-+".contains(char));
     if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }

@@ -1,4 +1,4 @@
-//! `siltstone dev`: every role in one process, until it is told to stop.
+//! `siltstone dev`: runs every role in one process until it is stopped.
 
 use crate::args::{DevArgs, PortArgs, TuningArgs};
 use crate::failure::Failure;
@@ -21,7 +21,7 @@ pub(crate) async fn start(args: &DevArgs) -> Result<Process, Failure> {
     start_on(node, &args.ports, &args.tls).await
 }
 
-/// Starts the roles of a configuration and serves them on these ports.
+/// Starts the configured roles and listens on the given ports.
 async fn start_on(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Result<Process, Failure> {
     let node = ports.limits.applied_to(node);
     let access = match ports.access {
@@ -46,14 +46,14 @@ async fn start_on(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Re
     Process::start(config).await.map_err(|error| failure_of(&error))
 }
 
-/// Indexers meet each other with what they meet their group with.
+/// Indexers use the same TLS files for each other as for the metadata group.
 fn peers(ports: &PortArgs, tls: &TlsArgs) -> PeerConfig {
     let files = tls.tls_ca.clone().zip(tls.tls_cert.clone()).zip(tls.tls_key.clone());
     let tls = files.map(|((authority, certificate), key)| PeerTls { authority, certificate, key, name: ports.peer_name.clone() });
     PeerConfig { listen: ports.listen_peers.unwrap_or(PeerConfig::default().listen), advertise_host: ports.advertise_host.clone(), tls }
 }
 
-/// A configuration for the memory and the disk that there are.
+/// Adjusts a configuration to the available memory and disk cache size.
 pub(super) fn fitted(mut node: NodeConfig, ports: &PortArgs) -> NodeConfig {
     node.indexer.cache.bytes_max = ports.cache_bytes.unwrap_or(node.indexer.cache.bytes_max);
     match ports.memory.or_else(siltstone_node::memory_limit) {
@@ -62,12 +62,12 @@ pub(super) fn fitted(mut node: NodeConfig, ports: &PortArgs) -> NodeConfig {
     }
 }
 
-/// The object store that a text names.
+/// Parses an object store location.
 pub(super) fn store(text: &str) -> Result<ObjectStoreConfig, Failure> {
     text.parse().map_err(|error: siltstone_store::ConfigError| Failure::usage(error.to_string()))
 }
 
-/// The metadata group at some addresses.
+/// Builds the client configuration for the metadata group at the given addresses.
 pub(super) fn group(addresses: &[String], tls: &TlsArgs) -> Result<RemoteConfig, Failure> {
     let tls = tls.client().map_err(|error| Failure::usage(error.to_string()))?;
     Ok(RemoteConfig { tls, ..RemoteConfig::new(addresses.to_vec()) })
@@ -97,19 +97,19 @@ pub(super) fn tuned(mut config: NodeConfig, tuning: &TuningArgs) -> NodeConfig {
     config
 }
 
-/// What is found wrong before anything is opened is a matter of the command line.
+/// Errors detected before anything is opened are usage errors.
 fn failure_of(error: &ProcessError) -> Failure {
     match error {
         ProcessError::NoNextPort { .. } | ProcessError::Peers { .. } | ProcessError::Auth(_) | ProcessError::Tls(_) => {
             Failure::usage(error.to_string())
         }
-        // It does as it was told.
+        // A requested stop is not an error.
         ProcessError::Asked => Failure { message: String::new(), exit_code: 0 },
         _ => Failure::failed(error.to_string()),
     }
 }
 
-/// Serves until Ctrl-C or SIGTERM, until storage fails, or until the metadata group can be followed no longer.
+/// Serves until Ctrl-C or SIGTERM, until storage fails, or until the process can no longer follow the metadata group.
 pub(crate) async fn until_stopped(mut process: Process) -> Result<(), Failure> {
     match process.wait().await.map_err(|error| failure_of(&error))? {
         Stop::Asked => process.shutdown().await,
@@ -126,7 +126,7 @@ pub(crate) async fn dev(args: &DevArgs) -> Result<(), Failure> {
     serve(start(args).await?).await
 }
 
-/// Starts the roles of a configuration, and serves until it is told to stop.
+/// Starts the configured roles and serves until stopped.
 pub(super) async fn run(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Result<(), Failure> {
     serve(start_on(node, ports, group_tls).await?).await
 }
@@ -134,10 +134,10 @@ pub(super) async fn run(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs)
 async fn serve(process: Process) -> Result<(), Failure> {
     let metrics = process.metrics().map_or_else(String::new, |metrics| format!(" metrics={metrics}"));
     println!("siltstone ready grpc={} http={}{metrics}", process.grpc, process.http);
-    // Whoever reads this line over a pipe waits for it.
-    std::io::stdout().flush().map_err(|error| Failure::failed(format!("write the ready line: {error}")))?;
+    // A parent process may be waiting for this line on a pipe.
+    std::io::stdout().flush().map_err(|error| Failure::failed(format!("failed to write the ready line: {error}")))?;
     if std::io::stderr().is_terminal() {
-        eprintln!("the web page is at {}", process.http);
+        eprintln!("the web UI is at {}", process.http);
     }
     until_stopped(process).await
 }

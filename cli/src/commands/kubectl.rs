@@ -1,6 +1,6 @@
-//! `kubectl siltstone`, which is `siltstone kubectl`: the ordinary queries, on a cluster that the API server leads to.
+//! `kubectl siltstone`, also available as `siltstone kubectl`: the usual query commands, sent to a cluster through the Kubernetes API server.
 //!
-//! What is deliberately not here: the way to the cluster and its state (`siltstone-kubectl`).
+//! Not handled here: connecting to the cluster and reading its status (`siltstone-kubectl`).
 
 use super::{cost, mcp, query, tail};
 use crate::args::{Cli, Command, CountArgs, CountByArgs, HistogramArgs, PatternsArgs, QueryArgs, SearchArgs, ServerArgs, TailArgs};
@@ -16,7 +16,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use tokio::net::TcpListener;
 
-/// The name under which `kubectl` finds this program, as `kubectl siltstone`.
+/// The binary name that `kubectl` looks for to run `kubectl siltstone`.
 const PLUGIN: &str = "kubectl-siltstone";
 
 #[derive(Args, Debug)]
@@ -29,63 +29,63 @@ pub(crate) struct KubectlArgs {
 
 #[derive(Subcommand, Debug)]
 enum KubectlCommand {
-    /// Shows the clusters: what is wrong and what to do about it, members, indexers, versions, entries, stored bytes and backups.
+    /// Show cluster status: problems and how to fix them, members, indexers, versions, entries, stored bytes and backups.
     Status,
-    /// Finds entries: the newest, or those most like what is asked (near:"…", or a question).
+    /// Search log entries: full-text search, semantic search (near:"…" or a question) or vector search.
     #[command(mut_args(as_plugin))]
     Search(SearchArgs),
-    /// Counts the entries that match, also by the values of a field: exact.
+    /// Count matching entries exactly, optionally grouped by a field.
     #[command(mut_args(as_plugin))]
     Count(CountByArgs),
-    /// Shows the patterns that matching entries fall into; with --new-since, what changed.
+    /// Group matching entries by log pattern. With --new-since, show what changed.
     #[command(mut_args(as_plugin))]
     Patterns(PatternsArgs),
-    /// Counts matches by time.
+    /// Count matching entries over time.
     #[command(mut_args(as_plugin))]
     Histogram(HistogramArgs),
-    /// Shows matching entries as they arrive.
+    /// Stream matching entries as they arrive (live tail).
     #[command(mut_args(as_plugin))]
     Tail(TailArgs),
-    /// Shows how a query is understood and would be answered.
+    /// Show how a query is parsed, its execution plan and its estimated cost.
     #[command(mut_args(as_plugin))]
     Explain(CountArgs),
-    /// Shows what the cluster has cost, by pool, kind of work, team and namespace.
+    /// Show cluster costs by pool, kind of work, team and namespace.
     #[command(mut_args(as_plugin))]
     Cost(cost::CostArgs),
-    /// Serves the web page on this machine, with your rights, until Ctrl-C.
+    /// Serve the web UI on localhost with your permissions, until Ctrl-C.
     #[command(mut_args(as_plugin))]
     Web(WebArgs),
-    /// Offers search, counts, patterns and changes to an assistant: the Model Context Protocol on standard input and output.
+    /// Run a Model Context Protocol (MCP) server on standard input and output, with search, count, pattern and change tools for AI assistants.
     #[command(mut_args(as_plugin))]
     Mcp(ServerArgs),
 }
 
 #[derive(Args, Debug)]
 struct WebArgs {
-    /// The port on 127.0.0.1; 0 chooses a free one. As with kubectl proxy, whoever is on this machine can use it.
+    /// Port on 127.0.0.1; 0 selects a free port. As with kubectl proxy, any user of this machine can use it with your permissions.
     #[arg(long, default_value_t = 7080)]
     port: u16,
     #[command(flatten)]
     server: ServerArgs,
 }
 
-/// The kubeconfig says where the server is and who asks, and which namespace is meant where none is given, as everywhere in `kubectl`.
+/// As elsewhere in `kubectl`, the kubeconfig provides the server, the credentials and the default namespace.
 fn as_plugin(arg: Arg) -> Arg {
     match arg.get_id().as_str() {
         "namespace" => arg
             .required(false)
-            .help("Namespaces to look in: shop, shop,bank or 'team-*'. May be repeated. Left out: that of the kubeconfig's context"),
-        "token" => arg.env(Resettable::Reset).help("Ask with this token. Left out: with that of your kubeconfig"),
+            .help("Namespaces to query: shop, shop,bank or 'team-*'. Can be repeated. Default: the namespace of the kubeconfig context"),
+        "token" => arg.env(Resettable::Reset).help("Authentication token. Default: the credentials of your kubeconfig"),
         "token_file" => arg.env(Resettable::Reset),
         "server" => arg.env(Resettable::Reset).hide(true).default_value(""),
         "ca" => arg.env(Resettable::Reset).hide(true),
-        // --context is the kubeconfig's here, as everywhere in `kubectl`.
+        // As elsewhere in `kubectl`, `--context` selects the kubeconfig context.
         "around" => arg.long(Resettable::Reset),
         _ => arg,
     }
 }
 
-/// Searches the logs of a cluster in Kubernetes with the rights of your kubeconfig.
+/// Search the logs of a Kubernetes cluster with the permissions of your kubeconfig.
 #[derive(Parser, Debug)]
 #[command(name = PLUGIN, bin_name = "kubectl siltstone", version, max_term_width = 110, subcommand_required = true, arg_required_else_help = true)]
 struct Plugin {
@@ -93,7 +93,7 @@ struct Plugin {
     args: KubectlArgs,
 }
 
-/// The command line, where this program was called as a plugin of `kubectl`.
+/// Parses the command line if this binary was invoked as a `kubectl` plugin.
 pub(crate) fn plugin() -> Option<Cli> {
     let name = std::env::args_os().next().map(PathBuf::from)?;
     (name.file_stem()? == PLUGIN).then(|| Cli { command: Command::Kubectl(crate::args::parse::<Plugin>().args) })
@@ -144,14 +144,14 @@ pub(crate) async fn kubectl(args: KubectlArgs, clock: &dyn Clock, screen: &mut S
 
 async fn web(args: &WebArgs, screen: &mut Screen) -> Result<(), Failure> {
     let client = connect(&args.server).await?;
-    let failed = |error| Failure::failed(format!("serve the page on port {}: {error}; choose another with --port", args.port));
+    let failed = |error| Failure::failed(format!("failed to serve the web UI on port {}: {error}; choose another with --port", args.port));
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port)).await.map_err(failed)?;
     screen.line(&format!("http://{}/", listener.local_addr().map_err(failed)?))?;
     screen.flush()?;
     siltstone_web::serve_locally(listener, &client).await.map_err(failed)
 }
 
-/// Makes a query go to the cluster, for as long as what is returned lives.
+/// Routes a query to the cluster for as long as the returned port forward is alive.
 async fn lead(kubernetes: &Kubernetes, query: &mut QueryArgs) -> Result<Forward, Failure> {
     if query.namespace.is_empty() {
         query.namespace.push(kubernetes.namespace().to_owned());
@@ -159,11 +159,11 @@ async fn lead(kubernetes: &Kubernetes, query: &mut QueryArgs) -> Result<Forward,
     lead_calls(kubernetes, &mut query.server).await
 }
 
-/// The same for any call.
+/// Like `lead`, for any request.
 async fn lead_calls(kubernetes: &Kubernetes, server: &mut ServerArgs) -> Result<Forward, Failure> {
     if !server.server.is_empty() || server.ca.is_some() {
         return Err(Failure::usage(
-            "the API server leads to the cluster; to use --server or --ca, leave kubectl out: siltstone search --server ADDR",
+            "the kubectl plugin connects through the API server; to use --server or --ca, run: siltstone search --server ADDR",
         ));
     }
     if server.caller.token.is_none() && server.caller.token_file.is_none() {

@@ -1,4 +1,4 @@
-//! `siltstone mcp`: tools for an assistant that started this process.
+//! `siltstone mcp`: an MCP server for the assistant that started this process.
 
 use crate::args::ServerArgs;
 use crate::client::connect;

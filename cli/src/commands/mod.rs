@@ -1,4 +1,4 @@
-//! One file a command; each turns arguments into calls and answers into output.
+//! One module per command. Each turns arguments into requests and responses into output.
 
 mod compare;
 mod context;
@@ -25,16 +25,16 @@ use crate::failure::Failure;
 use siltstone_core::Clock;
 use siltstone_proto::v1::QuerySpec;
 
-/// What to do about a time that is not understood.
-const TIME_HELP: &str = "write 15m, 2h, 21:10, 2026-01-31 or 2026-01-31T08:00:00Z; without an offset it is UTC";
+/// The help text for an invalid time.
+const TIME_HELP: &str = "use 15m, 2h, 21:10, 2026-01-31 or 2026-01-31T08:00:00Z; times without an offset are UTC";
 
-/// The time that a flag names, in nanoseconds.
+/// Parses the time given in a flag, in nanoseconds.
 fn time_of(flag: &str, text: Option<&str>, now_ns: i64) -> Result<Option<i64>, Failure> {
-    let told = |error| Failure::usage(format!("read {flag}: {error}\n  help: {TIME_HELP}"));
+    let told = |error| Failure::usage(format!("invalid {flag}: {error}\n  help: {TIME_HELP}"));
     text.map(|text| siltstone_query::parse_time(text, now_ns).map_err(told)).transpose()
 }
 
-/// What a query's arguments ask, with times made absolute.
+/// Builds the query specification from the arguments, with absolute times.
 pub(crate) fn spec_of(args: &QueryArgs, clock: &dyn Clock) -> Result<QuerySpec, Failure> {
     let now_ns = clock.now_ns();
     Ok(QuerySpec {
@@ -50,7 +50,7 @@ pub(crate) fn spec_of(args: &QueryArgs, clock: &dyn Clock) -> Result<QuerySpec, 
     })
 }
 
-/// As [`spec_of`], with what is asked of entries' vectors.
+/// Like [`spec_of`], including the vector search options.
 pub(crate) fn spec_with_vectors(args: &QueryArgs, vectors: &VectorArgs, clock: &dyn Clock) -> Result<QuerySpec, Failure> {
     Ok(QuerySpec { vector: vectors::vector_query(vectors)?, ..spec_of(args, clock)? })
 }

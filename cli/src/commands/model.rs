@@ -9,7 +9,7 @@ use serde_json::json;
 use siltstone_proto::v1::{AddModelRequest, ListModelsRequest, ModelStatus, RemoveModelRequest, UseModelRequest};
 use std::time::Duration;
 
-/// Between two looks at how far the vectors are.
+/// Interval between checks of the embedding progress.
 const LOOK_PAUSE: Duration = Duration::from_millis(500);
 
 pub(crate) async fn model(command: &ModelCommand, screen: &mut Screen) -> Result<(), Failure> {
@@ -60,11 +60,11 @@ const fn state_of(model: &ModelStatus) -> &'static str {
 async fn add(args: &ModelAddArgs, screen: &mut Screen) -> Result<(), Failure> {
     let client = connect(&args.server).await?;
     let answer = client.admin().add_model(AddModelRequest { path: args.path.clone() }).await?.into_inner();
-    let Some(model) = answer.model else { return Err(Failure::failed("add the model: the server's answer names none")) };
+    let Some(model) = answer.model else { return Err(Failure::failed("failed to add the model: the server's response contains no model")) };
     screen.line(&model.id)?;
     screen.flush()?;
     if !args.wait {
-        screen.note(&format!("its vectors are being made; see `siltstone model list`, then `siltstone model use {}`", model.id));
+        screen.note(&format!("computing its vectors; check progress with `siltstone model list`, then run `siltstone model use {}`", model.id));
         return Ok(());
     }
     let progress = indicatif::ProgressBar::new_spinner();
@@ -72,13 +72,13 @@ async fn add(args: &ModelAddArgs, screen: &mut Screen) -> Result<(), Failure> {
     loop {
         let models = client.admin().list_models(ListModelsRequest {}).await?.into_inner().models;
         let Some(now) = models.into_iter().find(|known| known.id == model.id) else {
-            return Err(Failure::failed(format!("wait for model {}: it was removed meanwhile", model.id)));
+            return Err(Failure::failed(format!("model {} was removed while its vectors were being computed", model.id)));
         };
         if now.is_complete {
             progress.finish_and_clear();
             let seconds = started.elapsed().as_secs_f64();
             screen.note(&format!(
-                "{} pattern vectors in {seconds:.1} s; `siltstone model use {}` makes queries use them",
+                "{} pattern vectors in {seconds:.1} s; run `siltstone model use {}` to use them for queries",
                 grouped(now.vectors),
                 now.id
             ));
@@ -94,12 +94,12 @@ async fn add(args: &ModelAddArgs, screen: &mut Screen) -> Result<(), Failure> {
 async fn serve(args: &ModelUseArgs, screen: &mut Screen) -> Result<(), Failure> {
     let request = UseModelRequest { id: args.id.clone(), force: args.force };
     connect(&args.server).await?.admin().use_model(request).await?;
-    screen.note(&format!("queries use {} now", args.id));
+    screen.note(&format!("queries now use {}", args.id));
     Ok(())
 }
 
 async fn remove(args: &ModelIdArgs, screen: &mut Screen) -> Result<(), Failure> {
     connect(&args.server).await?.admin().remove_model(RemoveModelRequest { id: args.id.clone() }).await?;
-    screen.note(&format!("{} and its vectors are gone", args.id));
+    screen.note(&format!("removed {} and its vectors", args.id));
     Ok(())
 }

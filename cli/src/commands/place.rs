@@ -1,4 +1,4 @@
-//! Where things lie that are not ours: files that somebody named, and buckets, read with the credentials of whoever calls.
+//! Locations of external data: local files and buckets, read with the caller's own credentials.
 
 use crate::failure::Failure;
 use clap::Args;
@@ -6,16 +6,16 @@ use siltstone_core::ErrorKind;
 use siltstone_store::{ForeignBucket, ForeignUri, ObjectStoreConfig, StoreError, StoreOptions};
 use std::path::PathBuf;
 
-/// How buckets are reached. No text that came with data says it.
+/// Bucket connection options. These are never taken from ingested data.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct BucketArgs {
-    /// The URL of a server that speaks S3's protocol. Left out: AWS. Credentials and region come from where AWS tools look.
+    /// Endpoint URL of an S3-compatible server. Default: AWS. Credentials and region come from the standard AWS configuration.
     #[arg(long, env = "AWS_ENDPOINT_URL", value_name = "URL")]
     pub endpoint: Option<String>,
 }
 
 impl BucketArgs {
-    /// Prepares to read the bucket of an object.
+    /// Opens the bucket of an object for reading.
     pub(crate) async fn open(&self, uri: &ForeignUri) -> Result<ForeignBucket, Failure> {
         let endpoint = self.endpoint.as_deref().filter(|endpoint| !endpoint.is_empty());
         let region = std::env::var("AWS_REGION").ok().filter(|region| !region.is_empty());
@@ -24,24 +24,24 @@ impl BucketArgs {
     }
 }
 
-/// What a person named on the command line.
+/// A location given on the command line.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Place {
-    /// A file or a folder of this machine.
+    /// A local file or directory.
     Local(PathBuf),
-    /// An object of a bucket, or all below a prefix.
+    /// An object in a bucket, or all objects under a prefix.
     Bucket(ForeignUri),
 }
 
 impl Place {
-    /// Reads what a person typed. Nothing else may come here: it may name any file that this user can read.
+    /// Parses a location that the user typed. Never pass other input: it can name any file that the user can read.
     pub(crate) fn of_typed(text: &str) -> Result<Self, Failure> {
         if text.split_once("://").is_some_and(|(scheme, _)| scheme != "file") {
             return text.parse().map(Self::Bucket).map_err(|error| Failure::usage(error.to_string()));
         }
         match text.parse::<ObjectStoreConfig>() {
             Ok(ObjectStoreConfig::Directory { path }) => Ok(Self::Local(path)),
-            Ok(ObjectStoreConfig::S3 { .. }) => Err(Failure::usage(format!("read {text:?}: it is neither a file nor s3://BUCKET/KEY"))),
+            Ok(ObjectStoreConfig::S3 { .. }) => Err(Failure::usage(format!("invalid location {text:?}: expected a file or s3://BUCKET/KEY"))),
             Err(error) => Err(Failure::usage(error.to_string())),
         }
     }

@@ -19,7 +19,7 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
     let output = args.rows.output(args.query.output)?;
     let spec = spec_with_vectors(&args.query, &args.vectors, clock)?;
     let order = match args.order {
-        // Who reads logs looks for what happened last. Scripts get the order that they always had.
+        // Interactive users usually want the latest entries. The default order for scripts stays as it was released.
         None if output == Output::Table && is_words_alone(&spec, clock) => Order::Newest,
         None => Order::Unspecified,
         Some(OrderArg::Best) => Order::Best,
@@ -42,12 +42,12 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
     };
     let items = surrounded.as_ref().map_or_else(|| answer.rows.iter().map(Item::Row).collect(), Surrounded::items);
     let mut table = Table::new(screen.look, args.query.namespace_count(), args.rows.fields.clone());
-    // The summary and the next prompt stand on the screen as well.
+    // Leave room for the summary and the next prompt.
     let height = screen.look.height.saturating_sub(2);
     output::rows::print(screen, output, &mut table, &items, height)?;
     if output == Output::Table {
         let what = output::counted(answer.rows.len() as u64, "entry", "entries");
-        // There may be more than were asked for.
+        // A full page suggests that there are more matches.
         let first = if answer.rows.len() == args.limit as usize { "the first " } else { "" };
         output::summary(screen, &format!("{first}{what} shown"), answer.info.as_ref())?;
         output::unknown_fields(&args.rows.fields, &answer.rows).iter().for_each(|note| screen.note(note));
@@ -57,7 +57,7 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
     Ok(())
 }
 
-/// Whether a query orders nothing by itself: neither a question, nor near:, nor by vectors.
+/// Whether a query has no ranking of its own: it is not a question, a `near:` query or a vector search.
 fn is_words_alone(spec: &QuerySpec, clock: &dyn Clock) -> bool {
     spec.vector.is_none() && !siltstone_query::is_by_meaning(&spec.query, clock.now_ns())
 }
@@ -110,10 +110,10 @@ pub(crate) async fn histogram(args: &HistogramArgs, clock: &dyn Clock, screen: &
         None => 0,
         Some(text) => {
             let now_ns = clock.now_ns();
-            let ago_ns = siltstone_query::parse_time(text, now_ns).map_err(|error| Failure::usage(format!("read --step {text:?}: {error}")))?;
+            let ago_ns = siltstone_query::parse_time(text, now_ns).map_err(|error| Failure::usage(format!("invalid --step {text:?}: {error}")))?;
             let step_ns = now_ns.saturating_sub(ago_ns);
             if step_ns <= 0 {
-                return Err(Failure::usage(format!("read --step {text:?}: a step is a duration such as 30s, 5m or 1h")));
+                return Err(Failure::usage(format!("invalid --step {text:?}: expected a duration such as 30s, 5m or 1h")));
             }
             step_ns
         }
@@ -133,7 +133,7 @@ pub(crate) async fn explain(args: &CountArgs, clock: &dyn Clock, screen: &mut Sc
     if args.query.output == Output::Json {
         return screen.json(&siltstone_render::explain_json(&answer));
     }
-    screen.line(&format!("understood as  {}", output::printable(answer.canonical.as_bytes())))?;
+    screen.line(&format!("parsed as  {}", output::printable(answer.canonical.as_bytes())))?;
     screen.line("")?;
     answer.plan.trim_end().lines().try_for_each(|line| screen.line(&output::printable(line.as_bytes())))?;
     if let Some(CostEstimate { cost_micros, cpu_ns, get_requests, .. }) = answer.cost.filter(|cost| cost.cpu_ns > 0) {
@@ -143,15 +143,15 @@ pub(crate) async fn explain(args: &CountArgs, clock: &dyn Clock, screen: &mut Sc
     output::summary(screen, "explained", answer.info.as_ref())
 }
 
-/// Says what unknown namespaces were probably meant to be, for people. It costs a call, so it is made only where a name is wrong.
+/// Adds "did you mean" hints for unknown namespaces, except to JSON output. This takes an extra request, so it is done only if a name is unknown.
 pub(super) async fn name_similar(client: &Client, output: Output, info: Option<&mut AnswerInfo>) {
     let Some(info) = info.filter(|_| output != Output::Json) else { return };
-    // Servers say it themselves since they know near names.
+    // Newer servers add this hint themselves.
     info.unknown_namespaces.retain(|name| !info.hints.iter().any(|hint| hint.starts_with(&format!("there is no namespace {name:?}:"))));
     if info.unknown_namespaces.is_empty() {
         return;
     }
-    // Without an answer it stays at the plain remark.
+    // If the request fails, only the plain note is shown.
     let Ok(status) = client.admin().status(StatusRequest {}).await else { return };
     let known = status.into_inner().namespaces;
     info.unknown_namespaces.retain(|name| match similar(name, known.iter().map(|namespace| namespace.name.as_str())) {

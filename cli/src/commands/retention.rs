@@ -1,4 +1,4 @@
-//! How long entries are kept.
+//! `siltstone retention`: shows and configures how long entries are retained.
 
 use crate::args::{Output, ServerArgs};
 use crate::client::connect;
@@ -8,23 +8,23 @@ use clap::Args;
 use serde_json::json;
 use siltstone_proto::v1::{GetRetentionRequest, SetRetentionRequest};
 
-/// The word for what holds where nothing is set.
+/// The value that resets a retention setting.
 const DEFAULT: &str = "default";
 
 #[derive(Args, Debug)]
-#[command(after_help = "Examples:  siltstone retention                   shows what holds\n           \
-siltstone retention 30d               entries of all namespaces are kept for 30 days\n           \
-siltstone retention -n shop 7d        those of shop for 7 days\n           \
-siltstone retention -n shop default   those of shop as long as all others")]
+#[command(after_help = "Examples:  siltstone retention                   show the current settings\n           \
+siltstone retention 30d               set the default retention to 30 days\n           \
+siltstone retention -n shop 7d        retain entries in shop for 7 days\n           \
+siltstone retention -n shop default   reset shop to the default retention")]
 pub(crate) struct RetentionArgs {
-    /// Keep entries for so long: a whole number with h, d, w or y (1h at least), forever, or default. What is older by then is removed at once. Left
-    /// out: show what holds.
+    /// Retention period: a whole number with the unit h, d, w or y (minimum 1h), forever, or default. Older entries are deleted immediately. If
+    /// omitted, the current settings are shown.
     #[arg(value_name = "TIME")]
     pub retention: Option<String>,
-    /// Of this namespace alone. Left out: of all that have no retention of their own.
+    /// Apply to this namespace only. Default: all namespaces that have no retention of their own.
     #[arg(long, short, value_name = "NS")]
     pub namespace: Option<String>,
-    /// How the answer is printed.
+    /// Output format.
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,
     #[command(flatten)]
@@ -55,7 +55,7 @@ async fn show(args: &RetentionArgs, screen: &mut Screen) -> Result<(), Failure> 
         screen.line(&format!("{:<width$} {:>9}  {}", "*", answer.common, "all"))?;
     }
     for namespace in namespaces {
-        let set_for = if namespace.is_own { "it alone" } else { "all" };
+        let set_for = if namespace.is_own { "this namespace" } else { "all" };
         screen.line(&format!("{:<width$} {:>9}  {set_for}", namespace.namespace, namespace.retention))?;
     }
     Ok(())
@@ -64,11 +64,11 @@ async fn show(args: &RetentionArgs, screen: &mut Screen) -> Result<(), Failure> 
 async fn set(args: &RetentionArgs, retention: &str, screen: &mut Screen) -> Result<(), Failure> {
     let namespace = args.namespace.clone().unwrap_or_default();
     if args.namespace.is_some() && namespace.is_empty() {
-        return Err(Failure::usage("read --namespace: a namespace has a name; leave the flag out to set the retention of all"));
+        return Err(Failure::usage("invalid --namespace: the name is empty; omit the flag to set the default retention for all namespaces"));
     }
-    // Empty would mean the default to the server; here it is more likely a script's variable that is not set.
+    // The server treats an empty value as the default, but here it is more likely an unset shell variable.
     if retention.trim().is_empty() {
-        return Err(Failure::usage("read TIME: it is empty; give a time such as 30d, forever or default"));
+        return Err(Failure::usage("invalid TIME: the value is empty; use a period such as 30d, forever or default"));
     }
     let retention = if retention == DEFAULT { String::new() } else { retention.to_owned() };
     let request = SetRetentionRequest { namespace: namespace.clone(), retention };
@@ -78,11 +78,11 @@ async fn set(args: &RetentionArgs, retention: &str, screen: &mut Screen) -> Resu
         return screen.json(&json!({ "namespace": args.namespace, "retention": answer.retention }));
     }
     screen.note(&match answer.retention.as_str() {
-        "forever" => format!("entries of {of} are kept for ever"),
-        retention => format!("entries of {of} are kept for {retention}; older ones are being removed"),
+        "forever" => format!("entries in {of} are retained forever"),
+        retention => format!("entries in {of} are retained for {retention}; older entries are being deleted"),
     });
     if answer.is_unknown {
-        screen.note(&format!("note: there is no namespace {namespace:?} yet; this will hold for it once it has entries"));
+        screen.note(&format!("note: there is no namespace {namespace:?} yet; the setting will apply once it has entries"));
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
-//! `siltstone shard`: what lies behind the entry of a log shard.
+//! `siltstone shard`: downloads the log shard that an entry refers to.
 //!
-//! To ensure that no log line makes this program read a file of the machine that it runs on, an entry may lead to buckets alone; files are read where
-//! somebody names them.
+//! An entry may only refer to a bucket, so that no log line can make this command read a local file. Local files are read only when the user
+//! names them.
 
 use super::place::{BucketArgs, Place};
 use crate::args::ServerArgs;
@@ -18,27 +18,27 @@ use std::os::fd::AsFd;
 use tokio::sync::mpsc;
 use tonic::Code;
 
-/// Pieces that wait for whoever reads standard output.
+/// Number of downloaded pieces buffered for the reader of standard output.
 const PIECES_WAITING: usize = 2;
 
 const OUT_BYTES: usize = 128 << 10;
 
-/// Log shards.
+/// Log shard commands.
 #[derive(Subcommand, Debug)]
 pub(crate) enum ShardCommand {
-    /// Writes a log shard to standard output, decompressed.
+    /// Download a log shard and write it to standard output, decompressed.
     Get(ShardGetArgs),
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct ShardGetArgs {
-    /// s3://BUCKET/KEY, a file, or the address of a shard's entry (search --output json prints addresses).
+    /// s3://BUCKET/KEY, a local file, or the address of the shard's entry (search --output json prints addresses).
     #[arg(value_name = "URI|ADDRESS")]
     pub shard: String,
-    /// The namespace of the entry, where its address is given.
+    /// Namespace of the entry. Required when an address is given.
     #[arg(long, short, value_name = "NS")]
     pub namespace: Option<String>,
-    /// As it is stored: neither gzip nor zstd is decompressed.
+    /// Write the shard as stored, without decompressing gzip or zstd.
     #[arg(long)]
     pub raw: bool,
     #[command(flatten)]
@@ -61,7 +61,7 @@ async fn get(args: &ShardGetArgs) -> Result<(), Failure> {
     let uri = match place {
         Place::Bucket(uri) => uri,
         Place::Local(path) => {
-            let file = File::open(&path).map_err(|error| Failure::failed(format!("open {}: {error}", path.display())))?;
+            let file = File::open(&path).map_err(|error| Failure::failed(format!("failed to open {}: {error}", path.display())))?;
             return write(&args.shard, Box::new(file), args.raw).await;
         }
     };
@@ -70,24 +70,24 @@ async fn get(args: &ShardGetArgs) -> Result<(), Failure> {
     let (sender, pieces) = mpsc::channel(PIECES_WAITING);
     let fetching = tokio::spawn(send_pieces(bucket.read(&uri.key, size), sender));
     let written = write(&uri.to_string(), Box::new(Arriving { pieces, piece: Cursor::default() }), args.raw).await;
-    // A shard that broke off looks damaged to whoever decompresses it: why it did comes first.
-    fetching.await.map_err(|error| Failure::failed(format!("read {uri}: {error}")))??;
+    // An interrupted download looks like corruption to the decompressor, so report the download error first.
+    fetching.await.map_err(|error| Failure::failed(format!("failed to read {uri}: {error}")))??;
     written
 }
 
-/// The address of an entry as others print it.
+/// Parses an entry address in the format that other commands print.
 fn address_of(text: &str) -> Option<u64> {
     let is_address = text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     if is_address { u64::from_str_radix(text, 16).ok() } else { None }
 }
 
-/// Where the shard of an entry lies.
+/// Looks up the URI of an entry's shard.
 async fn uri_at(args: &ShardGetArgs, address: u64) -> Result<ForeignUri, Failure> {
     let namespace = args.namespace.clone();
-    let namespace = namespace.ok_or_else(|| Failure::usage(format!("find the entry {}: say where, with --namespace NS", args.shard)))?;
+    let namespace = namespace.ok_or_else(|| Failure::usage(format!("cannot look up entry {}: specify its namespace with --namespace NS", args.shard)))?;
     let client = connect(&args.server).await?;
     let like = VectorQuery { like: Some(address), ..VectorQuery::default() };
-    // An entry is the first of those like it. One without a vector is looked for among the newest shards.
+    // An entry is its own nearest neighbour. If it has no vector, search the newest shards instead.
     for (vector, limit) in [(Some(like), 100), (None, 10_000)] {
         let is_like = vector.is_some();
         let order = if is_like { Order::Unspecified } else { Order::Newest };
@@ -102,25 +102,25 @@ async fn uri_at(args: &ShardGetArgs, address: u64) -> Result<ForeignUri, Failure
         }
     }
     Err(Failure::failed(format!(
-        "find the entry {}: it is none of the newest shards in {namespace}; give the shard's URI, which its line says",
+        "entry {} is not among the newest shards in {namespace}; pass the shard's URI, which is shown in the entry",
         args.shard
     )))
 }
 
-/// The URI that an entry tells, if it leads to a bucket.
+/// Returns the shard URI of an entry, which must refer to a bucket.
 fn uri_of(row: &Row) -> Result<ForeignUri, Failure> {
     let value = row.attributes.iter().find(|attribute| attribute.name == "shard.uri").and_then(|attribute| attribute.value.as_ref());
     let Some(Kind::StringValue(text)) = value.and_then(|value| value.kind.as_ref()) else {
-        return Err(Failure::failed("read the entry: it is that of no shard"));
+        return Err(Failure::failed("the entry does not refer to a log shard"));
     };
     text.parse().map_err(|_| {
-        Failure::failed(format!("read the shard at {text:?}: an entry may lead to s3://BUCKET/KEY alone; to read a file, name it yourself"))
+        Failure::failed(format!("cannot read shard {text:?}: an entry may only refer to s3://BUCKET/KEY; to read a file, pass its path"))
     })
 }
 
 async fn send_pieces(mut pieces: Pieces, sender: mpsc::Sender<Vec<u8>>) -> Result<(), Failure> {
     while let Some(piece) = pieces.next().await? {
-        // Who wrote them has ended, and says why.
+        // The output task has stopped and reports its own error.
         if sender.send(piece.into()).await.is_err() {
             break;
         }
@@ -128,7 +128,7 @@ async fn send_pieces(mut pieces: Pieces, sender: mpsc::Sender<Vec<u8>>) -> Resul
     Ok(())
 }
 
-/// A stream of pieces for a reader that blocks.
+/// Adapts a stream of pieces to a blocking reader.
 struct Arriving {
     pieces: mpsc::Receiver<Vec<u8>>,
     piece: Cursor<Vec<u8>>,
@@ -149,21 +149,21 @@ impl Read for Arriving {
     }
 }
 
-/// Writes a stream to standard output, aside.
+/// Writes a stream to standard output on a blocking thread.
 async fn write(name: &str, stream: Box<dyn Read + Send>, is_raw: bool) -> Result<(), Failure> {
     let work = move || -> io::Result<()> {
         let mut content = if is_raw { stream } else { decompressed(stream)? };
-        // Not through the standard library's own buffer, which looks for the ends of lines.
+        // Bypass the standard library's line buffering.
         let mut out = BufWriter::with_capacity(OUT_BYTES, File::from(io::stdout().as_fd().try_clone_to_owned()?));
         io::copy(&mut content, &mut out)?;
         out.flush()
     };
     match tokio::task::spawn_blocking(work).await {
         Ok(Ok(())) => Ok(()),
-        // A reader that has gone away (`| head`) has what it wanted.
+        // A closed pipe (`| head`) is not an error.
         Ok(Err(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        Ok(Err(error)) => Err(Failure::failed(format!("read {name}: {error}"))),
-        Err(error) => Err(Failure::failed(format!("read {name}: {error}"))),
+        Ok(Err(error)) => Err(Failure::failed(format!("failed to read {name}: {error}"))),
+        Err(error) => Err(Failure::failed(format!("failed to read {name}: {error}"))),
     }
 }
 

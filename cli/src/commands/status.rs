@@ -1,4 +1,4 @@
-//! What a server holds.
+//! `siltstone status`: server status and storage usage.
 
 use crate::args::{Output, StatusArgs};
 use crate::client::connect;
@@ -7,7 +7,7 @@ use crate::output::{Screen, counted, grouped, printable, time_text};
 use serde_json::json;
 use siltstone_proto::v1::{IndexerStatus, RefusedEntries, StatusRequest};
 
-/// Refusals that people are shown; `--output json` has all of them.
+/// Number of rejections shown in table output. `--output json` includes all of them.
 const REFUSALS_SHOWN: usize = 5;
 
 pub(crate) async fn status(args: &StatusArgs, screen: &mut Screen) -> Result<(), Failure> {
@@ -37,7 +37,7 @@ pub(crate) async fn status(args: &StatusArgs, screen: &mut Screen) -> Result<(),
         }));
     }
     let width = answer.namespaces.iter().map(|namespace| namespace.name.chars().count()).chain([9]).max().unwrap_or(9);
-    // Columns for those who have vectors, or set a retention: without them the table fits into 80 columns.
+    // The vector and retention columns are shown only when in use. Without them the table fits in 80 columns.
     let has_vectors = answer.namespaces.iter().any(|namespace| namespace.vectors_indexed > 0);
     let has_retention = answer.namespaces.iter().any(|namespace| !namespace.retention.is_empty());
     let with_more = |mut line: String, vectors: &str, vector_mb: &str, retention: &str| {
@@ -86,7 +86,7 @@ pub(crate) async fn status(args: &StatusArgs, screen: &mut Screen) -> Result<(),
         answer.version,
     ));
     for IndexerStatus { id, address, roles, trouble } in &answer.indexers {
-        let trouble = if trouble.is_empty() { String::new() } else { format!("; not reached: {trouble}") };
+        let trouble = if trouble.is_empty() { String::new() } else { format!("; unreachable: {trouble}") };
         screen.note(&format!("indexer {id} at {address}: {roles}{trouble}"));
     }
     for problem in &answer.problems {
@@ -96,7 +96,7 @@ pub(crate) async fn status(args: &StatusArgs, screen: &mut Screen) -> Result<(),
         screen.note(&refusal_line(refusal));
     }
     if let more @ 1.. = answer.refused.len().saturating_sub(REFUSALS_SHOWN) {
-        screen.note(&format!("refused: {more} more; --output json shows all"));
+        screen.note(&format!("rejected: {more} more; --output json shows all"));
     }
     Ok(())
 }
@@ -114,15 +114,15 @@ fn refusal_json(refused: &RefusedEntries) -> serde_json::Value {
     })
 }
 
-/// `refused: 3 entries of web, sent by agent with OTel-OTLP-Exporter-Python/1.30.0, last at 2026-03-02T04:02:21Z: the entry has no namespace: …`
+/// `rejected: 3 entries for web, sent by agent with OTel-OTLP-Exporter-Python/1.30.0, last at 2026-03-02T04:02:21Z: the entry has no namespace: …`
 fn refusal_line(refused: &RefusedEntries) -> String {
     let RefusedEntries { entries, requests, namespace, principal, user_agent, deployment, message, last_at_ms, .. } = refused;
     let mut line = match entries {
-        0 => format!("refused: {}", counted(*requests, "request", "requests")),
-        entries => format!("refused: {}", counted(*entries, "entry", "entries")),
+        0 => format!("rejected: {}", counted(*requests, "request", "requests")),
+        entries => format!("rejected: {}", counted(*entries, "entry", "entries")),
     };
     let whose = [namespace, deployment].into_iter().filter(|name| !name.is_empty()).map(String::as_str).collect::<Vec<_>>().join("/");
-    for (word, name) in [(" of ", &whose), (", sent by ", principal), (" with ", user_agent)] {
+    for (word, name) in [(" for ", &whose), (", sent by ", principal), (" with ", user_agent)] {
         if !name.is_empty() {
             line += &format!("{word}{name}");
         }

@@ -1,4 +1,4 @@
-//! tail: entries as they arrive, also behind a restart of the server.
+//! `siltstone tail`: streams entries as they arrive, and resumes after a server restart.
 
 use super::query::name_similar;
 use super::spec_of;
@@ -13,13 +13,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tonic::{Code, Status, Streaming};
 
-/// Entries may arrive so much later than others with the same time. What is as old is looked for again behind a break.
+/// How late an entry may arrive relative to others with the same timestamp. After a reconnect, this window is searched again.
 const LATE_NS: i64 = 60_000_000_000;
 
-/// Rows of one answer at most.
+/// Maximum number of rows per response.
 const LIMIT_MAX: u32 = 10_000;
 
-/// A server that is away is tried this often.
+/// Interval between attempts to reconnect to an unavailable server.
 const PAUSE: Duration = Duration::from_millis(500);
 
 pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
@@ -30,14 +30,14 @@ pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen
     let request = TailRequest { spec: Some(spec.clone()), backlog: args.backlog };
     let mut stream = client.search().tail(request).await?.into_inner();
     if output == Output::Table {
-        // Messages of a tail say nothing of the query.
+        // Tail responses carry no hints about the query, so get them from an explain request.
         let mut explained = client.search().explain(ExplainRequest { spec: Some(spec.clone()) }).await?.into_inner();
         name_similar(&client, output, explained.info.as_mut()).await;
         explained.info.iter().for_each(|info| output::remarks(screen, info));
     }
     let mut shower = Shower { screen, output, table, shown: Shown::new(clock.now_ns()) };
     let mut has_begun = args.backlog == 0;
-    // One listener for all rounds: a new one would not hear of a Ctrl-C that came while entries were printed.
+    // Use one listener for the whole loop: a new one would miss a Ctrl-C that arrived while entries were being printed.
     let mut interrupted = std::pin::pin!(tokio::signal::ctrl_c());
     loop {
         let frame = tokio::select! {
@@ -46,7 +46,7 @@ pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen
         };
         let reason = match frame {
             Ok(Some(frame)) => {
-                // What was there before comes first, in one message.
+                // The backlog arrives first, in a single message.
                 if !std::mem::replace(&mut has_begun, true) {
                     shower.shown.begin(&frame.rows, args.backlog);
                 }
@@ -57,8 +57,8 @@ pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen
             Err(status) if is_away(&status) => status.message().to_owned(),
             Err(status) => return Err(status.into()),
         };
-        shower.screen.note(&format!("note: the server is away ({}); the tail goes on once it is back", output::printable(reason.as_bytes())));
-        // What was acknowledged before is there after a restart, or never.
+        shower.screen.note(&format!("note: the server is unavailable ({}); the tail will resume when it is back", output::printable(reason.as_bytes())));
+        // After a restart, earlier acknowledged writes are either visible or never will be, so drop the commit token.
         let spec = QuerySpec { min_commit: String::new(), ..spec.clone() };
         stream = tokio::select! {
             again = resume(args, &spec, &mut shower) => again?,
@@ -67,13 +67,13 @@ pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen
     }
 }
 
-/// Follows the server anew as soon as it is there, and shows what arrived meanwhile.
+/// Reconnects as soon as the server is available, and shows the entries that arrived in the meantime.
 async fn resume(args: &TailArgs, spec: &QuerySpec, shower: &mut Shower<'_>) -> Result<Streaming<TailResponse>, Failure> {
     loop {
         match missed(args, spec, &shower.shown).await? {
             Some((stream, mut rows)) => {
                 if rows.len() as u32 == LIMIT_MAX && rows.last().is_some_and(|oldest| !shower.shown.rows.contains_key(&oldest.address)) {
-                    shower.screen.note(&format!("note: more than {} came meanwhile; the oldest are left out", output::grouped(LIMIT_MAX.into())));
+                    shower.screen.note(&format!("note: more than {} entries arrived while disconnected; the oldest are omitted", output::grouped(LIMIT_MAX.into())));
                 }
                 rows.reverse();
                 shower.show(&rows, 0)?;
@@ -84,8 +84,8 @@ async fn resume(args: &TailArgs, spec: &QuerySpec, shower: &mut Shower<'_>) -> R
     }
 }
 
-/// A new tail, and the newest entries since the last that was shown. The tail comes first, so that nothing is between the two. `None` while the
-/// server is away.
+/// Opens a new tail and fetches the newest entries since the last one shown. The tail is opened first so that there is no gap between the two.
+/// Returns `None` while the server is unavailable.
 async fn missed(args: &TailArgs, spec: &QuerySpec, shown: &Shown) -> Result<Option<(Streaming<TailResponse>, Vec<Row>)>, Failure> {
     let client: Client = match try_connect(&args.query.server).await {
         Ok(client) => client,
@@ -105,12 +105,13 @@ async fn missed(args: &TailArgs, spec: &QuerySpec, shown: &Shown) -> Result<Opti
     }
 }
 
-/// Whether a call failed since the server is not there, or can't answer now: its own refusals come without a broken connection behind them.
+/// Whether a request failed because the server is unreachable or temporarily unavailable. A status sent by the server has no transport error as
+/// its source.
 fn is_away(status: &Status) -> bool {
     status.code() == Code::Unavailable || std::error::Error::source(status).is_some()
 }
 
-/// Where rows go, each once.
+/// Prints rows, skipping duplicates.
 struct Shower<'s> {
     screen: &'s mut Screen,
     output: Output,
@@ -121,38 +122,38 @@ struct Shower<'s> {
 impl Shower<'_> {
     fn show(&mut self, rows: &[Row], dropped: u64) -> Result<(), Failure> {
         let new: Vec<Item<'_>> = rows.iter().filter(|row| self.shown.is_new(row)).map(Item::Row).collect();
-        // One entry does not push all others off the screen.
+        // A single entry must not push all others off the screen.
         let height = self.screen.look.height / 4;
         output::rows::print(self.screen, self.output, &mut self.table, &new, height)?;
         if dropped > 0 {
-            self.screen.note(&format!("{} left out: this terminal reads too slowly", output::counted(dropped, "entry", "entries")));
+            self.screen.note(&format!("{} dropped: the output is being read too slowly", output::counted(dropped, "entry", "entries")));
         }
         self.screen.flush()
     }
 }
 
-/// What a tail has shown, as far as it may come again.
+/// The rows already shown that could be received again.
 struct Shown {
-    /// What was there before the tail and is as late as this was shown, too.
+    /// Entries that predate the tail were shown if their timestamp is at least this.
     first_ns: i64,
-    /// The times of the last rows, by address.
+    /// Timestamps of the most recent rows, by address.
     rows: BTreeMap<u64, i64>,
 }
 
 impl Shown {
-    /// Before the first row of a tail that begins now.
+    /// Creates the state for a tail that starts now.
     const fn new(now_ns: i64) -> Self {
         Self { first_ns: now_ns, rows: BTreeMap::new() }
     }
 
-    /// The newest rows that were there, of which so many were asked for.
+    /// Records the initial rows, of which `backlog` were requested.
     fn begin(&mut self, rows: &[Row], backlog: u32) {
         let is_all = rows.len() < backlog as usize;
         let oldest_ns = rows.iter().map(|row| row.timestamp_ns).min();
         self.first_ns = oldest_ns.filter(|_| !is_all).map_or(i64::MIN, |oldest_ns| oldest_ns.saturating_add(1));
     }
 
-    /// Whether a row has not been shown yet. From now on it has.
+    /// Marks a row as shown, and returns whether it is new.
     fn is_new(&mut self, row: &Row) -> bool {
         let is_new = self.rows.insert(row.address, row.timestamp_ns).is_none();
         if self.rows.len() > LIMIT_MAX as usize {
@@ -161,7 +162,7 @@ impl Shown {
         is_new
     }
 
-    /// From when on rows may have been missed.
+    /// Returns the earliest timestamp from which rows may have been missed.
     fn since_ns(&self) -> i64 {
         let earliest_ns = self.rows.values().min().map_or(i64::MIN, |time_ns| time_ns.saturating_sub(LATE_NS));
         self.first_ns.max(earliest_ns)

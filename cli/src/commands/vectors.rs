@@ -1,4 +1,4 @@
-//! What a query asks of entries' vectors: from a file or an address to the server's terms.
+//! Converts the vector search flags into a request.
 
 use crate::args::{MetricArg, VectorArgs, WayArg};
 use crate::failure::Failure;
@@ -6,7 +6,7 @@ use siltstone_import::read_vector;
 use siltstone_proto::v1::{Metric, SearchWay, VectorQuery};
 use std::path::Path;
 
-/// The server's terms; `None` where vectors are not asked for.
+/// Builds the vector query, or returns `None` if no vector search was requested.
 pub(super) fn vector_query(args: &VectorArgs) -> Result<Option<VectorQuery>, Failure> {
     let (values, like) = match (&args.vector, &args.like) {
         (None, None) => {
@@ -17,14 +17,14 @@ pub(super) fn vector_query(args: &VectorArgs) -> Result<Option<VectorQuery>, Fai
                 ("--vector-search", args.vector_search.is_some()),
             ];
             return match flags.iter().find(|(_, is_given)| *is_given) {
-                Some((flag, _)) => Err(Failure::usage(format!("read {flag}: it goes with --vector FILE or --like ADDRESS"))),
+                Some((flag, _)) => Err(Failure::usage(format!("{flag} requires --vector FILE or --like ADDRESS"))),
                 None => Ok(None),
             };
         }
         (Some(path), _) => (numbers_of(path)?, None),
         (None, Some(address)) => {
             let parsed = u64::from_str_radix(address, 16).ok().filter(|_| address.len() == 16);
-            let help = || Failure::usage(format!("read --like {address:?}: an address has 16 hexadecimal digits, as search --output json prints it"));
+            let help = || Failure::usage(format!("invalid --like {address:?}: expected 16 hexadecimal digits, as printed by search --output json"));
             (Vec::new(), Some(parsed.ok_or_else(help)?))
         }
     };
@@ -44,6 +44,6 @@ pub(super) fn vector_query(args: &VectorArgs) -> Result<Option<VectorQuery>, Fai
 }
 
 fn numbers_of(path: &Path) -> Result<Vec<f32>, Failure> {
-    let bytes = std::fs::read(path).map_err(|error| Failure::usage(format!("read --vector {}: {error}", path.display())))?;
-    read_vector(&bytes).map_err(|detail| Failure::usage(format!("read --vector {}: {detail}", path.display())))
+    let bytes = std::fs::read(path).map_err(|error| Failure::usage(format!("failed to read --vector {}: {error}", path.display())))?;
+    read_vector(&bytes).map_err(|detail| Failure::usage(format!("invalid --vector {}: {detail}", path.display())))
 }

@@ -1,4 +1,4 @@
-//! What changed: patterns, the most surprising first, then rollouts.
+//! Prints changes: patterns, most surprising first, then rollouts.
 
 use super::table::{INDENT, laid_out, short_time};
 use super::text::{harmless, padded, width_of};
@@ -9,7 +9,7 @@ use siltstone_core::Severity;
 use siltstone_proto::v1::{Change, ChangeKind, ChangesResponse};
 use siltstone_render::{VARIABLE, change_message, changes_json, kind_name, rollout_text, severity_of};
 
-/// Lines of a screen that one change may take.
+/// Maximum number of terminal lines per change.
 const LINES_MAX: usize = 2;
 
 pub(crate) fn print(screen: &mut Screen, output: Output, answer: &ChangesResponse) -> Result<(), Failure> {

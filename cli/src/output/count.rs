@@ -1,4 +1,4 @@
-//! Counts.
+//! Prints counts.
 
 use super::{Screen, counted, grouped, printable, remarks, summary};
 use crate::args::Output;
@@ -27,7 +27,8 @@ pub(crate) fn print(screen: &mut Screen, output: Output, answer: &CountResponse)
     Ok(())
 }
 
-/// The most frequent values of a field. A table adds up: it has a line for all other values, and one for entries without any.
+/// Prints the most frequent values of a field. A table adds up to the total: it has one line for all other values, and one for entries without a
+/// value.
 pub(crate) fn print_values(screen: &mut Screen, output: Output, field: &str, answer: &CountByResponse) -> Result<(), Failure> {
     let mut values = answer.values.iter().map(|value| (value.count, printable(value.value.as_bytes())));
     match output {

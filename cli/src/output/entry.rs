@@ -1,16 +1,16 @@
-//! What people read of an entry: where it comes from, and the fields that they ask for.
+//! The source and the requested fields of an entry, for table output.
 
 use crate::similar::similar;
 use siltstone_proto::v1::{Attribute, Row, value::Kind};
 use siltstone_render::{quoted, time_text};
 use std::collections::BTreeSet;
 
-/// The workload that an entry comes from; its pod where that is not known.
+/// Returns the deployment of an entry, or its pod if the deployment is unknown.
 pub(super) fn workload(row: &Row) -> &str {
     if row.deployment.is_empty() { &row.pod } else { &row.deployment }
 }
 
-/// Fields beside the message: tags, attributes, and what the line itself has. One that the entry lacks is a dash.
+/// Formats the fields shown next to the message: tags, attributes and fields of the line. A missing field is shown as a dash.
 pub(super) fn fields_of(row: &Row, names: &[String]) -> String {
     let shown = |name: &String| format!("{name}={}", field(row, name).map_or_else(|| "-".to_owned(), quoted));
     names.iter().map(shown).collect::<Vec<_>>().join(" ")
@@ -32,7 +32,7 @@ fn in_line(row: &Row, name: &str) -> Option<String> {
     siltstone_line::field(&row.body, name).map(|value| value.to_string())
 }
 
-/// Remarks on fields that none of the entries has.
+/// Returns a hint for each field that none of the entries has.
 pub(crate) fn unknown_fields(names: &[String], rows: &[Row]) -> Vec<String> {
     let unknown = names.iter().filter(|name| !rows.is_empty() && rows.iter().all(|row| field(row, name).is_none()));
     let mut known = BTreeSet::new();
@@ -41,7 +41,7 @@ pub(crate) fn unknown_fields(names: &[String], rows: &[Row]) -> Vec<String> {
         known.extend(siltstone_line::fields(&row.body).into_iter().map(|(name, _)| name));
     }
     let meant = |name| similar(name, known.iter().map(String::as_str)).map_or_else(String::new, |name| format!(": did you mean {name}?"));
-    unknown.map(|name| format!("hint: no entry here has the field {name:?}{}", meant(name))).collect()
+    unknown.map(|name| format!("hint: none of these entries has the field {name:?}{}", meant(name))).collect()
 }
 
 fn text_of(attribute: &Attribute) -> String {

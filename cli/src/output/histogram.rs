@@ -1,4 +1,4 @@
-//! Counts over time, drawn.
+//! Prints counts over time as a bar chart.
 
 use super::{Screen, counted, duration_text, grouped, summary, time_text};
 use crate::args::Output;
@@ -6,10 +6,10 @@ use crate::failure::Failure;
 use serde_json::json;
 use siltstone_proto::v1::HistogramResponse;
 
-/// Columns of the longest bar, where a screen has so many behind the counts.
+/// Width of the longest bar, if the terminal is wide enough.
 const BAR_COLUMNS: u64 = 60;
 
-/// Columns of a time and a count, with the spaces behind them.
+/// Width of the time and count columns, including padding.
 const HEAD_COLUMNS: usize = 36;
 
 pub(crate) fn print(screen: &mut Screen, output: Output, answer: &HistogramResponse) -> Result<(), Failure> {
@@ -32,7 +32,7 @@ pub(crate) fn print(screen: &mut Screen, output: Output, answer: &HistogramRespo
     summary(screen, &what, answer.info.as_ref())
 }
 
-/// A bar to an eighth of a column; what is not zero is always seen.
+/// Draws a bar with a resolution of one eighth of a column. A non-zero count is always visible.
 pub(crate) fn bar_of(count: u64, largest: u64, columns: u64) -> String {
     const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
     let eighths = (u128::from(count) * u128::from(columns * 8) / u128::from(largest)) as u64;

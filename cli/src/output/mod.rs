@@ -1,4 +1,4 @@
-//! How answers look: tables for people, JSON lines for scripts, raw bodies for pipes.
+//! Output formats: tables for terminals, JSON lines for scripts, and raw bodies for pipes.
 
 pub(crate) mod changes;
 pub(crate) mod count;
@@ -18,31 +18,31 @@ use crate::failure::Failure;
 use siltstone_proto::v1::AnswerInfo;
 use std::io::{self, IsTerminal, Write};
 
-/// Columns and lines of a screen that does not say how large it is.
+/// Default columns and lines if the terminal size is unknown.
 const SIZE_DEFAULT: (usize, usize) = (120, 40);
 
-/// What a screen can show.
+/// The size and colour support of the output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Look {
-    /// Columns, where lines must fit into them: on a terminal.
+    /// The width in columns, if the output is a terminal.
     pub width: Option<usize>,
-    /// Lines.
+    /// The height in lines.
     pub height: usize,
-    /// Whether colours are welcome: a terminal, and no NO_COLOR (no-color.org).
+    /// Whether to use colours: the output is a terminal and `NO_COLOR` (no-color.org) is not set.
     pub is_coloured: bool,
 }
 
 impl Look {
-    /// Text in a colour, where colours are welcome.
+    /// Colours the text if colours are enabled.
     pub(crate) fn paint(self, code: &str, text: &str) -> String {
         if self.is_coloured && !text.is_empty() { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
     }
 }
 
-/// Where answers go.
+/// The destination of command output.
 pub(crate) struct Screen {
     out: Box<dyn Write + Send>,
-    /// What can be shown there.
+    /// Its size and colour support.
     pub look: Look,
 }
 
@@ -77,14 +77,14 @@ impl Screen {
         self.out.flush().map_err(|error| write_failure(&error))
     }
 
-    /// A remark for people, on standard error, so that standard output stays clean.
+    /// Prints a message on standard error, so that standard output stays clean.
     pub(crate) fn note(&mut self, text: &str) {
-        // What was answered so far stands before the remark, also when both go to one terminal.
+        // Flush first, to keep the order when both streams go to the same terminal.
         let _ = self.out.flush();
         eprintln!("{text}");
     }
 
-    /// As [`Look::paint`].
+    /// See [`Look::paint`].
     pub(crate) fn paint(&self, code: &str, text: &str) -> String {
         self.look.paint(code, text)
     }
@@ -95,15 +95,15 @@ fn terminal_size() -> Option<(usize, usize)> {
     (lines > 0 && columns > 0).then(|| (usize::from(columns), usize::from(lines)))
 }
 
-/// A reader that has gone away (`| head`) is no failure worth a message, but the work ends.
+/// A closed pipe (`| head`) ends the command without an error message.
 fn write_failure(error: &io::Error) -> Failure {
     if error.kind() == io::ErrorKind::BrokenPipe {
         return Failure { message: String::new(), exit_code: 0 };
     }
-    Failure::failed(format!("write the answer: {error}"))
+    Failure::failed(format!("failed to write the output: {error}"))
 }
 
-/// The line under an answer, and what the server remarked.
+/// Prints the summary line after a result, followed by the server's hints.
 pub(crate) fn summary(screen: &mut Screen, what: &str, info: Option<&AnswerInfo>) -> Result<(), Failure> {
     screen.flush()?;
     let elapsed = info.map_or_else(String::new, |info| format!(" in {:.1} ms", info.elapsed_ms));
@@ -116,7 +116,7 @@ pub(crate) fn summary(screen: &mut Screen, what: &str, info: Option<&AnswerInfo>
     Ok(())
 }
 
-/// A table has its remarks in its summary. Other output needs them too: of a misspelled namespace it says only that there is nothing.
+/// Prints hints for non-table output, which has no summary. Without them, a misspelled namespace would look like an empty result.
 pub(crate) fn remarks_for_scripts(screen: &mut Screen, output: Output, info: Option<&AnswerInfo>) -> Result<(), Failure> {
     screen.flush()?;
     if let Some(info) = info.filter(|_| output != Output::Table) {
@@ -125,7 +125,7 @@ pub(crate) fn remarks_for_scripts(screen: &mut Screen, output: Output, info: Opt
     Ok(())
 }
 
-/// What the server remarked about the query.
+/// Prints the server's hints and notes about the query.
 pub(crate) fn remarks(screen: &mut Screen, info: &AnswerInfo) {
     degraded(screen, info);
     if info.ran_on == "gpu" {
@@ -136,27 +136,27 @@ pub(crate) fn remarks(screen: &mut Screen, info: &AnswerInfo) {
     }
     if info.patterns_waiting > 0 {
         let what = counted(info.patterns_waiting, "pattern has", "patterns have");
-        screen.note(&format!("note: {what} no vector yet and rank by words alone; --wait-vectors waits for them"));
+        screen.note(&format!("note: {what} no vector yet and can only be ranked by keywords; use --wait-vectors to wait"));
     }
     for name in &info.unknown_namespaces {
-        screen.note(&format!("note: there is no namespace {name:?}; `siltstone status` lists those that are there"));
+        screen.note(&format!("note: there is no namespace {name:?}; `siltstone status` lists the existing namespaces"));
     }
 }
 
-/// A view is told to be old from this age on: longer than an election of the metadata group takes.
+/// Age at which a view is reported as stale. Longer than a leader election in the metadata group.
 const OLD_VIEW_MS: u64 = 10_000;
 
-/// Why the answer took a longer way than it should, or may lack the newest entries: told whoever reads the answer.
+/// Reports why a query took a slower path than usual or may lack the newest entries. Printed for every output format.
 pub(crate) fn degraded(screen: &mut Screen, info: &AnswerInfo) {
     if info.view_age_ms >= OLD_VIEW_MS {
-        screen.note(&format!("degraded: the server has not heard its metadata group for {} s; newer entries are missing", info.view_age_ms / 1_000));
+        screen.note(&format!("degraded: the server has had no contact with the metadata group for {} s; newer entries are missing", info.view_age_ms / 1_000));
     }
     for reason in &info.degraded {
         screen.note(&format!("degraded: {}", printable(reason.as_bytes())));
     }
 }
 
-/// A duration in the largest unit that it is a whole number of: `30s`, `5m`, `1h`, `250ms`.
+/// Formats a duration in the largest unit that divides it exactly: `30s`, `5m`, `1h`, `250ms`.
 pub(crate) fn duration_text(ns: i64) -> String {
     let units = [
         ("d", 86_400_000_000_000),
@@ -176,7 +176,7 @@ pub(crate) fn counted(count: u64, one: &str, many: &str) -> String {
     format!("{} {}", grouped(count), if count == 1 { one } else { many })
 }
 
-/// A number with a comma between each three digits.
+/// Formats a number with thousands separators.
 pub(crate) fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);

@@ -1,7 +1,7 @@
-//! Patterns with their counts.
+//! Prints patterns with their counts.
 //!
-//! A screen shows of a pattern what it shows of an entry, with its variables: without the time and the level that each has, and without colours. What
-//! is no screen gets it whole.
+//! On a terminal, a pattern is displayed like an entry, with placeholders for its variables and without the timestamp, level and colour codes.
+//! Other outputs get the full pattern.
 
 use super::table::{INDENT, WIDE, laid_out, short_time};
 use super::text::{harmless, width_of};
@@ -11,7 +11,7 @@ use crate::failure::Failure;
 use siltstone_proto::v1::{Pattern, PatternsResponse};
 use siltstone_render::{VARIABLE, pattern_json, pattern_message};
 
-/// Lines that a pattern has on a screen: at least, so that most are read whole, and at most.
+/// Minimum and maximum terminal lines per pattern. The minimum lets most patterns be shown in full.
 const LINES: (usize, usize) = (2, 6);
 
 pub(crate) fn print(screen: &mut Screen, output: Output, answer: &PatternsResponse) -> Result<(), Failure> {
@@ -55,7 +55,7 @@ fn table(screen: &mut Screen, answer: &PatternsResponse) -> Result<(), Failure> 
     summary(screen, &what, answer.info.as_ref())
 }
 
-/// The lines of a pattern as its entries are shown.
+/// Returns the lines of a pattern, formatted like its entries.
 fn paragraphs(pattern: &Pattern) -> Vec<String> {
     let text = pattern.example.as_ref().map_or_else(|| pattern.text.clone(), pattern_message);
     text.lines().map(|line| harmless(line.replace('\t', "    ").trim_end()).into_owned()).filter(|line| !line.is_empty()).collect()

@@ -1,4 +1,4 @@
-//! Entries, as whoever reads them wants them.
+//! Prints entries in the requested output format.
 
 use super::Screen;
 use super::table::{Item, Table};
@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use serde_json::json;
 use siltstone_render::row_json;
 
-/// Prints entries; a table has `height` lines of the screen.
+/// Prints entries. A table may use `height` terminal lines.
 pub(crate) fn print(screen: &mut Screen, output: Output, table: &mut Table, items: &[Item<'_>], height: usize) -> Result<(), Failure> {
     if output == Output::Table {
         return table.lines(items, height).iter().try_for_each(|line| screen.line(line));

@@ -1,6 +1,6 @@
-//! Entries as people read them: from rows and the size of a screen to lines. Pure, but for what it remembers of the rows before.
+//! Lays out entries as terminal lines. It does no I/O, and its only state is what it remembers of earlier rows.
 //!
-//! A screen is filled: the fewer entries there are, the more lines of each are shown. What is no screen gets each entry whole, on one line.
+//! The layout fills the terminal: the fewer entries there are, the more lines of each are shown. Other outputs get each entry in full on one line.
 
 use super::entry::{fields_of, workload};
 use super::text::{broken, cut, cut_within, harmless, padded, width_of};
@@ -10,25 +10,25 @@ use siltstone_proto::v1::Row;
 use siltstone_render::{message_of, severity_of, without_head};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Columns from which on there is room for whole dates.
+/// Minimum terminal width for full dates.
 pub(super) const WIDE: usize = 100;
 
-/// With fewer columns than these beside what stands before it, a text begins on the next line.
+/// If fewer columns than this remain after the prefix, the text starts on the next line.
 const BESIDE_MIN: usize = 24;
 
-/// How far the further lines of an entry stand in.
+/// Indentation of an entry's continuation lines.
 pub(super) const INDENT: usize = 4;
 
-/// One thing to show.
+/// One item of a table.
 #[derive(Clone, Copy)]
 pub(crate) enum Item<'r> {
     /// An entry.
     Row(&'r Row),
-    /// One that matches, among others that do not.
+    /// A matching entry, shown among context entries.
     Match(&'r Row),
-    /// One that stands near a match.
+    /// A context entry near a match.
     Near(&'r Row),
-    /// Entries between these are not shown.
+    /// A separator for omitted entries.
     Gap,
 }
 
@@ -41,31 +41,31 @@ impl<'r> Item<'r> {
     }
 }
 
-/// How entries are shown, and what was learnt of those before: columns stay where they are.
+/// The layout of entries. It remembers earlier rows so that the columns stay aligned.
 pub(crate) struct Table {
     look: Look,
     has_namespaces: bool,
     fields: Vec<String>,
     source_width: usize,
-    /// The containers that were seen of each workload of a namespace.
+    /// The containers seen for each namespace and workload.
     containers: BTreeMap<(String, String), BTreeSet<String>>,
 }
 
-/// What stands before an entry's text, and the text.
+/// The prefix and text of an entry.
 struct Shown {
-    /// Texts with their colours.
+    /// The parts of the prefix, each with its colour code.
     head: Vec<(&'static str, String)>,
     paragraphs: Vec<String>,
     is_near: bool,
 }
 
 impl Table {
-    /// Entries of so many namespaces, with these fields beside their messages.
+    /// Creates a table for entries from `namespaces` namespaces, with `fields` shown next to each message.
     pub(crate) fn new(look: Look, namespaces: usize, fields: Vec<String>) -> Self {
         Self { look, has_namespaces: namespaces > 1, fields, source_width: 0, containers: BTreeMap::new() }
     }
 
-    /// The lines of the screen, of which it has `height` for these.
+    /// Lays out the items in about `height` terminal lines.
     pub(crate) fn lines(&mut self, items: &[Item<'_>], height: usize) -> Vec<String> {
         let rows: Vec<&Row> = items.iter().filter_map(|item| item.row()).collect();
         for row in &rows {
@@ -141,13 +141,13 @@ impl Table {
         shown.head.iter().map(|(colour, text)| self.look.paint(if shown.is_near { "2" } else { colour }, text)).collect()
     }
 
-    /// An entry in lines of a width, and in so many at most.
+    /// Wraps an entry to `width` columns and at most `most` lines.
     fn fitted(&self, shown: &Shown, width: usize, most: usize) -> Vec<String> {
         let head: usize = shown.head.iter().map(|(_, text)| width_of(text)).sum();
         let beside = width.saturating_sub(head);
         let is_below = beside < BESIDE_MIN;
         let (next, first) = (width.saturating_sub(INDENT), if is_below { width.saturating_sub(INDENT) } else { beside });
-        // What stands below needs a line, however little room there is.
+        // Text that starts below the prefix needs at least one line.
         let most = if is_below { most.saturating_sub(1).max(1) } else { most };
         let (texts, rest) = laid_out(&shown.paragraphs, first, next, most);
         let paint = |text: &str| if shown.is_near { self.look.paint("2", text) } else { text.to_owned() };
@@ -165,7 +165,7 @@ impl Table {
     }
 }
 
-/// A time without its year, for narrow screens: as much of its clock as `like` has.
+/// Formats a time without the year for narrow terminals, with the same precision as `like`.
 pub(super) fn short_time(time: &str, like: &str) -> String {
     match time.get(5..10).zip(time.get(11..11 + like.len())) {
         Some((day, clock)) => format!("{day} {clock}Z"),
@@ -177,14 +177,14 @@ fn gap() -> String {
     "--".to_owned()
 }
 
-/// How many lines each entry may have, so that all fit: those that need less leave theirs to the others.
+/// Returns the number of lines that each entry may use so that all fit. Short entries leave their unused lines to the others.
 fn share(needs: &[usize], height: usize) -> usize {
     let fits = |most: &usize| needs.iter().map(|need| need.min(most)).sum::<usize>() <= height;
     let needed = needs.iter().copied().max().unwrap_or(1);
     (2..=needed).take_while(fits).last().unwrap_or(1)
 }
 
-/// Paragraphs in so many lines at most, and what is said of those that do not stand there.
+/// Wraps paragraphs to at most `most` lines. Also returns a suffix that counts the omitted lines.
 pub(super) fn laid_out(paragraphs: &[String], first: usize, next: usize, most: usize) -> (Vec<String>, String) {
     let (mut lines, mut width) = (Vec::new(), first);
     for (at, paragraph) in paragraphs.iter().enumerate() {

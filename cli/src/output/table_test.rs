@@ -32,7 +32,7 @@ fn rows() -> Vec<Row> {
     ]
 }
 
-/// The lines, between two bars that show where the screen ends.
+/// Returns the lines between two bars that mark the edges of the terminal.
 fn screen(width: usize, height: usize, rows: &[Row]) -> String {
     let look = Look { width: Some(width), height, is_coloured: false };
     let items: Vec<Item<'_>> = rows.iter().map(Item::Row).collect();
@@ -213,7 +213,7 @@ fn columns_stay_where_they_are_while_more_arrives() {
     assert!(place(&rows[4]) && place(&rows[3]));
 }
 
-/// Whatever is in a line, it takes the lines that it has, and no more columns than there are.
+/// Any entry stays within its line budget and the terminal width.
 #[test]
 fn any_line_fits_any_screen() {
     let pieces =

@@ -1,20 +1,20 @@
-//! Text for a screen: harmless, and as wide as the screen shows it.
+//! Terminal text: escaping and display width.
 //!
-//! What is deliberately not here: colours. They are added once the widths are known.
+//! Not handled here: colours, which are added once the widths are known.
 
 use std::borrow::Cow;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-/// What stands for text that is cut off.
+/// Marks truncated text.
 const ELLIPSIS: char = '…';
 
-/// Text that can't move the cursor, clear the screen, or look like other text: control characters, line and paragraph separators, and characters
-/// that are invisible or turn the direction of what follows are shown as escapes.
+/// Escapes control characters, line and paragraph separators, and invisible or bidirectional characters, so that the text cannot move the cursor,
+/// clear the screen or imitate other text.
 pub(crate) fn printable(bytes: &[u8]) -> String {
     harmless(&String::from_utf8_lossy(bytes)).into_owned()
 }
 
-/// As [`printable`], of text.
+/// Like [`printable`], for a string.
 pub(crate) fn harmless(text: &str) -> Cow<'_, str> {
     if !text.chars().any(is_deceptive) {
         return Cow::Borrowed(text);
@@ -28,13 +28,13 @@ fn is_deceptive(letter: char) -> bool {
         || matches!(letter, '\u{ad}' | '\u{61c}' | '\u{180e}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
 }
 
-/// How many columns a text takes.
+/// Returns the display width of a text in columns.
 pub(crate) fn width_of(text: &str) -> usize {
     letters(text).map(|(_, width)| width).sum()
 }
 
-/// What a reader takes for letters, each with its columns: what follows a letter and takes no column more belongs to it, such as marks, and the
-/// colour of an emoji.
+/// Splits a text into user-perceived characters and their widths. Code points that add no width, such as combining marks and emoji modifiers,
+/// belong to the preceding character.
 fn letters(text: &str) -> impl Iterator<Item = (&str, usize)> {
     let mut rest = text;
     std::iter::from_fn(move || {
@@ -52,7 +52,7 @@ fn letters(text: &str) -> impl Iterator<Item = (&str, usize)> {
     })
 }
 
-/// How many bytes of a text fit into so many columns.
+/// Returns how many bytes of a text fit in `width` columns.
 fn fitting(text: &str, width: usize) -> usize {
     let (mut taken, mut length) = (0, 0);
     for (letter, columns) in letters(text) {
@@ -65,7 +65,7 @@ fn fitting(text: &str, width: usize) -> usize {
     length
 }
 
-/// The beginning of a text that is too wide, with a mark behind it.
+/// Truncates a text to `width` columns, with an ellipsis at the end.
 pub(crate) fn cut(text: &str, width: usize) -> Cow<'_, str> {
     if width_of(text) <= width {
         return Cow::Borrowed(text);
@@ -74,7 +74,7 @@ pub(crate) fn cut(text: &str, width: usize) -> Cow<'_, str> {
     Cow::Owned(format!("{kept}{ELLIPSIS}"))
 }
 
-/// Both ends of a text that is too wide: names of pods begin alike, or end alike.
+/// Truncates a text in the middle, because pod names often share a prefix or a suffix.
 pub(crate) fn cut_within(text: &str, width: usize) -> Cow<'_, str> {
     let mut left = width_of(text);
     if left <= width {
@@ -91,14 +91,14 @@ pub(crate) fn cut_within(text: &str, width: usize) -> Cow<'_, str> {
     Cow::Owned(format!("{}{ELLIPSIS}{}", &text[..fitting(text, kept.div_ceil(2))], &text[skipped..]))
 }
 
-/// A text with spaces behind it up to a width. What a format pads to are characters, not columns.
+/// Pads a text with spaces to `width` columns. `format!` pads by characters, not by columns.
 pub(crate) fn padded(text: &str, width: usize) -> String {
     format!("{text}{}", " ".repeat(width.saturating_sub(width_of(text))))
 }
 
-/// The first line of a text and the rest of it: broken behind a space where there is one, else anywhere.
+/// Splits a text into its first line and the rest, after a space if possible.
 pub(crate) fn broken(text: &str, width: usize) -> (&str, &str) {
-    // A letter that is wider than the screen stands on it all the same.
+    // Always take one character, even if it is wider than the terminal.
     let most = fitting(text, width).max(letters(text).next().map_or(0, |(letter, _)| letter.len()));
     let (fits, rest) = text.split_at(most);
     let behind_space = || fits.rfind(' ').map(|space| space + 1).filter(|length| !fits[..*length].trim().is_empty());

@@ -6,7 +6,7 @@ use siltstone_proto::v1::{
     Change, ChangeKind, ChangesResponse, CostEstimate, CountByResponse, CountResponse, ExplainResponse, Pattern, Revision, Rollout,
 };
 
-/// A count.
+/// Renders a count response.
 #[must_use]
 pub fn count_json(answer: &CountResponse) -> Value {
     let by_namespace: Map<_, _> = answer.by_namespace.iter().map(|part| (part.namespace.clone(), json!(part.count))).collect();
@@ -18,14 +18,14 @@ pub fn count_json(answer: &CountResponse) -> Value {
     object
 }
 
-/// Counts by the values of a field.
+/// Renders counts grouped by field value.
 #[must_use]
 pub fn values_json(answer: &CountByResponse) -> Value {
     let values: Value = answer.values.iter().map(|value| json!({"value": value.value, "count": value.count})).collect();
     json!({"count": answer.count, "missing": answer.missing, "values_total": answer.values_total, "values": values})
 }
 
-/// A pattern.
+/// Renders a pattern.
 #[must_use]
 pub fn pattern_json(pattern: &Pattern) -> Value {
     json!({
@@ -40,7 +40,7 @@ pub fn pattern_json(pattern: &Pattern) -> Value {
     })
 }
 
-/// How a query is understood and would be answered.
+/// Renders the parsed query and its execution plan.
 #[must_use]
 pub fn explain_json(answer: &ExplainResponse) -> Value {
     let estimate = answer.cost.map(|CostEstimate { cost_micros, cpu_ns, get_requests, entries }| {
@@ -49,7 +49,7 @@ pub fn explain_json(answer: &ExplainResponse) -> Value {
     json!({"canonical": answer.canonical, "plan": answer.plan, "estimate": estimate})
 }
 
-/// What changed.
+/// Renders a changes response.
 #[must_use]
 pub fn changes_json(answer: &ChangesResponse) -> Value {
     json!({
@@ -63,7 +63,7 @@ pub fn changes_json(answer: &ChangesResponse) -> Value {
     })
 }
 
-/// A kind of change as a word.
+/// Returns the name of a change kind.
 #[must_use]
 pub const fn kind_name(kind: ChangeKind) -> &'static str {
     match kind {
@@ -103,7 +103,7 @@ fn rollout_json(rollout: &Rollout) -> Value {
     json!({"namespace": namespace, "deployment": deployment, "at": at, "from": from, "to": to, "pods": pods, "message": message})
 }
 
-/// From what to what: versions where they differ, else pod templates.
+/// Describes a rollout by its versions if they differ, otherwise by its pod templates.
 #[must_use]
 pub fn rollout_text(rollout: &Rollout) -> String {
     let [from, to]: [Revision; 2] = [&rollout.from, &rollout.to].map(|side| side.clone().unwrap_or_default());

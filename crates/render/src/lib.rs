@@ -1,6 +1,6 @@
-//! What people and scripts read of an answer. The command line and the HTTP API share it, so both say the same.
+//! Text and JSON rendering of query results. Shared by the CLI and the HTTP API so that their output is consistent.
 //!
-//! What is deliberately not here: screens, colours, and calls.
+//! Not handled here: terminal layout, colours and RPCs.
 
 mod answer;
 mod message;

@@ -1,4 +1,4 @@
-//! What an entry says, without what has a column of its own.
+//! Extracts the message of an entry, without the parts that are displayed in their own columns.
 
 use crate::severity_of;
 use siltstone_core::Severity;
@@ -7,12 +7,12 @@ use siltstone_line::{ERROR_KEYS, Message};
 use siltstone_proto::v1::{Row, value::Kind};
 use std::borrow::Cow;
 
-/// What a JSON line says in columns of their own already: when, and how bad.
+/// JSON keys for the timestamp and severity, which are displayed in their own columns.
 const SAID_ELSEWHERE: [&str; 8] = ["time", "ts", "timestamp", "@timestamp", "level", "severity", "lvl", "loglevel"];
 
 const NS_OF_SECOND: u64 = 1_000_000_000;
 
-/// The message of an entry with the error behind it, wherever that stands: whoever reads a line of fields makes an attribute of it.
+/// Returns the message of an entry followed by its error. The error may be in the body, or in an attribute if the sender parsed the line.
 #[must_use]
 pub fn message_of(row: &Row) -> String {
     let text_at = |name: &&str| {
@@ -25,7 +25,7 @@ pub fn message_of(row: &Row) -> String {
     with_error(said_in(&row.body), ERROR_KEYS.iter().find_map(text_at))
 }
 
-/// What a line says: its message with the error behind it; the whole line where it has no message of its own.
+/// Returns the message of a line followed by its error, or the whole line if it has no message field.
 pub(crate) fn said_in(line: &[u8]) -> String {
     let whole = || String::from_utf8_lossy(line).into_owned();
     let message = siltstone_line::message(line).map(|Message { text, error }| with_error(text, error));
@@ -39,12 +39,12 @@ fn with_error(text: String, error: Option<String>) -> String {
     }
 }
 
-/// A line of text without the time and the level that it begins with, where they are those of the entry: these have columns of their own.
+/// Strips the leading timestamp and level from a text line if they match those of the entry, because they have their own columns.
 #[must_use]
 pub fn without_head<'t>(text: &'t str, row: &Row) -> &'t str {
     let Some((Stamp::At(time_ns), length)) = timestamp_at_start(text.as_bytes(), Some(row.timestamp_ns)) else { return text };
     let Some((head, rest)) = text.split_at_checked(length) else { return text };
-    // What else may stand before a time is not said elsewhere: a process, or the caller of an access log. klog's level is one letter: `E0302`.
+    // Keep any other prefix before the timestamp, such as a process or an access log's client. klog's level is one letter: `E0302`.
     let is_time_alone = !head.trim_start().chars().skip(1).any(|letter| letter == '[')
         && head.trim_start_matches([' ', '[', '(', '"']).chars().take(2).any(|letter| letter.is_ascii_digit());
     if !is_time_alone || time_ns.abs_diff(row.timestamp_ns) >= NS_OF_SECOND {
@@ -57,7 +57,7 @@ pub fn without_head<'t>(text: &'t str, row: &Row) -> &'t str {
     if rest.is_empty() { text } else { rest }
 }
 
-/// A JSON object as pairs: what it says without its marks.
+/// Formats a JSON object as `key=value` pairs.
 fn pairs_of(line: &[u8]) -> Option<String> {
     if !line.trim_ascii_start().starts_with(b"{") {
         return None;
@@ -71,7 +71,7 @@ fn pairs_of(line: &[u8]) -> Option<String> {
     (!told.is_empty()).then(|| told.join(" "))
 }
 
-/// Text without the codes that colour it (`ESC[31m`). Other escapes stay: what they do to a screen is no decoration.
+/// Removes ANSI colour codes (`ESC[31m`). Other escape sequences are kept, because they are not mere decoration.
 /// Source: ECMA-48, "Select Graphic Rendition".
 #[must_use]
 pub fn without_colours(text: &str) -> Cow<'_, str> {
@@ -92,7 +92,7 @@ pub fn without_colours(text: &str) -> Cow<'_, str> {
     if rest.len() == text.len() { Cow::Borrowed(text) } else { Cow::Owned(plain + rest) }
 }
 
-/// A value whose end can be seen.
+/// Quotes a value if it is empty or contains whitespace or quotes.
 #[must_use]
 pub fn quoted(value: String) -> String {
     let is_plain = !value.is_empty() && !value.contains(|letter: char| letter.is_whitespace() || letter == '"');

@@ -1,14 +1,14 @@
-//! A pattern as its entries are shown: the message of an example, with a mark for each variable.
+//! Formats a pattern for display: the message of an example entry, with a placeholder for each variable.
 
 use crate::message::{said_in, without_head};
 use siltstone_core::pattern::{Piece, Split, pieces, split};
 use siltstone_proto::v1::{Change, Row};
 use std::collections::BTreeSet;
 
-/// What stands for a variable in the text of a pattern.
+/// The placeholder for a variable in the text of a pattern.
 pub const VARIABLE: &str = "<*>";
 
-/// The pattern of an entry.
+/// Returns the pattern of an entry's message.
 #[must_use]
 pub fn pattern_message(row: &Row) -> String {
     let mut parts = Split::default();
@@ -23,7 +23,7 @@ pub fn pattern_message(row: &Row) -> String {
     joined(String::from_utf8_lossy(&marked).into_owned(), ".:-/")
 }
 
-/// The pattern of a change: words of the example that its variants do not share are variables too.
+/// Returns the pattern of a change. Words of the example that its variants do not share also become variables.
 #[must_use]
 pub fn change_message(change: &Change) -> String {
     let message = change.example.as_ref().filter(|_| change.variants > 0).map_or_else(|| change.text.clone(), pattern_message);
@@ -31,7 +31,7 @@ pub fn change_message(change: &Change) -> String {
         return message;
     }
     let is_sign = |letter: char| !letter.is_alphabetic();
-    // The message of a JSON line has lost its escapes.
+    // The message extracted from a JSON line is already unescaped.
     let unescaped = change.text.replace("\\n", " ").replace("\\t", " ");
     let shared: BTreeSet<&str> = change.text.split(is_sign).chain(unescaped.split(is_sign)).chain([""]).collect();
     let parts = message.split_inclusive(is_sign).flat_map(|part| {
@@ -41,7 +41,7 @@ pub fn change_message(change: &Change) -> String {
     joined(parts.collect(), "_'.@-:/")
 }
 
-/// One mark for a variable of several parts, such as an address.
+/// Merges the placeholders of a multi-part variable, such as an IP address, into one.
 fn joined(mut text: String, signs: &str) -> String {
     for sign in signs.chars() {
         let pair = format!("{VARIABLE}{sign}{VARIABLE}");

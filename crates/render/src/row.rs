@@ -1,10 +1,10 @@
-//! An entry for scripts.
+//! Machine-readable rendering of an entry.
 
 use serde_json::{Map, Value, json};
 use siltstone_core::{RowAddress, Severity};
 use siltstone_proto::v1::{Row, Vector, value::Kind};
 
-/// An entry as one JSON object. Bodies that are not UTF-8 come with their exact bytes beside the readable form.
+/// Renders an entry as a JSON object. A body that is not UTF-8 also gets its exact bytes in `body_hex`.
 #[must_use]
 pub fn row_json(row: &Row) -> Value {
     let mut object = Map::new();
@@ -60,15 +60,15 @@ fn json_of_attribute(attribute: &siltstone_proto::v1::Attribute) -> Value {
     }
 }
 
-/// The level of an entry.
+/// Returns the severity of an entry.
 #[must_use]
 pub fn severity_of(row: &Row) -> Severity {
     Severity::from_number(u8::try_from(row.severity_number).unwrap_or(0))
 }
 
-/// A time as RFC 3339 in UTC: with milliseconds for people, with nanoseconds for scripts.
+/// Formats a time as RFC 3339 in UTC, with `decimals` fractional digits: 3 for tables, 9 for JSON.
 #[must_use]
 pub fn time_text(time_ns: i64, decimals: i32) -> String {
-    // i64 nanoseconds reach from 1677 to 2262: always inside what a timestamp holds.
+    // i64 nanoseconds span 1677 to 2262, which is always within the range of a timestamp.
     jiff::Timestamp::from_nanosecond(i128::from(time_ns)).map_or_else(|_| time_ns.to_string(), |time| format!("{time:.*}", decimals as usize))
 }

@@ -1,4 +1,4 @@
-//! Hourly rows in the columns of FOCUS 1.2, the FinOps Foundation's format for bills, and those as CSV.
+//! Hourly cost rows in the FinOps Foundation's FOCUS 1.2 billing format, and their CSV export.
 
 use super::hour_text;
 use crate::failure::Failure;
@@ -8,22 +8,22 @@ use siltstone_proto::v1::CostRow;
 
 const PRODUCT: &str = "Siltstone";
 
-/// A file that is written piece by piece. Both methods give the next bytes of it.
+/// An incrementally written export. Both methods return the next bytes of the file.
 pub(super) trait Export {
     fn add(&mut self, rows: &[CostRow]) -> Result<Vec<u8>, Failure>;
     fn finish(self: Box<Self>) -> Result<Vec<u8>, Failure>;
 }
 
-/// A value. All of a column are of one variant.
+/// A column value. All values in a column have the same variant.
 pub(super) enum Cell {
-    /// An empty one is null.
+    /// An empty string is written as null.
     Text(String),
     Money(Micros),
     Quantity(f64),
     TimeMs(i64),
 }
 
-/// The names and values of a row.
+/// Returns the column names and values of a row.
 pub(super) fn cells(row: &CostRow, account: &str) -> Vec<(&'static str, Cell)> {
     let (text, cost, month) = (|text: &str| Cell::Text(text.to_owned()), || Cell::Money(Micros(row.cost_micros)), Period::month_of(row.hour_ms));
     let (service, category, subcategory, unit) = match row.resource.as_str() {
@@ -71,7 +71,7 @@ pub(super) fn cells(row: &CostRow, account: &str) -> Vec<(&'static str, Cell)> {
     ]
 }
 
-/// The names of the columns, each with a value of its type.
+/// Returns the column names, each with a sample value of its type.
 pub(super) fn columns() -> Vec<(&'static str, Cell)> {
     cells(&CostRow::default(), "")
 }

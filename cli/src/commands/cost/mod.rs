@@ -1,4 +1,4 @@
-//! What the cluster has cost: summed for people and scripts (`sums`), or hour by hour for other tools (`focus`).
+//! `siltstone cost`: cluster costs, either aggregated (`sums`) or hourly for other tools (`focus`).
 
 mod focus;
 #[cfg(feature = "parquet")]
@@ -21,27 +21,30 @@ use sums::Dimension;
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:  siltstone cost                             this month by pool, kind, team and namespace\n           \
 siltstone cost --since 7d --by team,kind   the last week in one table\n           \
-siltstone cost --output csv > costs.csv    hour by hour, as FOCUS 1.2")]
+siltstone cost --output csv > costs.csv    hourly rows in FOCUS 1.2 format")]
 pub(crate) struct CostArgs {
-    /// From then on, in UTC: 2h or 7d ago, 2026-01-01, 2026-01-31T08:00:00Z. Widened to the whole hour. Left out: the start of the month.
+    /// Start of the period, in UTC, rounded down to the hour. Relative (2h, 7d) or absolute (2026-01-01, 2026-01-31T08:00:00Z). Default: the
+    /// start of the month.
     #[arg(long, value_name = "TIME")]
     since: Option<String>,
-    /// Until then, written like --since. Left out: now.
+    /// End of the period. Same formats as --since. Default: now.
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
-    /// Only this namespace. May be repeated. Left out: all that you may see.
+    /// Report only this namespace. Can be repeated. Default: all namespaces that you have permission to see.
     #[arg(id = "only", long = "namespace", short = 'n', value_name = "NS")]
     namespaces: Vec<String>,
-    /// What a table or JSON is summed by, with commas. Left out: a table each by pool, kind, team and namespace; JSON by everything.
+    /// Comma-separated dimensions to group table or JSON output by. Default: one table each for pool, kind, team and namespace; all dimensions
+    /// for JSON.
     #[arg(long, value_enum, value_delimiter = ',', value_name = "NAMES")]
     by: Vec<Dimension>,
-    /// How the report is printed.
+    /// Output format.
     #[arg(long, short, value_enum, default_value_t = CostOutput::Table)]
     output: CostOutput,
-    /// The billing account in CSV and Parquet, such as the name of the cluster.
+    /// Billing account name in CSV and Parquet output, such as the cluster name.
     #[arg(long, value_name = "NAME", default_value = "siltstone", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     account: String,
-    /// Prints prices, pods and teams as JSON in place of a report. With a file in that form, sets what the file has first.
+    /// Print the cost settings (prices, pods and teams) as JSON instead of a report. With a FILE in the same format, configure the settings from
+    /// it first.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["since", "until", "only", "by", "output", "account"])]
     settings: Option<Option<PathBuf>>,
     #[command(flatten)]
@@ -50,19 +53,19 @@ pub(crate) struct CostArgs {
 
 #[derive(ValueEnum, Clone, Copy, Debug, PartialEq, Eq)]
 enum CostOutput {
-    /// With bars, for people.
+    /// Human-readable table with bars.
     Table,
-    /// One object, with total and rows.
+    /// One JSON object with the total and the rows.
     Json,
-    /// FOCUS 1.2, hour by hour.
+    /// Hourly rows in FOCUS 1.2 format, as CSV.
     Csv,
-    /// The same as Parquet.
+    /// Hourly rows in FOCUS 1.2 format, as Parquet.
     Parquet,
 }
 
 pub(crate) async fn cost(args: &CostArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
     if let Some(file) = &args.settings {
-        let read = |path: &PathBuf| std::fs::read_to_string(path).map_err(|error| Failure::usage(format!("read {}: {error}", path.display())));
+        let read = |path: &PathBuf| std::fs::read_to_string(path).map_err(|error| Failure::usage(format!("failed to read {}: {error}", path.display())));
         let request = ConfigureCostsRequest { settings_json: file.as_ref().map_or_else(|| Ok("{}".to_owned()), read)? };
         return screen.line(&connect(&args.server).await?.costs().configure_costs(request).await?.into_inner().settings_json);
     }
@@ -76,7 +79,7 @@ pub(crate) async fn cost(args: &CostArgs, clock: &dyn Clock, screen: &mut Screen
         None if args.output == CostOutput::Json => screen.json(&sums::json(&report, &args.by))?,
         None => sums::print(screen, &report, &args.by)?,
         Some(mut export) => {
-            // A day at a time, so that no period is too long for an answer.
+            // Request one day at a time, so that a long period does not exceed the response size limit.
             for &day_ms in &report.days_ms {
                 let day = Period { start_ms: report.start_ms.max(day_ms), end_ms: report.end_ms.min(day_ms.saturating_add(DAY_MS)) };
                 let GetCostsResponse { rows, mut warnings, .. } = ask(&client, args, day, true).await?;
@@ -94,9 +97,9 @@ pub(crate) async fn cost(args: &CostArgs, clock: &dyn Clock, screen: &mut Screen
 fn export_of(args: &CostArgs, screen: &Screen) -> Result<Option<Box<dyn Export>>, Failure> {
     match args.output {
         CostOutput::Table | CostOutput::Json => Ok(None),
-        _ if !args.by.is_empty() => Err(Failure::usage("sum --by: CSV and Parquet have every row; use --output table or json")),
+        _ if !args.by.is_empty() => Err(Failure::usage("--by does not apply to CSV and Parquet, which contain every row; use --output table or json")),
         CostOutput::Csv => Ok(Some(Box::new(focus::Csv::new(&args.account)))),
-        CostOutput::Parquet if screen.look.width.is_some() => Err(Failure::usage("write Parquet to a terminal: add > costs.parquet")),
+        CostOutput::Parquet if screen.look.width.is_some() => Err(Failure::usage("cannot write Parquet to a terminal; add > costs.parquet")),
         #[cfg(feature = "parquet")]
         CostOutput::Parquet => Ok(Some(Box::new(parquet::Parquet::new(&args.account)?))),
         #[cfg(not(feature = "parquet"))]

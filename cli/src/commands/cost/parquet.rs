@@ -20,7 +20,7 @@ pub(super) struct Parquet {
 
 impl From<ParquetError> for Failure {
     fn from(error: ParquetError) -> Self {
-        Self::failed(format!("write Parquet: {error}"))
+        Self::failed(format!("failed to write Parquet: {error}"))
     }
 }
 
@@ -51,7 +51,7 @@ impl Export for Parquet {
             }
             group.close()?;
         }
-        // The writer counts its offsets itself.
+        // The writer tracks its own offsets, so the buffer can be drained.
         Ok(std::mem::take(self.writer.inner_mut()))
     }
 

@@ -1,4 +1,4 @@
-//! A report summed by some of its columns: as tables with bars, or as JSON.
+//! Aggregates a cost report by some of its columns, and prints it as tables with bars or as JSON.
 
 use super::hour_text;
 use crate::failure::Failure;
@@ -10,10 +10,10 @@ use siltstone_cost::{Amount, Micros, Summary};
 use siltstone_proto::v1::{CostRow, GetCostsResponse};
 use std::collections::BTreeMap;
 
-/// Columns of the longest bar, where a screen has so many.
+/// Width of the longest bar, if the terminal is wide enough.
 const BAR_COLUMNS: usize = 40;
 
-/// What costs are summed by.
+/// A dimension to group costs by.
 #[derive(ValueEnum, Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Dimension {
     Pool,
@@ -45,7 +45,7 @@ impl Dimension {
     }
 }
 
-/// The largest first.
+/// Sums the rows by the given dimensions, largest cost first.
 fn sums<'a>(rows: &'a [CostRow], by: &[Dimension]) -> Vec<(Vec<&'a str>, Amount)> {
     let mut sums = BTreeMap::<Vec<&str>, Amount>::new();
     for row in rows {
@@ -66,7 +66,7 @@ pub(super) fn json(report: &GetCostsResponse, by: &[Dimension]) -> Value {
     let rows = sums(&report.rows, by).into_iter().map(|(names, amount)| {
         let mut row = json!({ "cost": amount.cost.dollars(), "cost_micros": amount.cost.0 });
         by.iter().zip(names).for_each(|(dimension, name)| row[dimension.name()] = json!(name));
-        // Quantities of different resources do not add up.
+        // Quantities of different resources cannot be added.
         if by.contains(&Dimension::Resource) {
             row["quantity"] = json!(amount.quantity);
         }
@@ -87,7 +87,7 @@ pub(super) fn json(report: &GetCostsResponse, by: &[Dimension]) -> Value {
 pub(super) fn print(screen: &mut Screen, report: &GetCostsResponse, by: &[Dimension]) -> Result<(), Failure> {
     const EACH: [&[Dimension]; 4] = [&[Dimension::Pool], &[Dimension::Kind], &[Dimension::Team], &[Dimension::Namespace]];
     let tables = if by.is_empty() { EACH.to_vec() } else { vec![by] };
-    // The same for all tables, so that their bars can be compared.
+    // Use one width for all tables, so that their bars are comparable.
     let names = tables.concat().into_iter().flat_map(|dimension| report.rows.iter().map(move |row| dimension.of(row)).chain([dimension.name()]));
     let width = names.map(|name| name.chars().count()).max().unwrap_or(0);
     let cells = |names: Vec<&str>| names.iter().map(|name| format!("{:width$}", printable(name.as_bytes()))).collect::<Vec<_>>().join("  ");

@@ -9,62 +9,64 @@ use siltstone_format::manifest::is_namespace_name;
 use siltstone_import::{Format, ImportOptions, Mapping, VectorsFile};
 use std::path::PathBuf;
 
-// A command is one right behind `import` alone: whatever stands further behind is a file, as it was before there were commands.
+// A subcommand is recognised only directly after `import`. Anywhere else the word is a file name, as it was before subcommands existed.
 #[derive(Args, Debug, Clone)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true, disable_help_subcommand = true)]
 pub(crate) struct ImportArgs {
     #[command(subcommand)]
     pub what: Option<ImportCommand>,
-    /// Files to read; - is standard input.
+    /// Files to import; - reads standard input.
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// The namespace of entries that bring none. Without it, such entries are refused and counted.
+    /// Default namespace for entries that have none. Without it, such entries are rejected and counted.
     #[arg(long, short, value_name = "NS", default_value = "", hide_default_value = true)]
     pub namespace: String,
-    /// The deployment of entries that bring none.
+    /// Default deployment for entries that have none.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
     pub deployment: String,
-    /// The pod of entries that bring none.
+    /// Default pod for entries that have none.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
     pub pod: String,
-    /// The container of entries that bring none.
+    /// Default container for entries that have none.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
     pub container: String,
-    /// The severity of entries that bring none: trace, debug, info, warn, error, fatal.
+    /// Default severity for entries that have none: trace, debug, info, warn, error or fatal.
     #[arg(long, value_name = "NAME")]
     pub severity: Option<String>,
-    /// The format, where the file's name and content do not tell.
+    /// Input format. Default: detected from the file name and content.
     #[arg(long, value_enum)]
     pub format: Option<FormatArg>,
-    /// Which key fills a field: body=message, namespace=kubernetes.namespace_name. May be repeated; a list of keys is tried in order:
-    /// body=msg,message.
+    /// Map an input key to an entry field, such as body=message or namespace=kubernetes.namespace_name. Can be repeated. A list of keys is tried
+    /// in order: body=msg,message.
     #[arg(long = "map", value_name = "FIELD=KEY")]
     pub maps: Vec<String>,
-    /// A mapping file, TOML or JSON: each field a key or a list of keys.
+    /// Field mapping file in TOML or JSON, with a key or a list of keys for each field.
     #[arg(long, value_name = "FILE")]
     pub mapping: Option<PathBuf>,
-    /// Do not look for a timestamp at the start of a line of plain text.
+    /// Do not detect timestamps at the start of plain text lines.
     #[arg(long)]
     pub no_detect_timestamps: bool,
-    /// Vectors made elsewhere, an NPY file of 16, 32 or 64 bit floats: row i belongs to the i-th record (line that is not blank) of the one FILE.
+    /// Precomputed vectors (embeddings), as an NPY file of 16, 32 or 64 bit floats. Row i belongs to record i (blank lines do not count).
+    /// Requires exactly one FILE.
     #[arg(long, value_name = "FILE.npy")]
     pub vectors: Option<PathBuf>,
-    /// The field that the vectors of --vectors get.
+    /// Name of the vector field for --vectors.
     #[arg(long, value_name = "NAME", default_value = "vector", requires = "vectors")]
     pub vector_field: String,
-    /// A Parquet column of lists of floats that is a vector; the others become attributes. May be repeated. Without it, all of them are vectors.
+    /// Parquet column of float lists to import as a vector; other such columns become attributes. Can be repeated. Default: all float list
+    /// columns are vectors.
     #[arg(long = "vector-column", value_name = "NAME")]
     pub vector_columns: Vec<String>,
-    /// A name for standard input that you promise to give to the same content again: repeating the import then adds nothing twice.
+    /// Stable ID for standard input, so that repeating the import does not create duplicates. Reuse an ID only for the same content.
     #[arg(long, value_name = "NAME")]
     pub source_id: Option<String>,
-    /// Read on as the files grow, through rotation, until Ctrl-C. Files that are not there yet are waited for.
+    /// Follow the files as they grow, across log rotation, until Ctrl-C. Waits for files that do not exist yet.
     #[arg(long, conflicts_with = "vectors")]
     pub follow: bool,
-    /// Requests on their way at once.
+    /// Maximum number of concurrent requests.
     #[arg(long, default_value_t = 32, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=48))]
     pub in_flight: u32,
-    /// Exit with 1 when anything was refused.
+    /// Exit with code 1 if any entry is rejected.
     #[arg(long)]
     pub strict: bool,
     /// Print the summary as one JSON object.
@@ -74,35 +76,35 @@ pub(crate) struct ImportArgs {
     pub server: ServerArgs,
 }
 
-/// A format that can be asked for.
+/// Input format.
 #[derive(ValueEnum, Clone, Copy, Debug)]
 pub(crate) enum FormatArg {
-    /// Each line is a body.
+    /// Plain text, one entry per line.
     Text,
-    /// Each line is a JSON object.
+    /// One JSON object per line.
     Ndjson,
     /// Apache Parquet.
     Parquet,
 }
 
 impl ImportArgs {
-    /// How sources are read.
+    /// Builds the options for reading sources.
     pub(crate) fn options(&self) -> Result<ImportOptions, Failure> {
         let mut mapping = match &self.mapping {
             None => Mapping::default(),
             Some(path) => {
-                let text = std::fs::read_to_string(path).map_err(|error| Failure::usage(format!("read --mapping {}: {error}", path.display())))?;
-                Mapping::from_text(&text).map_err(|error| Failure::usage(format!("read --mapping {}: {error}", path.display())))?
+                let text = std::fs::read_to_string(path).map_err(|error| Failure::usage(format!("failed to read --mapping {}: {error}", path.display())))?;
+                Mapping::from_text(&text).map_err(|error| Failure::usage(format!("invalid --mapping {}: {error}", path.display())))?
             }
         };
         for map in &self.maps {
-            mapping.assign(map).map_err(|error| Failure::usage(format!("read --map {map:?}: {error}")))?;
+            mapping.assign(map).map_err(|error| Failure::usage(format!("invalid --map {map:?}: {error}")))?;
         }
-        // Before anything is read: every entry would be refused.
+        // Check before reading anything, because every entry would be rejected.
         if !self.namespace.is_empty() && !is_namespace_name(&self.namespace) {
             return Err(Failure::usage(format!(
-                "read --namespace {:?}: a namespace's name has 1 to 253 of a-z, 0-9, '-', '.', '_', a letter or digit at both ends, perhaps a cluster and '/' \
-                 before it",
+                "invalid --namespace {:?}: a name must have 1 to 253 characters from a-z, 0-9, '-', '.' and '_', and start and end with a letter or \
+                 digit; it may be prefixed with a cluster name and '/'",
                 self.namespace
             )));
         }
@@ -110,7 +112,7 @@ impl ImportArgs {
             None => Severity::UNSPECIFIED,
             Some(name) => Severity::range_of_name(name)
                 .map(|(first, _)| first)
-                .ok_or_else(|| Failure::usage(format!("read --severity {name:?}: it is one of trace, debug, info, warn, error, fatal")))?,
+                .ok_or_else(|| Failure::usage(format!("invalid --severity {name:?}: expected one of trace, debug, info, warn, error, fatal")))?,
         };
         let format = self.format.map(|format| match format {
             FormatArg::Text => Format::Text,
@@ -118,7 +120,7 @@ impl ImportArgs {
             FormatArg::Parquet => Format::Parquet,
         });
         if self.vectors.is_some() && self.files.len() != 1 {
-            return Err(Failure::usage("read --vectors: its rows belong to the records of one file; import the files one by one"));
+            return Err(Failure::usage("--vectors requires exactly one input file; import the files one at a time"));
         }
         let vectors = self.vectors.clone().map(|path| VectorsFile { path, field: self.vector_field.clone() });
         Ok(ImportOptions {

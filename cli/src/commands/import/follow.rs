@@ -1,4 +1,4 @@
-//! Follows files: each is read on as it grows, through rotation, until the command is stopped.
+//! `import --follow`: reads files as they grow, across rotation, until the command is stopped.
 
 use super::patience::Stop;
 use super::source::Importer;
@@ -15,25 +15,25 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-/// Each file takes a thread. For more of them there are collectors.
+/// Each file takes a thread. Use a log collector for more files.
 const FILES_MAX: usize = 256;
 
-/// How often it is looked whether a file is there, or has another one's name.
+/// Interval between checks for whether a file exists or was replaced.
 const LOOK: Duration = Duration::from_millis(100);
 
 type Followed = (Outcome, Result<(), Failure>);
 
-/// Follows all of them until the importer is stopped. One that can't be read is told, and the others go on.
+/// Follows all files until the importer is stopped. An unreadable file is reported, and the others continue.
 pub(super) async fn follow(importer: &Importer, files: &[PathBuf], outcome: &mut Outcome) -> Result<(), Failure> {
     if files.len() > FILES_MAX {
-        return Err(Failure::usage(format!("follow {} files: at most {FILES_MAX} are possible; a collector sends more", files.len())));
+        return Err(Failure::usage(format!("cannot follow {} files: the limit is {FILES_MAX}; use a log collector for more", files.len())));
     }
     let mut tasks: JoinSet<Followed> = files.iter().map(|file| follow_one(importer.clone(), file.clone())).collect();
     let mut failures = Vec::new();
     while let Some(done) = tasks.join_next().await {
         if let Err(failure) = outcome.join(done) {
             if !tasks.is_empty() {
-                eprintln!("{}; the others are followed", failure.message);
+                eprintln!("{}; still following the other files", failure.message);
             }
             failures.push(failure);
         }
@@ -47,7 +47,7 @@ async fn follow_one(importer: Importer, path: PathBuf) -> Followed {
         let ended = importer.import_stdin(&mut outcome).await;
         return (outcome, ended);
     }
-    // Files that rotation renamed are read to their ends beside the new one.
+    // Files renamed by rotation are read to the end concurrently with the new file.
     let mut former: JoinSet<Followed> = JoinSet::new();
     let mut seen = None;
     while !importer.way.stop.is_set() {
@@ -74,7 +74,7 @@ async fn follow_one(importer: Importer, path: PathBuf) -> Followed {
                 }
             }
         }
-        // What ended without being replaced is compressed: it is read once more when it is another file.
+        // A file that ended without being replaced is compressed. It is read again only after it changes.
         seen = state.filter(|_| !is_replaced.load(Ordering::Relaxed));
     }
     let mut ended = Ok(());
@@ -95,7 +95,7 @@ async fn read_growing(importer: Importer, path: PathBuf, is_replaced: Arc<Atomic
     (outcome, ended)
 }
 
-/// Device, number and length of a file.
+/// Returns the device, inode and length of a file.
 fn state_of(path: &Path) -> Option<(u64, u64, u64)> {
     std::fs::metadata(path).ok().map(|metadata| (metadata.dev(), metadata.ino(), metadata.len()))
 }

@@ -1,4 +1,4 @@
-//! `siltstone import`: batches from sources, sent with keys, so that a repeated or broken-off import adds nothing twice (AK-2).
+//! `siltstone import`: sends batches with idempotency keys, so that a repeated or interrupted import creates no duplicates (AK-2).
 
 mod args;
 mod follow;
@@ -34,35 +34,35 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinError;
 use tonic::Code;
 
-/// How long an import waits for a server, at the start or in between, before it gives up.
+/// How long an import waits for an unavailable server, at startup or later, before it fails.
 pub(crate) const SERVER_PATIENCE: Duration = Duration::from_secs(60);
 
-/// How long an import that is to stop may take to send what it has read.
+/// How long a stopping import may take to send what it has already read.
 const STOP_PATIENCE: Duration = Duration::from_secs(10);
 
-/// Namespaces that one query looks into; a query may name 1,000.
+/// Number of namespaces per visibility query. A query may name at most 1,000.
 const NAMESPACES_ASKED: usize = 500;
 
-/// What came of all sources.
+/// The combined result of all sources.
 #[derive(Default)]
 pub(crate) struct Outcome {
     pub sent: Sent,
     pub read: Vec<(String, Summary)>,
-    /// What earlier imports refused of lines that were not read again.
+    /// Rejections by earlier imports, for lines that were not read again.
     pub refused_earlier: RefusalCounts,
     pub remarks: Remarks,
 }
 
-/// What a person should know beside the numbers.
+/// Warnings to report in addition to the counts.
 #[derive(Default)]
 pub(crate) struct Remarks {
-    /// The server keeps no positions.
+    /// The server does not store read positions.
     pub has_old_server: bool,
-    /// Sources of which a program that kept no positions may have imported a shorter form.
+    /// Sources that an older version without read positions may have imported while they were shorter.
     pub perhaps_shorter: Vec<String>,
-    /// Lines that are there twice: cut, from an earlier import, and whole.
+    /// Lines that are stored twice: truncated by an earlier import, and complete.
     pub lines_grown: u64,
-    /// Positions of other logs that the server forgot.
+    /// Number of read positions of other logs that the server evicted.
     pub positions_forgotten: u64,
 }
 
@@ -73,12 +73,12 @@ pub(crate) async fn import(args: &ImportArgs, clock: &dyn Clock, screen: &mut Sc
     }
     let is_shards = |file: &PathBuf| file == Path::new("shards") && !args.follow && !file.exists();
     if args.files.iter().any(is_shards) {
-        return Err(Failure::usage("there is no file shards; to import log shards, write `siltstone import shards` and the options behind it"));
+        return Err(Failure::usage("no such file: shards; to import log shards, put the options after `siltstone import shards`"));
     }
     import_with(args, args.options()?, None, clock, screen).await
 }
 
-/// Imports the files of the arguments, or else tables of shards.
+/// Imports shard tables if `shards` is given, otherwise the files in the arguments.
 async fn import_with(
     args: &ImportArgs,
     options: ImportOptions,
@@ -141,16 +141,16 @@ async fn import_with(
     report::report(args, screen, &outcome, ended.as_ref().err(), started.elapsed())?;
     ended?;
     if is_in_vain {
-        let what = counted(refused, "entry was refused", "entries were refused");
+        let what = counted(refused, "entry was rejected", "entries were rejected");
         return Err(Failure::failed(format!("nothing was imported: {what}\n  help: {}", report::advice(&outcome))));
     }
     if args.strict && refused > 0 {
-        return Err(Failure::failed(format!("--strict: {} refused", counted(refused, "entry was", "entries were"))));
+        return Err(Failure::failed(format!("--strict: {} rejected", counted(refused, "entry was", "entries were"))));
     }
     Ok(())
 }
 
-/// Waits for Ctrl-C, or for whoever ends processes politely.
+/// Waits for Ctrl-C or SIGTERM.
 async fn interruption() {
     match signal(SignalKind::terminate()) {
         Ok(mut terminated) => tokio::select! {
@@ -164,9 +164,9 @@ async fn interruption() {
 fn interrupted(args: &ImportArgs) -> Failure {
     let is_nameless_stream = args.source_id.is_none() && args.files.iter().any(|file| is_stdin(file));
     let help = if is_nameless_stream {
-        "what was acknowledged is there; standard input has no identity without --source-id, so repeating the import adds it again"
+        "acknowledged entries are stored; without --source-id, importing the same standard input again creates duplicates"
     } else {
-        "what was acknowledged is there; repeat the same import to go on: nothing is added twice"
+        "acknowledged entries are stored; repeat the same import to resume without duplicates"
     };
     Failure::failed(format!("the import was interrupted\n  help: {help}"))
 }
@@ -175,13 +175,13 @@ fn is_stdin(file: &Path) -> bool {
     file == Path::new("-")
 }
 
-/// Each file once, by whatever names and links it was given.
+/// Removes duplicate files, including those reached through different paths or links.
 fn distinct(files: &[PathBuf]) -> Vec<PathBuf> {
     let mut known = BTreeSet::new();
     files.iter().filter(|file| known.insert(std::fs::canonicalize(file).unwrap_or_else(|_| file.to_path_buf()))).cloned().collect()
 }
 
-/// Tries to connect until a server is there, for a while.
+/// Connects, retrying for a limited time until a server is available.
 pub(crate) async fn connect_patiently(args: &ServerArgs) -> Result<Client, Failure> {
     let started = Instant::now();
     let mut told = false;
@@ -189,7 +189,7 @@ pub(crate) async fn connect_patiently(args: &ServerArgs) -> Result<Client, Failu
         match connect(args).await {
             Err(failure) if failure.exit_code == 1 && started.elapsed() < SERVER_PATIENCE => {
                 if !told {
-                    eprintln!("waiting for a server at {} (for {} s at most)", args.server, SERVER_PATIENCE.as_secs());
+                    eprintln!("waiting for a server at {} (up to {} s)", args.server, SERVER_PATIENCE.as_secs());
                     told = true;
                 }
                 tokio::time::sleep(Duration::from_millis(500)).await;
@@ -199,7 +199,7 @@ pub(crate) async fn connect_patiently(args: &ServerArgs) -> Result<Client, Failu
     }
 }
 
-/// The last check: a query that covers the newest commit sees what was imported.
+/// Verifies that a query at the latest commit token sees the imported entries.
 async fn wait_until_visible(client: &Client, sent: &Sent) -> Result<(), Failure> {
     let (Some(token), false) = (&sent.token, sent.namespaces.is_empty()) else {
         return Ok(());
@@ -208,9 +208,9 @@ async fn wait_until_visible(client: &Client, sent: &Sent) -> Result<(), Failure>
     for group in namespaces.chunks(NAMESPACES_ASKED) {
         let spec = QuerySpec { namespaces: group.to_vec(), min_commit: token.clone(), ..QuerySpec::default() };
         match client.search().count(CountRequest { spec: Some(spec) }).await {
-            // Who may write need not be allowed to read, and who takes entries in need not answer queries: the acknowledgement then has to do.
+            // A writer may lack read permission, and an ingest-only server does not run queries. The acknowledgement is then sufficient.
             Err(status) if matches!(status.code(), Code::PermissionDenied | Code::Unimplemented) => {}
-            Err(status) => return Err(Failure::failed(format!("check that the import is visible: {}", Failure::from_status(&status).message))),
+            Err(status) => return Err(Failure::failed(format!("failed to verify that the import is visible: {}", Failure::from_status(&status).message))),
             Ok(_) => {}
         }
     }
@@ -218,9 +218,9 @@ async fn wait_until_visible(client: &Client, sent: &Sent) -> Result<(), Failure>
 }
 
 impl Outcome {
-    /// Adds what came of another source.
+    /// Merges the result of another source.
     fn join(&mut self, done: Result<(Self, Result<(), Failure>), JoinError>) -> Result<(), Failure> {
-        let (Self { sent, read, refused_earlier, remarks }, ended) = done.map_err(|error| Failure::failed(format!("import a source: {error}")))?;
+        let (Self { sent, read, refused_earlier, remarks }, ended) = done.map_err(|error| Failure::failed(format!("failed to import a source: {error}")))?;
         self.sent.add(sent);
         self.read.extend(read);
         add_refusal_counts(&mut self.refused_earlier, &refused_earlier);
@@ -231,7 +231,7 @@ impl Outcome {
         ended
     }
 
-    /// A number of all sources together.
+    /// Sums a counter over all sources.
     fn sum(&self, count: impl Fn(&Summary) -> u64) -> u64 {
         self.read.iter().map(|(_, summary)| count(summary)).sum()
     }

@@ -1,19 +1,19 @@
-//! How long an import tries what a server can't do just now, and when it is to stop.
+//! The retry policy and the stop signal of an import.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tonic::{Code, Response, Status};
 
-/// The pause before a request is sent again.
+/// The pause before a request is retried.
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
 
-/// How long requests are tried.
+/// The maximum time for which a request is retried.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Patience(pub(crate) Duration);
 
 impl Patience {
-    /// Makes a call until it is answered, or fails for good. It must be one that can be repeated. A conflict (`ABORTED`) is an answer.
+    /// Retries an idempotent request until it succeeds or fails permanently. A conflict (`ABORTED`) is not retried.
     pub(super) async fn until_answered<T, F>(&self, call: impl Fn() -> F) -> Result<T, Status>
     where
         F: Future<Output = Result<Response<T>, Status>>,
@@ -21,7 +21,7 @@ impl Patience {
         self.until(call, may_pass).await
     }
 
-    /// As above, through conflicts too.
+    /// Like `until_answered`, but also retries conflicts.
     pub(super) async fn until_taken<T, F>(&self, call: impl Fn() -> F) -> Result<T, Status>
     where
         F: Future<Output = Result<Response<T>, Status>>,
@@ -43,7 +43,7 @@ impl Patience {
     }
 }
 
-/// Whether the same request may succeed later. A server that is killed shows as a broken connection.
+/// Whether the same request may succeed later. A killed server appears as a broken connection.
 fn may_pass(status: &Status) -> bool {
     match status.code() {
         Code::Unavailable | Code::Unknown | Code::Cancelled | Code::DeadlineExceeded | Code::ResourceExhausted => true,
@@ -52,22 +52,22 @@ fn may_pass(status: &Status) -> bool {
     }
 }
 
-/// Tells readers, which block, that nobody wants more.
+/// Signals blocking readers to stop.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Stop {
     is_set: Arc<AtomicBool>,
-    /// Whether something was not read for it.
+    /// Whether input was left unread because of the stop.
     has_left: Arc<AtomicBool>,
     outer: Option<Arc<Self>>,
 }
 
 impl Stop {
-    /// One that is set by itself, and with this one.
+    /// Returns a signal that can be set on its own, and is also set when this one is.
     pub(super) fn child(&self) -> Self {
         Self { is_set: Arc::default(), has_left: self.has_left.clone(), outer: Some(Arc::new(self.clone())) }
     }
 
-    /// Notes that something is left that was to be read.
+    /// Records that input was left unread.
     pub(super) fn leave(&self) {
         self.has_left.store(true, Ordering::Relaxed);
     }

@@ -1,4 +1,4 @@
-//! How far logs were read, as the server keeps it: asked for before a log is read, and written before anything of it is sent.
+//! Read positions stored on the server. They are fetched before a log is read, and written before its entries are sent.
 
 use super::patience::Patience;
 use crate::client::Client;
@@ -9,14 +9,14 @@ use siltstone_proto::v1::{self, GetReadPositionsRequest, PutReadPositionRequest}
 use std::collections::BTreeSet;
 use tonic::Code;
 
-/// The positions of one log: of its file that is written, and of those that rotation left.
+/// The read positions of one log: its current file and its rotated files.
 pub(super) struct Known {
     log: String,
     positions: Vec<v1::ReadPosition>,
 }
 
 impl Known {
-    /// Asks for them. `None` where the server is of a version that keeps none.
+    /// Fetches the positions. Returns `None` if the server is too old to store them.
     pub(super) async fn ask(client: &Client, patience: &Patience, log: &str) -> Result<Option<Self>, Failure> {
         let request = GetReadPositionsRequest { source: log.to_owned() };
         let call = || {
@@ -30,12 +30,12 @@ impl Known {
         }
     }
 
-    /// What they say.
+    /// Decodes the positions.
     pub(super) fn decode(&self) -> Result<Vec<(ReadPosition, KeptRefusals)>, Failure> {
         let positions: Result<Vec<_>, _> = self.positions.iter().map(|known| KeptRefusals::decode(&known.position)).collect();
         positions.map_err(|error| {
             Failure::failed(format!(
-                "find out how far the log was read: {error}\n  help: a newer version of this program read it: import it with that one"
+                "failed to decode the log's read position: {error}\n  help: it was written by a newer version of siltstone; import with that version"
             ))
         })
     }
@@ -44,38 +44,38 @@ impl Known {
         self.positions.iter().map(|known| known.file.as_str()).collect()
     }
 
-    /// The keeper of one of them.
+    /// Returns the writer for an existing position.
     pub(super) fn keeper(self, index: usize, start: &ReadPosition, refusals: KeptRefusals) -> Keeper {
         let v1::ReadPosition { file, position, version } = self.positions[index].clone();
         Keeper::new(self.log, file, version, position, Ledger::new(start.clone(), refusals))
     }
 
-    /// The keeper of one that is not there yet.
+    /// Returns the writer for a new position.
     pub(super) fn new_keeper(self, file: String, start: &ReadPosition) -> Keeper {
         Keeper::new(self.log, file, 0, Vec::new(), Ledger::new(start.clone(), KeptRefusals::default()))
     }
 }
 
-/// What came of writing a position.
+/// The result of writing a position.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Kept {
     Yes,
-    /// Another import has read on in the same file. What this one read and did not send yet is that one's.
+    /// Another import has advanced in the same file, and now owns what this one has read but not sent.
     ByOther,
 }
 
-/// Writes how far one file is read.
+/// Writes the read position of one file.
 pub(crate) struct Keeper {
     log: String,
     file: String,
-    /// What the server has: 0 and nothing for a new file.
+    /// The version and value on the server: 0 and empty for a new file.
     version: u64,
     value: Vec<u8>,
-    /// The same when the import began.
+    /// The value when the import started.
     first_value: Vec<u8>,
     pub(super) ledger: Ledger,
     namespaces: BTreeSet<String>,
-    /// Positions of other files that the server forgot, to keep this one.
+    /// Number of positions of other files that the server evicted to store this one.
     pub(super) forgotten: u64,
 }
 
@@ -85,7 +85,7 @@ impl Keeper {
         Self { log, file, version, value, first_value, ledger, namespaces: BTreeSet::new(), forgotten: 0 }
     }
 
-    /// To be called before these batches are sent.
+    /// Records batches as read. Call this before sending them.
     pub(super) async fn read(&mut self, client: &Client, patience: &Patience, batches: &[Batch]) -> Result<Kept, Failure> {
         let mut is_new = false;
         for batch in batches {
@@ -99,9 +99,9 @@ impl Keeper {
         if is_new { self.write(client, patience, self.ledger.encode()).await } else { Ok(Kept::Yes) }
     }
 
-    /// To be called at the end, when all that was sent is answered.
+    /// Writes the final position. Call this after every request has been answered.
     pub(super) async fn finish(&mut self, client: &Client, patience: &Patience, was_all_refused: bool) -> Result<Kept, Failure> {
-        // Whoever refused it may take it later: a namespace is created, a right is given. Nothing of it exists, so it may begin anew.
+        // Rejected entries may be accepted later, once a namespace is created or a permission granted. Nothing was stored, so reset the position.
         let value = if was_all_refused { self.first_value.clone() } else { self.ledger.encode() };
         if value == self.value || self.namespaces.is_empty() { Ok(Kept::Yes) } else { self.write(client, patience, value).await }
     }
@@ -123,9 +123,9 @@ impl Keeper {
                 self.version = answer.version;
                 self.forgotten += answer.forgotten;
             }
-            // Nothing of these namespaces will be taken either, so nothing can be there twice.
+            // Entries for these namespaces will be rejected too, so there can be no duplicates.
             Err(status) if status.code() == Code::PermissionDenied => return Ok(Kept::Yes),
-            // It may have been this very write, whose answer was lost.
+            // The conflict may be with this same write, if its response was lost.
             Err(status) if status.code() == Code::Aborted => {
                 let known = Known::ask(client, patience, &self.log).await?;
                 let own = known.and_then(|known| known.positions.into_iter().find(|known| known.file == self.file));
@@ -136,7 +136,7 @@ impl Keeper {
             }
             Err(status) => {
                 let message = Failure::from_status(&status).message;
-                return Err(Failure::failed(format!("keep how far the log is read: {message}\n  help: repeat the import: nothing is added twice")));
+                return Err(Failure::failed(format!("failed to save the read position: {message}\n  help: repeat the import; it creates no duplicates")));
             }
         }
         self.value = value;

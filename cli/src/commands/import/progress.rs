@@ -1,4 +1,4 @@
-//! The progress of one source: a bar on a terminal, nothing elsewhere.
+//! Progress of one source, shown as a bar if standard error is a terminal.
 
 use indicatif::{ProgressBar, ProgressStyle};
 use rustc_hash::FxHashSet;
@@ -8,10 +8,10 @@ use siltstone_import::HashProgress;
 use std::io::IsTerminal;
 use std::time::Instant;
 
-/// Patterns that are told apart; past these the number is a lower bound. 16 bytes each.
+/// Maximum number of distinct patterns tracked, at 16 bytes each. Beyond this the count is a lower bound.
 const PATTERNS_MAX: usize = 1 << 20;
 
-/// Shows how far a source is.
+/// The progress bar of a source.
 pub(crate) struct Progress {
     bar: ProgressBar,
     name: String,
@@ -24,12 +24,12 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// For a source of this name.
+    /// Creates a progress bar for the named source.
     pub(crate) fn new(name: &str) -> Self {
         Self::shown(name, std::io::stderr().is_terminal())
     }
 
-    /// Nothing is shown.
+    /// Creates a progress bar that is never shown.
     pub(super) fn hidden() -> Self {
         Self::shown("", false)
     }
@@ -48,15 +48,15 @@ impl Progress {
         }
     }
 
-    /// The pass that learns a file's identity.
+    /// Reports progress of the pass that hashes a file to identify it.
     pub(crate) fn hashed(&mut self, hashed: &HashProgress) {
         self.bar.set_length(hashed.bytes_total);
         self.bar.set_position(hashed.bytes);
         self.bar.set_style(style("{msg} {bar:30} {binary_bytes}/{binary_total_bytes}"));
-        self.bar.set_message(format!("knowing {} by its content", self.name));
+        self.bar.set_message(format!("hashing {}", self.name));
     }
 
-    /// The import begins; a file's compressed bytes are what the bar counts.
+    /// Starts the import phase. The bar counts a file's compressed bytes.
     pub(crate) fn begin(&mut self, raw_bytes_total: Option<u64>) {
         self.started = Some(Instant::now());
         self.bar.reset();
@@ -69,7 +69,7 @@ impl Progress {
         }
     }
 
-    /// A batch was read. Counting patterns costs a pass over the bodies, so it is done for a viewer only.
+    /// Records a batch that was read. Counting patterns takes a pass over the bodies, so it is done only when the bar is visible.
     pub(crate) fn read(&mut self, entries: &[Entry], raw_bytes_read: u64) {
         if !self.is_shown {
             return;
@@ -84,7 +84,7 @@ impl Progress {
         self.bar.inc(raw_bytes_read);
     }
 
-    /// Entries were acknowledged.
+    /// Records acknowledged entries.
     pub(crate) fn acknowledged(&mut self, entries: u64) {
         self.entries += entries;
         let seconds = self.started.map_or(1.0, |started| started.elapsed().as_secs_f64().max(1e-3));
@@ -97,12 +97,12 @@ impl Progress {
         ));
     }
 
-    /// The source is done.
+    /// Removes the bar when the source is done.
     pub(crate) fn end(&self) {
         self.bar.finish_and_clear();
     }
 }
 
 fn style(template: &str) -> ProgressStyle {
-    ProgressStyle::with_template(template).expect("the template is written here, and shown by every import")
+    ProgressStyle::with_template(template).expect("the progress template is a valid constant")
 }

@@ -1,4 +1,4 @@
-//! What an import came to, for people and for scripts, and what to do about what was refused.
+//! The summary of an import, as text or JSON, with advice on rejected entries.
 
 use super::{ImportArgs, Outcome, Remarks, is_stdin};
 use crate::failure::Failure;
@@ -9,16 +9,16 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Refused lines of a file that are shown; all are counted.
+/// Number of rejected lines shown per file. All of them are counted.
 const SAMPLES_SHOWN: usize = 5;
 
-/// Prints the summary. As JSON also when the import failed.
+/// Prints the summary. The JSON form is printed even if the import failed.
 pub(super) fn report(args: &ImportArgs, screen: &mut Screen, outcome: &Outcome, failure: Option<&Failure>, elapsed: Duration) -> Result<(), Failure> {
     if args.json {
         return screen.json(&json_of(outcome, failure, elapsed));
     }
     let sent = &outcome.sent;
-    // What was taken before it failed, or was interrupted, is there.
+    // Entries accepted before a failure or interruption are stored, so they are still reported.
     if failure.is_some() && sent.accepted == 0 {
         return Ok(());
     }
@@ -35,42 +35,42 @@ pub(super) fn report(args: &ImportArgs, screen: &mut Screen, outcome: &Outcome, 
     }
     if sent.duplicates > 0 {
         let before = if args.files.iter().any(|file| is_stdin(file)) { " under this source id" } else { "" };
-        screen.line(&format!("{} there before, from an earlier import{before}", counted(sent.duplicates, "entry was", "entries were")))?;
+        screen.line(&format!("{} already imported{before}", counted(sent.duplicates, "entry was", "entries were")))?;
     }
     if sent.timestamps_observed > 0 {
         let what = counted(sent.timestamps_observed, "imported entry had", "imported entries had");
-        screen.line(&format!("{what} no timestamp that could be read: the time of arrival stands in for it"))?;
+        screen.line(&format!("{what} no readable timestamp; the ingestion time was used instead"))?;
     }
     let (unreadable, zones) = (outcome.sum(|summary| summary.timestamps_unreadable), outcome.sum(|summary| summary.zones_unknown));
     if unreadable > 0 {
         let zones = if zones > 0 {
-            format!(" ({} for a time zone that is not known, or that several countries have)", grouped(zones))
+            format!(" ({} with an unknown or ambiguous time zone)", grouped(zones))
         } else {
             String::new()
         };
-        screen.line(&format!("{} a timestamp that is not understood{zones}", counted(unreadable, "line had", "lines had")))?;
+        screen.line(&format!("{} an unrecognized timestamp{zones}", counted(unreadable, "line had", "lines had")))?;
     }
     let ahead = outcome.sum(|summary| summary.timestamps_ahead);
     if ahead > 0 {
         let what = counted(ahead, "entry is", "entries are");
         screen
-            .line(&format!("{what} dated more than a day after the input was last written: a time without a year gets the year nearest to that"))?;
+            .line(&format!("{what} dated more than a day after the input was last modified; a timestamp without a year gets the year closest to that time"))?;
     }
     let severities = outcome.sum(|summary| summary.severities_unreadable);
     if severities > 0 {
-        screen.line(&format!("{} a severity that is not understood: it is an attribute", counted(severities, "line had", "lines had")))?;
+        screen.line(&format!("{} an unrecognized severity, which is stored as an attribute", counted(severities, "line had", "lines had")))?;
     }
     for remark in remarks(&outcome.remarks) {
         screen.line(&remark)?;
     }
     refusals(screen, outcome)?;
     if let Some(token) = &sent.token {
-        screen.line(&format!("commit token {token}  (give it to a query as --min-commit)"))?;
+        screen.line(&format!("commit token {token}  (pass it to a query with --min-commit)"))?;
     }
     Ok(())
 }
 
-/// What the lines were recognised as, the commonest first.
+/// Lists the detected line formats, most common first.
 fn kinds(outcome: &Outcome) -> Option<String> {
     let mut kinds: BTreeMap<LineKind, u64> = BTreeMap::new();
     for (kind, count) in outcome.read.iter().flat_map(|(_, summary)| &summary.kinds) {
@@ -82,29 +82,29 @@ fn kinds(outcome: &Outcome) -> Option<String> {
     (!texts.is_empty()).then(|| texts.join(", "))
 }
 
-/// What numbers alone do not tell.
+/// Formats the warnings that the counts alone do not convey.
 fn remarks(remarks: &Remarks) -> Vec<String> {
     let mut lines = Vec::new();
     if remarks.lines_grown > 0 {
         let what =
             counted(remarks.lines_grown, "line has grown since an earlier import read it", "lines have grown since an earlier import read them");
-        lines.push(format!("{what}: what was read then stays there too"));
+        lines.push(format!("{what}: the truncated text remains stored as well"));
     }
     if let Some(first) = remarks.perhaps_shorter.first() {
         let what = counted(remarks.perhaps_shorter.len() as u64, "file", "files");
         lines.push(format!(
-            "{what} ({first}{}) may have been imported by an older version of this program while shorter, which can't be known: then the first part is \
-             there twice",
+            "{what} ({first}{}) may have been imported by an older version of siltstone before growing; if so, the first part is now \
+             duplicated",
             if remarks.perhaps_shorter.len() > 1 { ", …" } else { "" }
         ));
     }
     if remarks.has_old_server {
-        lines.push("this server keeps no positions: a file that grows is added again as a whole, until the server is of this version too".to_owned());
+        lines.push("this server does not store read positions, so a file that has grown is imported again in full; upgrade the server".to_owned());
     }
     if remarks.positions_forgotten > 0 {
-        let what = counted(remarks.positions_forgotten, "log was", "logs were");
+        let what = counted(remarks.positions_forgotten, "log", "logs");
         lines
-            .push(format!("{what} forgotten by the server to remember these, those that have not grown for longest: importing them adds them again"));
+            .push(format!("the server evicted the read positions of {what} (least recently updated first); importing those again creates duplicates"));
     }
     lines
 }
@@ -113,7 +113,7 @@ fn refusals(screen: &mut Screen, outcome: &Outcome) -> Result<(), Failure> {
     if outcome.refused() == 0 {
         return Ok(());
     }
-    screen.line(&format!("refused {}:", counted(outcome.refused(), "entry", "entries")))?;
+    screen.line(&format!("rejected {}:", counted(outcome.refused(), "entry", "entries")))?;
     for (reason, count) in &outcome.reasons() {
         screen.line(&format!("  {:>12}  {reason}", grouped(*count)))?;
     }
@@ -129,7 +129,7 @@ fn refusals(screen: &mut Screen, outcome: &Outcome) -> Result<(), Failure> {
     let earlier = outcome.refused_earlier.values().copied().fold(0, u64::saturating_add);
     if earlier > 0 {
         screen.line(&format!(
-            "  {} of them by an earlier import: those lines are not read again, so import them from a file of their own",
+            "  {} of them by an earlier import: those lines are not read again, so import them from a separate file",
             grouped(earlier)
         ))?;
     }
@@ -159,7 +159,7 @@ fn json_of(outcome: &Outcome, failure: Option<&Failure>, elapsed: Duration) -> s
     object
 }
 
-/// What to do about the commonest reason.
+/// Returns advice for the most common rejection reason.
 pub(super) fn advice(outcome: &Outcome) -> &'static str {
     let reasons = outcome.reasons();
     let commonest = reasons.iter().max_by_key(|(_, count)| **count).map_or("", |(reason, _)| reason.as_str());
@@ -169,20 +169,20 @@ pub(super) fn advice(outcome: &Outcome) -> &'static str {
     };
     match commonest {
         "namespace_missing" | "missing_namespace" => {
-            "say which namespace the entries belong to: --namespace NAME for all of them, or --map namespace=KEY for the key that names it"
+            "specify the namespace: --namespace NAME for all entries, or --map namespace=KEY to read it from a key"
         }
-        "not_allowed" => "the token must have the right to write to that namespace (docs/access.md): give another with --token, or ask the operator",
+        "not_allowed" => "the token needs write permission for that namespace (docs/access.md): use another --token, or contact an administrator",
         "invalid_namespace" => {
-            "a namespace's name has a-z, 0-9, '-', '.' and '_': map another key with --map namespace=KEY, or give --namespace NAME"
+            "a namespace name may only contain a-z, 0-9, '-', '.' and '_': map another key with --map namespace=KEY, or use --namespace NAME"
         }
-        "unknown_namespace" => "this server does not create namespaces by writing to them: ask its operator to create it",
+        "unknown_namespace" => "this server does not create namespaces automatically: ask an administrator to create the namespace",
         "invalid_json" if is_array() => {
-            "a line holds a JSON array: make a line of each of its elements first, with jq -c '.[]' FILE | siltstone import -"
+            "a line contains a JSON array: convert it to one element per line with jq -c '.[]' FILE | siltstone import -"
         }
-        "invalid_json" => "each line must be one JSON object: jq -c . FILE makes such lines; --format text takes lines as they are",
-        "uri_missing" => "say which column tells where a shard lies: --map uri=COLUMN",
-        "body_missing" => "say which key holds the line itself: --map body=KEY",
-        "line_too_long" | "body_too_large" | "entry_too_large" => "a line has at most 1 MiB: split what is longer at its source",
-        _ => "the examples above say what is wrong; docs/import.md lists all reasons",
+        "invalid_json" => "each line must be one JSON object: convert the file with jq -c . FILE, or import it as plain text with --format text",
+        "uri_missing" => "specify the column that contains the shard's URI: --map uri=COLUMN",
+        "body_missing" => "specify the key that contains the log message: --map body=KEY",
+        "line_too_long" | "body_too_large" | "entry_too_large" => "the maximum line length is 1 MiB: split longer lines at the source",
+        _ => "see the examples above for details; docs/import.md lists all reasons",
     }
 }

@@ -1,4 +1,4 @@
-//! Sends the batches of a source, some at once, each until it is acknowledged.
+//! Sends the batches of a source concurrently, retrying each until it is acknowledged.
 
 use super::Progress;
 use super::patience::{Patience, Stop};
@@ -13,65 +13,65 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::task::{JoinError, JoinSet};
 
-/// Batches that are read ahead of the network.
+/// Number of batches read ahead of the network.
 const READ_AHEAD: usize = 2;
 
-/// So many batches are sent behind one position that says where they end.
+/// Maximum number of batches sent per read position write.
 const GROUP: usize = 8;
 
-/// How long a batch waits for the next one, before it is taken for the last.
+/// How long to wait for the next batch before sending a partial group.
 const NEXT_PATIENCE: Duration = Duration::from_millis(250);
 
-/// How long the reader has to notice that nobody wants more of its source.
+/// How long to wait for the reader to notice that it was cancelled.
 const READER_PATIENCE: Duration = Duration::from_secs(1);
 
-/// The server remembers so many sequences of a producer, and takes a request that lies further behind the newest for one that it had before. So no
-/// request is sent that is so far ahead of the oldest unanswered one, however long that one has to be repeated (AK-1).
+/// The server remembers this many sequence numbers per producer, and treats any older request as a duplicate. A request is therefore never sent
+/// this far ahead of the oldest unacknowledged one, however long that one is retried (AK-1).
 const SEQUENCE_WINDOW: u64 = 64;
 
-/// How requests are sent.
+/// Options for sending requests.
 #[derive(Clone)]
 pub(crate) struct Way {
     pub client: Client,
-    /// Requests on their way at once.
+    /// Maximum number of concurrent requests.
     pub in_flight: usize,
     pub patience: Patience,
-    /// Set when no more is to be read.
+    /// Set when reading should stop.
     pub stop: Stop,
 }
 
-/// How the import of one source ended.
+/// The result of importing one source.
 pub(crate) struct Ended {
     pub read: Summary,
     pub failure: Option<Failure>,
-    /// Another import went on with it.
+    /// Another import took over the source.
     pub is_taken_over: bool,
 }
 
-/// What the server said, summed up.
+/// Totals of the server's write responses.
 #[derive(Default)]
 pub(crate) struct Sent {
     pub accepted: u64,
     pub duplicates: u64,
-    /// By reason: how many, and what the server said of the first.
+    /// For each reason, the count and the server's message for the first rejection.
     pub refused: BTreeMap<String, (u64, String)>,
-    /// Those that took entries.
+    /// The namespaces that accepted entries.
     pub namespaces: BTreeSet<String>,
     /// Bytes of the accepted entries' bodies.
     pub body_bytes: u64,
-    /// Accepted entries that have an observed time for want of their own.
+    /// Accepted entries that had no timestamp and were given the observed time.
     pub timestamps_observed: u64,
     /// The newest commit token.
     pub token: Option<String>,
 }
 
 impl Sent {
-    /// Entries that the server did not take.
+    /// Returns the number of entries that the server rejected.
     pub(crate) fn refused_by_server(&self) -> u64 {
         self.refused.values().map(|(count, _)| count).sum()
     }
 
-    /// Entries that exist now.
+    /// Returns the number of entries that are now stored, including duplicates.
     pub(super) const fn taken(&self) -> u64 {
         self.accepted + self.duplicates
     }
@@ -92,7 +92,7 @@ impl Sent {
         response.accepted + response.duplicates + response.refused
     }
 
-    /// Adds what was said about another source.
+    /// Adds the totals of another source.
     pub(super) fn add(&mut self, other: Self) {
         self.accepted += other.accepted;
         self.duplicates += other.duplicates;
@@ -106,7 +106,7 @@ impl Sent {
     }
 }
 
-/// What an answer refuses. It gives the reasons of the first entries only.
+/// Counts a response's rejections by reason. A response lists reasons only for the first few entries.
 fn refusal_counts(response: &WriteResponse) -> RefusalCounts {
     let mut counts = RefusalCounts::new();
     for refusal in &response.refusals {
@@ -119,7 +119,7 @@ fn refusal_counts(response: &WriteResponse) -> RefusalCounts {
     counts
 }
 
-/// Tokens of one incarnation: the one with the larger index covers the other.
+/// Returns the newer of two tokens of the same incarnation. The one with the larger index covers the other.
 fn newest(left: Option<String>, right: Option<String>) -> Option<String> {
     let index = |token: &String| token.parse::<siltstone_core::CommitToken>().map_or(0, |token| token.index.0);
     match (left, right) {
@@ -128,8 +128,8 @@ fn newest(left: Option<String>, right: Option<String>) -> Option<String> {
     }
 }
 
-/// Sends all of a source. Returns when every batch is acknowledged, or one can't be delivered, or the source breaks. `sent` holds at any time what
-/// was acknowledged; `keeper` has the server keep how far the source was read.
+/// Sends a whole source. Returns when every batch is acknowledged, a batch cannot be delivered, or reading fails. `sent` always reflects what has
+/// been acknowledged, and `keeper` saves the read position on the server.
 pub(crate) async fn send_source(way: &Way, source: ImportSource, mut keeper: Option<&mut Keeper>, progress: Progress, sent: &mut Sent) -> Ended {
     let (producer, total) = (source.producer().to_owned(), source.raw_bytes_total());
     let (batches, inbox) = mpsc::channel::<Batch>(READ_AHEAD);
@@ -148,11 +148,11 @@ pub(crate) async fn send_source(way: &Way, source: ImportSource, mut keeper: Opt
         (Ok(Kept::Yes), Some(keeper)) => keeper.finish(&way.client, &way.patience, was_all_refused).await,
         (delivered, _) => delivered,
     };
-    // When a delivery failed, the reader may wait for a stream that never goes on.
+    // After a failed delivery, the reader may be blocked indefinitely on an idle stream.
     let patience = if matches!(delivered, Ok(Kept::Yes)) { Duration::MAX } else { READER_PATIENCE };
     let (read, broken) = match tokio::time::timeout(patience, reader).await {
         Ok(Ok(outcome)) => outcome,
-        Ok(Err(error)) => (Summary::default(), Some(Failure::failed(format!("read the source: {error}")))),
+        Ok(Err(error)) => (Summary::default(), Some(Failure::failed(format!("failed to read the source: {error}")))),
         Err(_) => (Summary::default(), None),
     };
     let is_taken_over = matches!(delivered, Ok(Kept::ByOther));
@@ -162,12 +162,12 @@ pub(crate) async fn send_source(way: &Way, source: ImportSource, mut keeper: Opt
 fn read_failure(error: &ImportError, read: &Summary) -> Failure {
     let before = crate::output::counted(read.entries, "entry", "entries");
     let help = match error {
-        ImportError::Read { .. } => "repeat the import when it can be read: nothing is added twice",
-        ImportError::Truncated { .. } => "repeat the import when it is whole: nothing is added twice",
-        // Such a source is known by its whole content: the same bytes are the same source, mended ones are another.
-        _ => "a mended file is another source to the server: importing it adds those again",
+        ImportError::Read { .. } => "repeat the import once the input is readable; it creates no duplicates",
+        ImportError::Truncated { .. } => "repeat the import once the input is complete; it creates no duplicates",
+        // Such a source is identified by a hash of its whole content, so a repaired file counts as a different source.
+        _ => "a repaired file counts as a new source, so importing it duplicates them",
     };
-    Failure::failed(format!("{error}\n  help: the {before} before it are imported; {help}"))
+    Failure::failed(format!("{error}\n  help: imported {before} before the error; {help}"))
 }
 
 /// Sends one source.
@@ -186,7 +186,7 @@ impl Sender<'_> {
             if group.is_empty() {
                 break;
             }
-            // What was answered meanwhile is behind the position that is kept now.
+            // Collect finished requests first, so that the saved position includes them.
             while let Some(done) = self.requests.running.try_join_next() {
                 self.note(done, &mut keeper)?;
             }
@@ -222,7 +222,7 @@ impl Sender<'_> {
         self.requests.running.spawn(async move { (sequence, deliver(&client, &patience, request).await) });
     }
 
-    /// Waits for an answer.
+    /// Waits for one response.
     async fn collect(&mut self, keeper: &mut Option<&mut Keeper>) -> Result<(), Failure> {
         match self.requests.running.join_next().await {
             Some(done) => self.note(done, keeper),
@@ -231,7 +231,7 @@ impl Sender<'_> {
     }
 
     fn note(&mut self, done: Result<Answer, JoinError>, keeper: &mut Option<&mut Keeper>) -> Result<(), Failure> {
-        let (sequence, response) = done.map_err(|error| Failure::failed(format!("send a request: {error}")))?;
+        let (sequence, response) = done.map_err(|error| Failure::failed(format!("failed to send a request: {error}")))?;
         let response = response?;
         self.requests.unanswered.remove(&sequence);
         if let Some(keeper) = keeper {
@@ -242,7 +242,7 @@ impl Sender<'_> {
     }
 }
 
-/// The next batches, and whether they are the last. None at the end. Batches that come without a pause go together.
+/// Returns the next group of batches, and whether it is the last. Batches that arrive without a pause are grouped. Empty at the end of the input.
 async fn next_group(inbox: &mut mpsc::Receiver<Batch>) -> (Vec<Batch>, bool) {
     let mut group: Vec<Batch> = inbox.recv().await.into_iter().collect();
     while let Some(last) = group.last()
@@ -259,10 +259,10 @@ async fn next_group(inbox: &mut mpsc::Receiver<Batch>) -> (Vec<Batch>, bool) {
     (group, is_end)
 }
 
-/// A request's sequence, and what came of it.
+/// A request's sequence number and its result.
 type Answer = (u64, Result<WriteResponse, Failure>);
 
-/// Requests on their way.
+/// The requests in flight.
 #[derive(Default)]
 struct Requests {
     running: JoinSet<Answer>,
@@ -270,7 +270,7 @@ struct Requests {
 }
 
 impl Requests {
-    /// Whether an answer must come before this sequence may be sent.
+    /// Whether a response must arrive before this sequence number may be sent.
     fn is_full_for(&self, sequence: u64, in_flight: usize) -> bool {
         let is_too_far_ahead = self.unanswered.first().is_some_and(|oldest| sequence >= oldest + SEQUENCE_WINDOW);
         self.running.len() >= in_flight || is_too_far_ahead
@@ -280,13 +280,13 @@ impl Requests {
 fn read_all(mut source: ImportSource, batches: &mpsc::Sender<Batch>, stop: &Stop) -> (Summary, Option<Failure>) {
     let is_file = source.raw_bytes_total().is_some();
     let broken = loop {
-        // What stands in a file is there for the next import. A stream ends by itself, with all that was written to it.
+        // The rest of a file can be read by the next import. A stream is drained instead, because its data would be lost.
         if is_file && stop.is_set() {
             stop.leave();
             break None;
         }
         match source.next_batch() {
-            // A receiver that is gone has failed, and says so itself.
+            // If the receiver is gone, it has failed and reports its own error.
             Ok(Some(batch)) => {
                 if batches.blocking_send(batch).is_err() {
                     break None;
@@ -299,7 +299,7 @@ fn read_all(mut source: ImportSource, batches: &mpsc::Sender<Batch>, stop: &Stop
     (source.summary().clone(), broken)
 }
 
-/// Sends one request until it is answered. The key makes a repeat harmless.
+/// Sends one request, retrying until it gets a response. The idempotency key makes retries safe.
 async fn deliver(client: &Client, patience: &Patience, request: WriteRequest) -> Result<WriteResponse, Failure> {
     let call = || {
         let (mut ingest, request) = (client.ingest(), request.clone());
@@ -308,7 +308,7 @@ async fn deliver(client: &Client, patience: &Patience, request: WriteRequest) ->
     patience.until_taken(call).await.map_err(|status| {
         let failure = Failure::from_status(&status);
         Failure::failed(format!(
-            "write entries: {}\n  help: what was acknowledged is safe; repeat the import when the cause is mended: nothing is added twice",
+            "failed to write entries: {}\n  help: acknowledged entries are stored; fix the cause and repeat the import, which creates no duplicates",
             failure.message
         ))
     })

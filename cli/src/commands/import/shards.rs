@@ -1,7 +1,7 @@
-//! `siltstone import shards`: entries whose bodies are elsewhere, from tables that list them, in files and in buckets.
+//! `siltstone import shards`: registers log shards, whose content is stored elsewhere, from tables in files or buckets.
 //!
-//! Here it is only found where the tables are; they are read and sent as every other source. Objects are copied to a temporary file first, one ahead
-//! of the import, because a table is read twice and Parquet begins at its end. What is deliberately not here: any look into the shards themselves.
+//! This module only locates the tables; they are read and sent like any other source. Objects are first copied to a temporary file, one ahead of
+//! the import, because a table is read twice and Parquet is read from its end. The shards themselves are never read.
 
 use super::patience::Stop;
 use super::source::Importer;
@@ -18,39 +18,40 @@ use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt;
 use tokio::sync::mpsc;
 
-// No comment for `--help`: that of `import` is the variant's.
+// No doc comment: it would replace the `--help` text of `import`.
 #[derive(Subcommand, Debug, Clone)]
 pub(crate) enum ImportCommand {
-    /// Reads which log shards there are, from Parquet or NDJSON: where each lies, its size, time range, tags and vector. Each becomes an entry.
+    /// Register log shards listed in Parquet or NDJSON tables. Each shard becomes an entry with its URI, size, time range, tags and vector.
     Shards(Box<ShardsArgs>),
 }
 
 #[derive(Args, Debug, Clone)]
 pub(crate) struct ShardsArgs {
-    /// Tables of shards: files, folders, or s3://BUCKET/PREFIX with all that is below. NDJSON has its vectors in a file beside it: refs.npy beside
-    /// refs.ndjson.
+    /// Tables of shards: files, directories, or s3://BUCKET/PREFIX (recursive). Vectors for an NDJSON table are read from the NPY file with the
+    /// same name, such as refs.npy for refs.ndjson.
     #[arg(required = true, value_name = "SOURCE")]
     pub sources: Vec<String>,
-    /// The namespace of shards whose rows name none.
+    /// Default namespace for rows that have none.
     #[arg(long, short, value_name = "NS", default_value = "", hide_default_value = true)]
     pub namespace: String,
-    /// The deployment of shards whose rows name none.
+    /// Default deployment for rows that have none.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
     pub deployment: String,
-    /// Which column fills a field: uri, bytes, start, end, namespace, deployment, pod, container. May be repeated; a list is tried in order:
-    /// start=first_line,created.
+    /// Map a column to a field: uri, bytes, start, end, namespace, deployment, pod or container. Can be repeated. A list of columns is tried in
+    /// order: start=first_line,created.
     #[arg(long = "map", value_name = "FIELD=COLUMN")]
     pub maps: Vec<String>,
-    /// The field that vectors of NPY files get.
+    /// Name of the vector field for vectors from NPY files.
     #[arg(long, value_name = "NAME", default_value = "vector")]
     pub vector_field: String,
-    /// A Parquet column of lists of floats that is a vector; the others become attributes. May be repeated. Without it, all of them are vectors.
+    /// Parquet column of float lists to import as a vector; other such columns become attributes. Can be repeated. Default: all float list
+    /// columns are vectors.
     #[arg(long = "vector-column", value_name = "NAME")]
     pub vector_columns: Vec<String>,
-    /// Requests on their way at once.
+    /// Maximum number of concurrent requests.
     #[arg(long, default_value_t = 32, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=48))]
     pub in_flight: u32,
-    /// Exit with 1 when anything was refused.
+    /// Exit with code 1 if any row is rejected.
     #[arg(long)]
     pub strict: bool,
     /// Print the summary as one JSON object.
@@ -63,7 +64,7 @@ pub(crate) struct ShardsArgs {
 }
 
 impl ShardsArgs {
-    /// What an import of files with the same choices would be given.
+    /// Returns the equivalent arguments for a file import.
     pub(super) fn as_import(&self) -> ImportArgs {
         ImportArgs {
             what: None,
@@ -89,19 +90,19 @@ impl ShardsArgs {
         }
     }
 
-    /// How tables are read.
+    /// Builds the options for reading tables.
     pub(super) fn options(&self, import: &ImportArgs) -> Result<ImportOptions, Failure> {
         let mut mapping = Mapping::of_shards();
         for map in &self.maps {
-            mapping.assign(map).map_err(|error| Failure::usage(format!("read --map {map:?}: {error}")))?;
+            mapping.assign(map).map_err(|error| Failure::usage(format!("invalid --map {map:?}: {error}")))?;
         }
         Ok(ImportOptions { mapping, ..import.options()? })
     }
 }
 
-/// Imports all tables, one after the other.
+/// Imports all tables in order.
 pub(super) async fn import_shards(importer: &Importer, args: &ShardsArgs, outcome: &mut Outcome) -> Result<(), Failure> {
-    // Before anything is read: what is mistyped is told at once.
+    // Parse all locations first, so that a typo is reported immediately.
     let places = args.sources.iter().map(|source| Place::of_typed(source)).collect::<Result<Vec<_>, _>>()?;
     for place in places {
         match place {
@@ -114,9 +115,9 @@ pub(super) async fn import_shards(importer: &Importer, args: &ShardsArgs, outcom
 
 async fn import_files(importer: &Importer, args: &ShardsArgs, path: &Path, outcome: &mut Outcome) -> Result<(), Failure> {
     let mut tables = Vec::new();
-    add_tables(path, &mut tables).map_err(|error| Failure::failed(format!("read {}: {error}", path.display())))?;
+    add_tables(path, &mut tables).map_err(|error| Failure::failed(format!("failed to read {}: {error}", path.display())))?;
     if tables.is_empty() {
-        return Err(Failure::failed(format!("read {}: there are no tables in it", path.display())));
+        return Err(Failure::failed(format!("no tables found in {}", path.display())));
     }
     for table in tables {
         if importer.way.stop.is_set() {
@@ -131,7 +132,7 @@ async fn import_files(importer: &Importer, args: &ShardsArgs, path: &Path, outco
     Ok(())
 }
 
-/// A file as it is; of a folder all tables below it, by their names.
+/// Adds a file, or all tables under a directory in name order.
 fn add_tables(path: &Path, tables: &mut Vec<PathBuf>) -> io::Result<()> {
     if !path.is_dir() {
         tables.push(path.to_owned());
@@ -140,7 +141,7 @@ fn add_tables(path: &Path, tables: &mut Vec<PathBuf>) -> io::Result<()> {
     let mut entries = std::fs::read_dir(path)?.collect::<io::Result<Vec<_>>>()?;
     entries.sort_by_key(std::fs::DirEntry::file_name);
     for entry in entries.into_iter().filter(|entry| is_table(&entry.file_name().to_string_lossy())) {
-        // A link to a folder may lead back here.
+        // Do not follow symlinks to directories, which could form a cycle.
         if entry.file_type()?.is_dir() {
             add_tables(&entry.path(), tables)?;
         } else if entry.path().is_file() {
@@ -150,18 +151,18 @@ fn add_tables(path: &Path, tables: &mut Vec<PathBuf>) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether something below a folder or prefix may be a table: neither vectors nor what Spark and Hive leave beside their data.
+/// Whether a name under a directory or prefix may be a table. Excludes vector files and the marker files that Spark and Hive write.
 fn is_table(name: &str) -> bool {
     !name.ends_with(".npy") && !name.ends_with('/') && name.split('/').all(|part| !part.starts_with(['_', '.']))
 }
 
-/// Where the vectors of a table of lines are, if it has any. Parquet has them inside.
+/// Returns the name of the vector file for an NDJSON table. Parquet tables contain their vectors.
 fn vectors_beside(table: &str) -> Option<String> {
     let plain = [".gz", ".gzip", ".zst", ".zstd"].into_iter().find_map(|end| table.strip_suffix(end)).unwrap_or(table);
     [".ndjson", ".jsonl", ".json"].into_iter().find_map(|end| plain.strip_suffix(end)).map(|stem| format!("{stem}.npy"))
 }
 
-/// A table that was copied from a bucket. The copies go away with it.
+/// A table copied from a bucket. The temporary files are deleted on drop.
 struct Copied {
     name: String,
     table: NamedTempFile,
@@ -177,10 +178,10 @@ async fn import_objects(importer: &Importer, args: &ShardsArgs, uri: ForeignUri,
         let copy = |_: Stop| Input::Copy { name: name.clone(), path: table.path().to_owned() };
         importer.with_vectors(vectors_file).import(&name, copy, outcome).await?;
     }
-    fetching.await.map_err(|error| Failure::failed(format!("copy tables: {error}")))?
+    fetching.await.map_err(|error| Failure::failed(format!("failed to copy tables: {error}")))?
 }
 
-/// What lies at a URI.
+/// The objects at a URI.
 struct Objects {
     bucket: ForeignBucket,
     uri: ForeignUri,
@@ -188,16 +189,16 @@ struct Objects {
 }
 
 impl Objects {
-    /// Copies the object of this name; if there is none, all tables below it, in order.
+    /// Copies the object with this key or, if there is none, all tables under it, in order.
     async fn copy_all(&self, copies: &mpsc::Sender<Copied>) -> Result<(), Failure> {
         let key = self.uri.key.as_str();
         let is_folder = key.is_empty() || key.ends_with('/');
         if !is_folder {
             match self.bucket.size(key).await {
-                // Some servers have folders, which are as objects without a byte.
+                // Some servers represent directories as empty objects.
                 Ok(0) => {}
                 Ok(size) => {
-                    // Who imports has failed where nobody takes it, and says so.
+                    // If the receiver is gone, the import has failed and reports its own error.
                     let _ = copies.send(self.copy_table(key, size).await?).await;
                     return Ok(());
                 }
@@ -211,7 +212,7 @@ impl Objects {
         loop {
             let page = self.bucket.list(&prefix, after.as_deref()).await?;
             for object in page.objects {
-                // Empty ones only mark something.
+                // Empty objects are only markers.
                 if object.size == 0 || !object.key.strip_prefix(&prefix).is_some_and(is_table) {
                     continue;
                 }
@@ -229,7 +230,7 @@ impl Objects {
                 break;
             }
         }
-        if has_tables { Ok(()) } else { Err(Failure::failed(format!("read {}: there are no tables below it", self.uri))) }
+        if has_tables { Ok(()) } else { Err(Failure::failed(format!("no tables found under {}", self.uri))) }
     }
 
     async fn copy_table(&self, key: &str, size: u64) -> Result<Copied, Failure> {
@@ -246,7 +247,7 @@ impl Objects {
     }
 
     async fn copy(&self, key: &str, size: u64) -> Result<NamedTempFile, Failure> {
-        let failure = |error: io::Error| Failure::failed(format!("copy {key} to a temporary file: {error}\n  help: TMPDIR names another folder"));
+        let failure = |error: io::Error| Failure::failed(format!("failed to copy {key} to a temporary file: {error}\n  help: set TMPDIR to use another directory"));
         let copy = NamedTempFile::new().map_err(failure)?;
         let mut file = tokio::fs::File::from_std(copy.reopen().map_err(failure)?);
         let mut pieces = self.bucket.read(key, size);

@@ -1,4 +1,4 @@
-//! Imports one source: finds out how far it was read, and reads it on from there.
+//! Imports one source: looks up its read position and resumes from there.
 
 use super::patience::Stop;
 use super::positions::{Keeper, Known};
@@ -18,25 +18,25 @@ use std::time::Duration;
 use tokio::sync::OnceCell;
 use tonic::Code;
 
-/// What the import of any source needs.
+/// State shared by the imports of all sources.
 #[derive(Clone)]
 pub(super) struct Importer {
     pub(super) way: Way,
     options: ImportOptions,
-    /// Whether files are read behind their present ends.
+    /// Whether files are followed beyond their current end.
     follows: bool,
-    /// Tells this process from others.
+    /// A unique id of this process.
     run: String,
     stdin_id: SourceId,
-    /// When entries last came from a program that kept no positions.
+    /// When entries last arrived from an older importer that stored no read positions.
     unpositioned_ms: Arc<OnceCell<i64>>,
     producers: Arc<AtomicU64>,
 }
 
-/// The other import is given a moment, so that not both read and send the same.
+/// A pause that lets the other import proceed, so that both do not read and send the same data.
 const TAKEN_OVER_PAUSE: Duration = Duration::from_millis(500);
 
-/// Where a log is read on, and who keeps that.
+/// A log opened at its resume position, and the writer of that position.
 type Begun = (ImportSource, Keeper);
 
 impl Importer {
@@ -44,7 +44,7 @@ impl Importer {
         Self { way, options, follows, run, stdin_id, unpositioned_ms: Arc::default(), producers: Arc::default() }
     }
 
-    /// The same for a source whose records have their vectors in this file.
+    /// Returns an importer for a source whose vectors are in the given file.
     pub(super) fn with_vectors(&self, vectors: Option<VectorsFile>) -> Self {
         let mut importer = self.clone();
         importer.options.vectors = vectors;
@@ -57,13 +57,13 @@ impl Importer {
         let ended = self.import_once("stdin", Input::Stream { name: "stdin".to_owned(), id: self.stdin_id.clone(), stream }, outcome, true).await?;
         outcome.read.push(("stdin".to_owned(), ended.read));
         match ended.failure {
-            None if ended.is_taken_over => Err(Failure::failed("read stdin: another import with this source id is under way")),
+            None if ended.is_taken_over => Err(Failure::failed("failed to import stdin: another import with this source id is in progress")),
             failure => failure.map_or(Ok(()), Err),
         }
     }
 
-    /// Imports a file to its end. Another import of it may read on while this one does; then it goes on where that one is.
-    /// `input` gets what tells a reader that nobody waits for it any more.
+    /// Imports a file to its end. If a concurrent import of the same file advances first, this one resumes from the other's position. `input`
+    /// receives the signal that cancels the reader.
     pub(super) async fn import(&self, name: &str, input: impl Fn(Stop) -> Input, outcome: &mut Outcome) -> Result<(), Failure> {
         let mut is_first = true;
         loop {
@@ -100,7 +100,7 @@ impl Importer {
         };
         let Some(known) = Known::ask(&self.way.client, &self.way.patience, log.key()).await? else {
             if self.follows {
-                return Err(Failure::failed("follow a file: this server keeps no positions; it is of an older version"));
+                return Err(Failure::failed("--follow requires a newer server: this one does not store read positions"));
             }
             outcome.remarks.has_old_server = true;
             let whole = self.blocking(name, |options, progress| log.read_whole(options, &mut |done| progress.hashed(&done)));
@@ -120,7 +120,7 @@ impl Importer {
         Ok(ended)
     }
 
-    /// Goes on from the position that is this log's, or begins it.
+    /// Resumes from the log's stored position, or starts at the beginning.
     async fn read_on(&self, name: &str, log: Box<LogSource>, known: Known, outcome: &mut Outcome) -> Result<Begun, Failure> {
         let positions = known.decode()?;
         let file = log.file_key(&known.names());
@@ -132,7 +132,7 @@ impl Importer {
             }
             ReadOn::New(log) => log,
         };
-        // A log that began later was not imported by such a program, and neither was a table of shards.
+        // An older importer cannot have imported a log that started later, or a table of shards.
         let newest_ms = if self.options.mapping.is_of_shards() { 0 } else { self.unpositioned_ms().await? };
         if newest_ms > 0 && log.first_timestamp_ns().is_none_or(|ns| ns / 1_000_000 <= newest_ms) {
             let (position, back) = self.released(name, log).await?;
@@ -143,9 +143,9 @@ impl Importer {
                         let keeper = known.new_keeper(file, source.position());
                         return Ok((*source, keeper));
                     }
-                    return Err(Failure::failed(format!("read {name}: it changed while it was imported; repeat the import")));
+                    return Err(Failure::failed(format!("{name} changed during the import; repeat the import")));
                 }
-                // An id stands for one content, which the server then does not have.
+                // A source id identifies fixed content, so the server has none of it.
                 None if log.is_stream() => {}
                 None => outcome.remarks.perhaps_shorter.push(name.to_owned()),
             }
@@ -156,36 +156,36 @@ impl Importer {
         Ok((source, keeper))
     }
 
-    /// Whether a program that kept no positions imported a file that is known by its whole content: by the name that it gave to the producer.
+    /// Whether an older importer already imported a file that is identified by its content hash. Checks the producer name that it would have used.
     async fn is_released(&self, producer: &str) -> Result<bool, Failure> {
         Ok(self.unpositioned_ms().await? > 0 && self.producer(producer).await?.is_none_or(|known| known.sequence > 0))
     }
 
-    /// When entries last came from such a program; 0: never.
+    /// Returns when entries last arrived from an older importer, or 0 if they never did.
     async fn unpositioned_ms(&self) -> Result<i64, Failure> {
         self.unpositioned_ms.get_or_try_init(|| self.ask_unpositioned_ms()).await.copied()
     }
 
-    /// A server that can't tell takes entries from nobody else.
+    /// A server too old to report this accepts entries only from such importers.
     async fn ask_unpositioned_ms(&self) -> Result<i64, Failure> {
         Ok(self.producer("").await?.map_or(i64::MAX, |known| known.hexadecimal_newest_ms))
     }
 
-    /// How far such a program imported it, if it is unchanged since.
+    /// Returns how far an older importer read the log, if the log is unchanged since then.
     async fn released(&self, name: &str, mut log: Box<LogSource>) -> Result<(Option<ReadPosition>, Box<LogSource>), Failure> {
         let read =
             move |_: &ImportOptions, progress: &mut Progress| log.released_producer(&mut |done| progress.hashed(&done)).map(|name| (name, log));
         let ((producer, mut log), _) = self.blocking(name, read).await?;
         let Some(known) = self.producer(&producer).await?.filter(|known| known.sequence > 0) else { return Ok((None, log)) };
         let read = move |_: &ImportOptions, _: &mut Progress| {
-            // The last batch is sent once more: by its answer it is known where the entries are, so that the position can be kept.
+            // Resend the last batch: its response reveals where the entries are, so that the position can be saved.
             let settled = known.settled_sequence.min(known.sequence - 1);
             log.released_position(producer, known.sequence, settled).map(|position| (Some(position), log))
         };
         Ok(self.blocking(name, read).await?.0)
     }
 
-    /// What the server knows of a producer. `None` where it is of a version that can't tell.
+    /// Fetches the server's state for a producer. Returns `None` if the server is too old to support this.
     async fn producer(&self, name: &str) -> Result<Option<GetProducerResponse>, Failure> {
         let request = GetProducerRequest { producer: name.to_owned() };
         let call = || {
@@ -199,13 +199,13 @@ impl Importer {
         }
     }
 
-    /// A name that no producer had: the server forgets positions, but never a producer.
+    /// Returns a producer name that was never used. The server evicts positions, but never forgets a producer.
     fn new_producer(&self, log: &str) -> String {
         let number = self.producers.fetch_add(1, Ordering::Relaxed);
         format!("{PRODUCER_PREFIX}{log}-{}-{number:x}", self.run)
     }
 
-    /// Does what reads files, aside.
+    /// Runs file I/O on a blocking thread.
     async fn blocking<T>(
         &self,
         name: &str,
@@ -214,9 +214,9 @@ impl Importer {
     where
         T: Send + 'static,
     {
-        // Several bars at once would write over each other.
+        // Concurrent progress bars would overwrite each other.
         let (mut progress, options) = (if self.follows { Progress::hidden() } else { Progress::new(name) }, self.options.clone());
         let done = tokio::task::spawn_blocking(move || work(&options, &mut progress).map(|done| (done, progress))).await;
-        done.map_err(|error| Failure::failed(format!("read {name}: {error}")))?.map_err(|error| Failure::failed(error.to_string()))
+        done.map_err(|error| Failure::failed(format!("failed to read {name}: {error}")))?.map_err(|error| Failure::failed(error.to_string()))
     }
 }

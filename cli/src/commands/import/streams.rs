@@ -1,5 +1,4 @@
-//! Streams that go on while they are read: standard input, and a file that is written. They tell the reader when nothing comes, so that it gives what
-//! it has.
+//! Inputs that grow while they are read: standard input and followed files. They signal a pause when idle, so that the reader flushes what it has.
 
 use super::patience::Stop;
 use siltstone_import::Pause;
@@ -12,30 +11,30 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::{Duration, Instant};
 
-/// How often it is looked whether something came.
+/// Interval between polls for new data.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// After so long without anything the reader gives what is complete; and also while lines come without a pause.
+/// Idle time after which the reader flushes complete entries. Also the flush interval while lines arrive continuously.
 const SHORT: Duration = Duration::from_millis(150);
 
-/// After so long the last entry gets no more lines.
+/// Idle time after which the last entry is considered complete.
 const LONG: Duration = Duration::from_millis(450);
 
-/// Whoever still writes to a file that rotation renamed has so long to go over to the new one.
+/// How long a writer may keep writing to a rotated file before it switches to the new one.
 const RENAMED: Duration = Duration::from_secs(5);
 
-/// How long a stream may go on once the import is to stop: what is in the pipe was written.
+/// How long a stream is drained after a stop request, so that data already in the pipe is not lost.
 const LAST_WORDS: Duration = Duration::from_secs(1);
 
-/// So many bytes before the place of reading tell whether a file is still the one that was read.
+/// Number of bytes before the read offset that are compared to detect that a file was rewritten.
 const RECENT_BYTES: usize = 1 << 10;
 
-/// Knows when to tell a pause.
+/// Decides when to signal a pause.
 struct Pauses {
-    /// When something came last.
+    /// When data last arrived.
     came_at: Instant,
     told_at: Instant,
-    /// What the reader has not been told yet: that it may give what it has, and that the last entry is whole.
+    /// Pending signals: that the reader may flush, and that the last entry is complete.
     has_new: bool,
     has_last: bool,
 }
@@ -50,7 +49,7 @@ impl Pauses {
         (self.has_new, self.has_last, self.came_at) = (true, true, Instant::now());
     }
 
-    /// Whether it is time for a pause although more may be there.
+    /// Returns a pause if one is due even though more data may be available.
     fn due(&mut self) -> Option<Pause> {
         (self.has_new && self.told_at.elapsed() >= SHORT).then(|| self.short())
     }
@@ -60,7 +59,7 @@ impl Pauses {
         Pause::Short
     }
 
-    /// Which pause it is now that nothing came.
+    /// Returns the pause that is due, if any, while no data is arriving.
     fn quiet(&mut self) -> Option<Pause> {
         let quiet = self.came_at.elapsed();
         if self.has_new && quiet >= SHORT {
@@ -74,7 +73,7 @@ impl Pauses {
     }
 }
 
-/// Standard input. A thread waits for it, so that the reader need not.
+/// Standard input, read on a separate thread so that the reader does not block.
 pub(super) struct Piped {
     chunks: Receiver<io::Result<Vec<u8>>>,
     chunk: Vec<u8>,
@@ -88,7 +87,7 @@ impl Piped {
     pub(super) fn stdin(stop: Stop) -> Self {
         const CHUNK_BYTES: usize = 128 << 10;
         let (sender, chunks) = sync_channel(4);
-        // Not one of the runtime's threads: those are waited for at the end, and this one may wait for ever.
+        // Not a runtime thread: those are joined at exit, and this one may block forever.
         std::thread::spawn(move || {
             let mut stdin = io::stdin().lock();
             loop {
@@ -145,19 +144,19 @@ impl Read for Piped {
     }
 }
 
-/// A file that is still written, until another one has its name.
+/// A file that is still being written, read until another file takes its name.
 pub(super) struct Tail {
     file: File,
     path: PathBuf,
-    /// Its device and number.
+    /// The device and inode.
     id: (u64, u64),
-    /// Where it is read on, and what stood before that.
+    /// The read offset, and the bytes that precede it.
     offset: u64,
     recent: Vec<u8>,
-    /// It was cut and begins anew, as `copytruncate` of logrotate does it.
+    /// The file was truncated and restarted, as by logrotate's `copytruncate`.
     is_truncated: bool,
     looked_at: Instant,
-    /// Set once another file has the name: whoever follows the path goes on there, while this one is read to its end.
+    /// Set once another file has the name. The follower then opens the new file, while this one is read to its end.
     is_replaced: Arc<AtomicBool>,
     pauses: Pauses,
     stop: Stop,
@@ -169,15 +168,15 @@ impl Tail {
         let offset = file.stream_position().unwrap_or(0);
         let mut recent = vec![0; offset.min(RECENT_BYTES as u64) as usize];
         let from = offset - recent.len() as u64;
-        // What fails here fails at the first read too, which tells it.
+        // An error here recurs on the first read, which reports it.
         let _ = file.read_exact_at(&mut recent, from);
         Self { file, path, id, offset, recent, is_truncated: false, looked_at: Instant::now(), is_replaced, pauses: Pauses::new(), stop }
     }
 
-    /// Reads what is new. `None` once the file was cut: its length does not tell that, since it may have been filled again.
+    /// Reads new data. Returns `None` once the file was truncated. Its length cannot reveal that, because it may have grown again.
     fn read_on(&mut self, to: &mut [u8]) -> io::Result<Option<usize>> {
         let read = self.file.read_at(to, self.offset)?;
-        // After the read, so that no byte of the new content passes for the old one's.
+        // Check after the read, so that new content is never mistaken for old content.
         let before = &mut [0; RECENT_BYTES][..self.recent.len()];
         self.is_truncated |= match self.file.read_exact_at(before, self.offset - self.recent.len() as u64) {
             Ok(()) => *before != *self.recent,
@@ -194,7 +193,7 @@ impl Tail {
         Ok(Some(read))
     }
 
-    /// Whether nothing more will come.
+    /// Whether no more data will arrive.
     fn is_at_end(&self) -> bool {
         let is_replaced = std::fs::metadata(&self.path).map_or(true, |metadata| id_of(&metadata) != self.id);
         self.is_replaced.store(is_replaced, Ordering::Relaxed);
@@ -229,7 +228,7 @@ impl Read for Tail {
             if let Some(pause) = self.pauses.quiet() {
                 return Err(pause.into());
             }
-            // The reader has a thread of its own, and nothing tells it that a file has grown.
+            // Poll: the reader has its own thread, and gets no notification when a file grows.
             std::thread::park_timeout(LOOK);
         }
     }

@@ -1,7 +1,7 @@
-//! `siltstone load`: sends requests at a rising rate until answers come too late.
+//! `siltstone load`: sends requests at an increasing rate until latency exceeds the target.
 //!
-//! The loop is open: a request is sent when it is due, whatever became of those before, and its latency counts from then. A generator that waits for
-//! answers sends less just when the server stalls, and so hides the stall.
+//! The load is open-loop: a request is sent when it is due, regardless of earlier requests, and its latency is measured from that time. A
+//! generator that waits for responses sends less exactly when the server stalls, and so hides the stall.
 
 mod reads;
 mod report;
@@ -23,52 +23,54 @@ use writes::Writes;
 /// Four steps double the rate.
 const GROWTH: f64 = 1.19;
 
-/// One missed step may be a hiccup. So many in a row are the knee.
+/// One failed step may be noise. This many in a row mark the knee of the latency curve.
 const MISSES_MAX: usize = 2;
 
-/// Requests a second that one process is never asked to pass.
+/// Maximum requests per second that one process is allowed to send.
 const RATE_MAX: f64 = 1e6;
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("requests").required(true).multiple(true).args(["reads", "writes"])))]
 pub(crate) struct LoadArgs {
-    /// Queries, one a line: the query alone, or JSON with query, call (search, count, histogram, patterns), namespaces, since, limit, order, weight.
+    /// File with one query per line: plain text, or JSON with the keys query, call (search, count, histogram, patterns), namespaces, since,
+    /// limit, order and weight.
     #[arg(long, value_name = "FILE")]
     reads: Option<PathBuf>,
-    /// Logs in any format of `siltstone import`. Their first 64 MiB are written again and again, with the time of sending, and stay in the server.
+    /// Log file in any format that `siltstone import` supports. Its first 64 MiB are written repeatedly with current timestamps. The entries
+    /// remain on the server.
     #[arg(long, value_name = "FILE")]
     writes: Option<PathBuf>,
-    /// The namespace of queries and entries that name none. May be repeated: they take turns.
+    /// Default namespace for queries and entries that have none. Can be repeated; the namespaces are used round-robin.
     #[arg(long, short, value_name = "NS")]
     namespace: Vec<String>,
-    /// Reads a second in the first step; without --reads, writes. Each step has 1.19 times those of the one before.
+    /// Initial rate in reads per second, or in writes per second without --reads. Each step multiplies it by 1.19.
     #[arg(long, default_value = "10", value_name = "N", value_parser = parse_rate)]
     rate: f64,
-    /// Writes a second beside the reads, the same in every step.
+    /// Constant rate of writes per second, sent alongside the reads.
     #[arg(long, default_value = "10", value_name = "N", value_parser = parse_rate, requires_all = ["reads", "writes"])]
     write_rate: f64,
-    /// Entries of one write.
+    /// Number of entries per write.
     #[arg(long, default_value_t = 100, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=10_000))]
     batch: u16,
-    /// Steps at most. The run ends earlier when two in a row miss.
+    /// Maximum number of steps. The run ends early when two consecutive steps fail.
     #[arg(long, default_value_t = 48, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=100))]
     steps: u8,
-    /// How long a step sends.
+    /// Duration of each step.
     #[arg(long, default_value = "5s", value_name = "DURATION", value_parser = parse_length)]
     step: Duration,
-    /// Sends at the first rate for so long before it measures.
+    /// Warm-up time at the initial rate before measuring starts. Default: no warm-up.
     #[arg(long, value_name = "DURATION", value_parser = parse_length)]
     warm_up: Option<Duration>,
-    /// A step misses when a request fails, or the 99th percentile of its reads' latency is above this.
+    /// Latency target for reads. A step fails if its p99 latency exceeds this, or if any request fails.
     #[arg(long, default_value = "500ms", value_name = "DURATION", value_parser = parse_length)]
     p99: Duration,
-    /// The same for writes, which wait until they are durable.
+    /// Latency target (p99) for writes, which complete once they are durable.
     #[arg(long, default_value = "3s", value_name = "DURATION", value_parser = parse_length)]
     write_p99: Duration,
-    /// A request that has no answer by then has failed.
+    /// Request timeout. A request that times out counts as failed.
     #[arg(long, default_value = "10s", value_name = "DURATION", value_parser = parse_length)]
     timeout: Duration,
-    /// How the result is printed.
+    /// Output format.
     #[arg(long, short, value_enum, default_value_t = LoadOutput::Table)]
     output: LoadOutput,
     #[command(flatten)]
@@ -77,18 +79,18 @@ pub(crate) struct LoadArgs {
 
 #[derive(ValueEnum, Clone, Copy, Debug, PartialEq, Eq)]
 enum LoadOutput {
-    /// A line a step, with the curve of latency.
+    /// One line per step, with a latency chart.
     Table,
     /// One JSON object at the end.
     Json,
 }
 
 fn parse_rate(text: &str) -> Result<f64, String> {
-    text.parse().ok().filter(|rate| (0.01..=RATE_MAX).contains(rate)).ok_or_else(|| format!("write a number from 0.01 to {RATE_MAX}"))
+    text.parse().ok().filter(|rate| (0.01..=RATE_MAX).contains(rate)).ok_or_else(|| format!("expected a number from 0.01 to {RATE_MAX}"))
 }
 
 fn parse_length(text: &str) -> Result<Duration, String> {
-    Some(parse_duration(text)?).filter(|length| length.as_secs() <= 86_400).ok_or_else(|| "write 24h at most".to_owned())
+    Some(parse_duration(text)?).filter(|length| length.as_secs() <= 86_400).ok_or_else(|| "the maximum is 24h".to_owned())
 }
 
 pub(crate) async fn load(args: &LoadArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
@@ -136,8 +138,8 @@ pub(crate) async fn load(args: &LoadArgs, clock: &dyn Clock, screen: &mut Screen
         LoadOutput::Json => screen.json(&report::json(&steps, best, is_past_knee(&steps)))?,
     }
     screen.flush()?;
-    let reason = steps.iter().find_map(Step::first_error).unwrap_or("no step was answered in time; begin with a lower --rate");
-    best.map(drop).ok_or_else(|| Failure::failed(format!("find a rate that holds: {reason}")))
+    let reason = steps.iter().find_map(Step::first_error).unwrap_or("no step met the latency target; start with a lower --rate");
+    best.map(drop).ok_or_else(|| Failure::failed(format!("failed to find a sustainable rate: {reason}")))
 }
 
 fn is_past_knee(steps: &[Step]) -> bool {

@@ -1,4 +1,4 @@
-//! The queries of a run, mixed by their weights: the same order in every run.
+//! The queries of a load test, mixed by weight in a deterministic order.
 
 use crate::client::Client;
 use crate::failure::Failure;
@@ -12,7 +12,7 @@ use tonic::Status;
 
 const FILE_BYTES_MAX: u64 = 64 << 20;
 
-/// 2^64 divided by the golden ratio. Its multiples are spread evenly, so that even a short step has the file's mix.
+/// 2^64 divided by the golden ratio. Its multiples are evenly spread, so even a short step matches the file's mix.
 const PHASE_STEP: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// A line of the file.
@@ -24,7 +24,7 @@ struct Read {
     namespaces: Vec<String>,
     since: Option<String>,
     vector: Option<Vec<f32>>,
-    /// 0 leaves it to the server.
+    /// 0 uses the server's default.
     limit: u32,
     order: Option<RowOrder>,
     weight: Option<NonZeroU32>,
@@ -47,7 +47,7 @@ enum RowOrder {
     Newest,
 }
 
-/// A line, the sum of the weights up to it, and how often it was sent.
+/// A query, the cumulative weight up to it, and how often it was sent.
 struct Weighted {
     read: Read,
     weights: u64,
@@ -65,11 +65,11 @@ impl Reads {
     pub(super) fn open(path: &Path, namespaces: &[String], now_ns: i64) -> Result<Self, Failure> {
         let mut text = String::new();
         let read = match std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text)) {
-            Ok(bytes) if bytes as u64 > FILE_BYTES_MAX => Err(format!("it has more than {} MiB", FILE_BYTES_MAX >> 20)),
+            Ok(bytes) if bytes as u64 > FILE_BYTES_MAX => Err(format!("the file is larger than {} MiB", FILE_BYTES_MAX >> 20)),
             Ok(_) => Self::parse(&text, namespaces, now_ns),
             Err(error) => Err(error.to_string()),
         };
-        read.map_err(|reason| Failure::usage(format!("read --reads {}: {reason}", path.display())))
+        read.map_err(|reason| Failure::usage(format!("invalid --reads {}: {reason}", path.display())))
     }
 
     fn parse(text: &str, namespaces: &[String], now_ns: i64) -> Result<Self, String> {
@@ -77,13 +77,13 @@ impl Reads {
         for (number, line) in (1..).zip(text.lines().map(str::trim)).filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
             let read = Read::parse(line, now_ns).map_err(|reason| format!("line {number}: {reason}"))?;
             if read.namespaces.is_empty() && namespaces.is_empty() {
-                return Err(format!("line {number}: it has no namespaces; name one with --namespace"));
+                return Err(format!("line {number}: the query has no namespaces; specify one with --namespace"));
             }
             weights += u64::from(read.weight.map_or(1, NonZeroU32::get));
             lines.push(Weighted { read, weights, sent: 0 });
         }
         if lines.is_empty() {
-            return Err("it has no query".to_owned());
+            return Err("the file contains no queries".to_owned());
         }
         Ok(Self { lines, weights, namespaces: namespaces.to_vec(), phase: 0 })
     }
@@ -120,7 +120,7 @@ impl Reads {
                 Call::Histogram => search.histogram(HistogramRequest { spec, step_ns: 0 }).await?.into_inner().info,
                 Call::Patterns => search.patterns(PatternsRequest { spec, limit }).await?.into_inner().info,
             };
-            // A misspelt name is answered at no cost, and would give a splendid figure.
+            // A query on a misspelled namespace costs nothing, and would inflate the result.
             let unknown = info.and_then(|mut info| info.unknown_namespaces.pop());
             unknown.map_or(Ok(()), |name| Err(Status::not_found(format!("there is no namespace {name:?}"))))
         }

@@ -1,4 +1,4 @@
-//! The curve of latency over rate: drawn a line a step while the run goes on, or as JSON.
+//! Latency by request rate: printed one line per step during the run, or as JSON at the end.
 
 use super::step::{Measured, Step};
 use crate::failure::Failure;
@@ -6,7 +6,7 @@ use crate::output::Screen;
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// The axis is logarithmic, from 1 ms to 10 s, with a mark every so many columns.
+/// Labels of the logarithmic axis, which runs from 1 ms to 10 s.
 const MARKS: [&str; 4] = ["1ms", "10ms", "100ms", "1s"];
 const DECADE_COLUMNS: usize = 7;
 const COLUMNS: usize = MARKS.len() * DECADE_COLUMNS;
@@ -29,10 +29,10 @@ pub(super) fn print_step(screen: &mut Screen, step: &Step, is_first: bool) -> Re
     let (rate, answered, beside) = (step.rate, rising.answered_per_s(), beside.unwrap_or_default());
     screen.line(&format!("{rate:>8.1} {answered:>8.1} {:>7.1} {:>7.1}{beside} {failed:>6} {bar}", ms(p50), ms(p99)))?;
     if let Some(error) = step.first_error() {
-        screen.note(&format!("note: the first failure: {error}"));
+        screen.note(&format!("note: first error: {error}"));
     }
     if !step.holds() && rising.send_lag_max > rising.schedule.p99_max / 2 {
-        screen.note(&format!("note: this program sent up to {:.0} ms late; its machine may be the limit", ms(rising.send_lag_max)));
+        screen.note(&format!("note: requests were sent up to {:.0} ms late; the load generator's machine may be the bottleneck", ms(rising.send_lag_max)));
     }
     screen.flush()
 }
@@ -50,9 +50,9 @@ fn bar(p50: Duration, p99: Duration, bound: Duration) -> String {
 
 pub(super) fn print_best(screen: &mut Screen, best: &Step, is_past_knee: bool) -> Result<(), Failure> {
     let Some((name, rising)) = best.parts().next() else { return Ok(()) };
-    screen.line(&format!("█ p50   ░ p99   │ the bound of {:?}\n", rising.schedule.p99_max))?;
+    screen.line(&format!("█ p50   ░ p99   │ target of {:?}\n", rising.schedule.p99_max))?;
     let more = if is_past_knee { "" } else { "; the run ended before the knee" };
-    screen.line(&format!("held {:.1} {name} a second at a p99 of {:.1} ms{more}", rising.answered_per_s(), ms(rising.latency(0.99))))
+    screen.line(&format!("sustained {:.1} {name} per second at a p99 of {:.1} ms{more}", rising.answered_per_s(), ms(rising.latency(0.99))))
 }
 
 pub(super) fn json(steps: &[Step], best: Option<&Step>, is_past_knee: bool) -> Value {

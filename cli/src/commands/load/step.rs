@@ -1,4 +1,4 @@
-//! One step: requests at a steady rate, and how late their answers come.
+//! One step of a load test: requests at a constant rate, and their latencies.
 
 use crate::output::printable;
 use hdrhistogram::Histogram;
@@ -7,10 +7,10 @@ use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tonic::Status;
 
-/// Requests that are under way at most. One that is due beyond these has failed: to wait for room would close the loop.
+/// Maximum number of requests in flight. Any further request counts as failed, because waiting for a slot would close the loop.
 const IN_FLIGHT_MAX: usize = 10_000;
 
-/// When requests are due, and what is expected of them.
+/// The request rate, duration and latency target of a step.
 #[derive(Clone, Copy)]
 pub(super) struct Schedule {
     pub(super) rate: f64,
@@ -19,28 +19,28 @@ pub(super) struct Schedule {
     pub(super) p99_max: Duration,
 }
 
-/// What became of the reads or of the writes of a step.
+/// The measurements of a step's reads or writes.
 pub(super) struct Measured {
     pub(super) schedule: Schedule,
     pub(super) requests: u64,
     answered: u64,
-    /// Until the last answer: a backlog is not served for free.
+    /// Time until the last response, so that a backlog lowers the measured throughput.
     elapsed: Duration,
     latencies_us: Histogram<u64>,
-    /// How late this program itself was with a request, at worst.
+    /// The largest delay with which the generator itself sent a request.
     pub(super) send_lag_max: Duration,
     pub(super) first_error: Option<String>,
 }
 
 impl Measured {
-    /// Sends for the schedule's length, and waits for what is under way then. Ends within length and timeout, whatever the rate.
+    /// Sends for the schedule's duration, then waits for outstanding requests. Always finishes within the duration plus the timeout.
     pub(super) async fn of<F>(schedule: Schedule, mut next_call: impl FnMut() -> F) -> Self
     where
         F: Future<Output = Result<(), Status>> + Send + 'static,
     {
         let Schedule { rate, length, timeout, .. } = schedule;
         let requests = (rate * length.as_secs_f64()).ceil() as u64;
-        let latencies_us = Histogram::new_with_max(u64::MAX, 3).expect("three digits are within its range");
+        let latencies_us = Histogram::new_with_max(u64::MAX, 3).expect("three significant digits are supported");
         let mut measured = Self { schedule, requests, answered: 0, elapsed: length, latencies_us, send_lag_max: Duration::ZERO, first_error: None };
         let (start, mut calls) = (Instant::now(), JoinSet::new());
         let offset_of = |request: u64| Duration::from_secs_f64(request as f64 / rate);
@@ -51,15 +51,15 @@ impl Measured {
                 measured.record(ended);
             }
             if due.elapsed() >= timeout {
-                measured.note_error("this program can't send so fast");
+                measured.note_error("the load generator cannot send at this rate");
                 break;
             }
             if calls.len() >= IN_FLIGHT_MAX {
-                measured.note_error("too many requests are under way");
+                measured.note_error("too many requests in flight");
                 continue;
             }
             let call = timeout_at(due + timeout, next_call());
-            calls.spawn(async move { (call.await.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer within --timeout"))), due.elapsed()) });
+            calls.spawn(async move { (call.await.unwrap_or_else(|_| Err(Status::deadline_exceeded("no response within --timeout"))), due.elapsed()) });
         }
         while let Some(ended) = calls.join_next().await {
             measured.record(ended);
@@ -70,7 +70,7 @@ impl Measured {
     }
 
     fn record(&mut self, ended: Result<(Result<(), Status>, Duration), JoinError>) {
-        let Ok((answer, latency)) = ended else { return self.note_error("the task of a request ended early") };
+        let Ok((answer, latency)) = ended else { return self.note_error("a request task ended unexpectedly") };
         self.latencies_us.saturating_record(u64::try_from(latency.as_micros()).unwrap_or(u64::MAX));
         match answer {
             Ok(()) => self.answered += 1,
@@ -96,7 +96,7 @@ impl Measured {
     }
 }
 
-/// One rate of the run.
+/// The results at one request rate.
 pub(super) struct Step {
     pub(super) rate: f64,
     pub(super) reads: Option<Measured>,
@@ -104,7 +104,7 @@ pub(super) struct Step {
 }
 
 impl Step {
-    /// What was sent, by name. The first is what rises.
+    /// Returns the measurements by name. The first is the one whose rate increases.
     pub(super) fn parts(&self) -> impl Iterator<Item = (&'static str, &Measured)> {
         [("reads", &self.reads), ("writes", &self.writes)].into_iter().filter_map(|(name, part)| Some((name, part.as_ref()?)))
     }

@@ -1,4 +1,4 @@
-//! The entries of a run: the beginning of a file, again and again.
+//! The entries of a load test: the beginning of a file, sent repeatedly.
 
 use crate::client::Client;
 use crate::commands::import::wire_entry;
@@ -10,21 +10,21 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tonic::Status;
 
-/// So much of the file is kept in memory, and so much is under way at most.
+/// Limits on the part of the file held in memory, and on the bytes in flight.
 const FILE_BYTES_MAX: u64 = 64 << 20;
 const IN_FLIGHT_BYTES_MAX: usize = 256 << 20;
 
-/// Writes have keys, so that the client may repeat them. A producer may have 64 under way.
+/// Writes have idempotency keys so that the client can retry them. Each producer may have 64 in flight.
 const PRODUCERS: u64 = 32;
 
-/// Stands for the namespace of entries that name none, until they are sent. No namespace has such a name.
+/// Placeholder for a missing namespace, replaced when the entry is sent. It is not a valid namespace name.
 const UNNAMED: &str = "--namespace";
 
 pub(super) struct Writes {
     entries: Vec<LogEntry>,
     namespaces: Vec<String>,
     batch: usize,
-    /// Of this run alone: an earlier run's keys would make duplicates of everything.
+    /// Unique to this run. With the keys of an earlier run, every write would be a duplicate.
     producer: String,
     sent: u64,
     room: Arc<Semaphore>,
@@ -33,7 +33,7 @@ pub(super) struct Writes {
 
 impl Writes {
     pub(super) fn open(path: &Path, namespaces: &[String], batch: usize, now_ns: i64) -> Result<Self, Failure> {
-        let wrong = |reason: &dyn std::fmt::Display| Failure::usage(format!("read --writes {}: {reason}", path.display()));
+        let wrong = |reason: &dyn std::fmt::Display| Failure::usage(format!("invalid --writes {}: {reason}", path.display()));
         let options = ImportOptions { namespace: UNNAMED.to_owned(), now_ns: Some(now_ns), ..ImportOptions::default() };
         let mut source = ImportSource::open(Input::File(path.to_owned()), &options, &mut |_| {}).map_err(|error| wrong(&error))?;
         let (mut entries, mut bytes) = (Vec::new(), 0);
@@ -44,9 +44,9 @@ impl Writes {
             entries.extend(read.entries.into_iter().map(wire_entry));
         }
         if namespaces.is_empty() && entries.iter().any(|entry| entry.namespace == UNNAMED) {
-            return Err(wrong(&"it has entries without a namespace; name one with --namespace"));
+            return Err(wrong(&"some entries have no namespace; specify one with --namespace"));
         }
-        let entry_bytes = bytes.checked_div(entries.len() as u64).ok_or_else(|| wrong(&"it has no entries"))?;
+        let entry_bytes = bytes.checked_div(entries.len() as u64).ok_or_else(|| wrong(&"the file contains no entries"))?;
         let (producer, room) = (format!("load-{now_ns:x}-{}", std::process::id()), Arc::new(Semaphore::new(IN_FLIGHT_BYTES_MAX)));
         let batch_bytes = u32::try_from(entry_bytes * batch as u64).unwrap_or(u32::MAX);
         Ok(Self { entries, namespaces: namespaces.to_vec(), batch, producer, sent: 0, room, batch_bytes })
@@ -56,7 +56,7 @@ impl Writes {
         let request = self.room.clone().try_acquire_many_owned(self.batch_bytes).map(|room| (room, self.next_request(now_ns)));
         let mut ingest = client.ingest();
         async move {
-            let (_room, request) = request.map_err(|_| Status::resource_exhausted("too many bytes of writes are under way"))?;
+            let (_room, request) = request.map_err(|_| Status::resource_exhausted("too many write bytes in flight"))?;
             let refusal = ingest.write(request).await?.into_inner().refusals.pop();
             refusal.map_or(Ok(()), |refusal| Err(Status::invalid_argument(refusal.message)))
         }
