@@ -1,4 +1,4 @@
-//! What a source gives, piece by piece and in sum.
+//! Batches read from a source, rejected lines, and the import summary.
 
 use crate::kind::LineKind;
 use crate::limits::{REFUSAL_DETAIL_BYTES_MAX, REFUSAL_SAMPLES_MAX};
@@ -7,54 +7,53 @@ use siltstone_core::Entry;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// A piece of a source. Its boundaries depend on the content alone.
+/// A contiguous part of a source. Its boundaries depend only on the content.
 #[derive(Debug, Default)]
 pub struct Batch {
-    /// Rises by one with each batch of a source, through all imports that read it on. With the producer it is the key under which the entries are
-    /// sent.
+    /// Increases by one per batch of a source, across resumed imports. Together with the producer it forms the idempotency key of the batch.
     pub sequence: u64,
-    /// In the order of the source. May be empty, when all lines were refused: such a batch need not be sent.
+    /// The entries, in source order. Empty if all lines were rejected; an empty batch need not be sent.
     pub entries: Vec<Entry>,
-    /// What was refused in this batch.
+    /// The lines rejected in this batch.
     pub refused: Refusals,
-    /// Why its last line was refused, if it was.
+    /// Why the last line was rejected, if it was.
     pub last_refused: Option<RefusalReason>,
-    /// Whether it begins with a line that the batch before it had without its end.
+    /// Whether the batch starts with a line that the previous batch contained in unterminated form.
     pub has_grown_line: bool,
-    /// Decompressed bytes that this batch took from the source, line ends included. For Parquet, the bytes of the values.
+    /// Decompressed bytes consumed by this batch, including line terminators. For Parquet, the size of the values.
     pub bytes_read: u64,
-    /// Lines, or rows of Parquet, in this batch, blank and refused ones included.
+    /// Lines or Parquet rows in this batch, including blank and rejected ones.
     pub lines: u64,
-    /// How much of the source as stored had been read when this batch was complete, in bytes. For progress.
+    /// Raw (compressed) bytes read from the source when this batch was completed. Used for progress reporting.
     pub raw_bytes_read: u64,
-    /// Where it ends. Not for Parquet.
+    /// The end position of the batch. Not set for Parquet.
     pub end: BatchEnd,
-    /// What follows it.
+    /// What follows the batch.
     pub behind: Behind,
 }
 
 /// What follows a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Behind {
-    /// The next batch, as far as is known.
+    /// Another batch, as far as is known.
     #[default]
     More,
-    /// Nothing for now: the source pauses.
+    /// Nothing for now: the source is idle.
     Pause,
-    /// Nothing.
+    /// The end of the source.
     End,
 }
 
-/// A line or row that became no entry.
+/// A rejected line or row.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Refusal {
-    /// The line or the row, counted from 1.
+    /// The 1-based line or row number.
     pub line: u64,
-    /// Where the line begins in the decompressed content, in bytes. For Parquet, the row counted from 0.
+    /// The byte offset of the line in the decompressed content. For Parquet, the 0-based row index.
     pub offset: u64,
-    /// Why.
+    /// Why it was rejected.
     pub reason: RefusalReason,
-    /// What is wrong in particular; may be empty.
+    /// Additional detail; may be empty.
     pub detail: String,
 }
 
@@ -65,12 +64,12 @@ impl fmt::Display for Refusal {
     }
 }
 
-/// Why a line or row became no entry.
+/// Why a line or row was rejected.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum RefusalReason {
-    /// No key gave a namespace and the options have none.
+    /// Neither the record nor the options specify a namespace.
     NamespaceMissing,
-    /// No key gave a body.
+    /// The record has no body.
     BodyMissing,
     /// The line is longer than [`LINE_BYTES_MAX`](crate::LINE_BYTES_MAX).
     LineTooLong,
@@ -78,16 +77,16 @@ pub enum RefusalReason {
     EntryTooLarge,
     /// The line is not a JSON object.
     InvalidJson,
-    /// The line of JSON is not UTF-8.
+    /// The JSON line is not valid UTF-8.
     InvalidUtf8,
-    /// A vector of it is none: NaN, zero, too long.
+    /// A vector is invalid: it contains NaN, is zero, or is too long.
     InvalidVector,
-    /// No key said where the log shard lies.
+    /// The record has no log shard URI.
     UriMissing,
 }
 
 impl RefusalReason {
-    /// A short name for scripts.
+    /// A stable, machine-readable name.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -112,13 +111,13 @@ impl fmt::Display for RefusalReason {
             Self::EntryTooLarge => "entry too large",
             Self::InvalidJson => "not a JSON object",
             Self::InvalidUtf8 => "not UTF-8",
-            Self::InvalidVector => "not a vector",
-            Self::UriMissing => "no URI of a shard",
+            Self::InvalidVector => "invalid vector",
+            Self::UriMissing => "no shard URI",
         })
     }
 }
 
-/// Refusals: all counted, the first few kept.
+/// Rejected lines: counts for all, and details for the first few.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Refusals {
     counts: BTreeMap<RefusalReason, u64>,
@@ -126,25 +125,25 @@ pub struct Refusals {
 }
 
 impl Refusals {
-    /// How many there are.
+    /// Returns the total number of rejected lines.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.counts.values().sum()
     }
 
-    /// How many there are for each reason.
+    /// Returns the counts by reason.
     #[must_use]
     pub const fn counts(&self) -> &BTreeMap<RefusalReason, u64> {
         &self.counts
     }
 
-    /// The same by the reasons' names, as the server counts its own.
+    /// Returns the counts by reason name, in the form that the server uses.
     #[must_use]
     pub fn counts_by_name(&self) -> RefusalCounts {
         self.counts.iter().map(|(reason, count)| (reason.as_str().to_owned(), *count)).collect()
     }
 
-    /// The first ones, in the order of the source.
+    /// Returns the first rejected lines, in source order.
     #[must_use]
     pub fn samples(&self) -> &[Refusal] {
         &self.samples
@@ -159,7 +158,7 @@ impl Refusals {
         }
     }
 
-    /// Adds the refusals of a later part.
+    /// Adds the rejections from a later part of the source.
     pub fn add(&mut self, later: &Self) {
         for (&reason, &count) in &later.counts {
             *self.counts.entry(reason).or_default() += count;
@@ -169,39 +168,39 @@ impl Refusals {
     }
 }
 
-/// What a source gave so far.
+/// Statistics about what has been read from a source so far.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Summary {
-    /// Batches, which is also the last sequence.
+    /// The number of batches, which is also the last sequence number.
     pub batches: u64,
-    /// Entries.
+    /// The number of entries.
     pub entries: u64,
-    /// Bytes of bodies of those entries.
+    /// The total size of the entry bodies.
     pub body_bytes: u64,
-    /// Lines or rows, blank and refused ones included.
+    /// Lines or rows, including blank and rejected ones.
     pub lines: u64,
-    /// Lines that hold nothing: they are no entries, and are not refused.
+    /// Blank lines. They produce no entries and do not count as rejected.
     pub lines_blank: u64,
-    /// Lines that an earlier import read while they had no end, and that were read once more: they had grown.
+    /// Lines that were unterminated in an earlier import and were read again because they had grown.
     pub lines_grown: u64,
     /// Decompressed bytes.
     pub bytes_read: u64,
-    /// Bytes as stored.
+    /// Raw (compressed) bytes.
     pub raw_bytes_read: u64,
-    /// Entries whose source had no timestamp: the server gives them the time of their arrival.
+    /// Entries without a timestamp. The server assigns their arrival time.
     pub timestamps_missing: u64,
-    /// Entries without a time among others that have one: they have that of the entry before them, or behind them at the start of the source.
+    /// Entries that inherited a timestamp from the previous entry, or from the next one at the start of the source.
     pub timestamps_taken: u64,
-    /// Entries whose source had a timestamp that could not be read: as missing ones, and what stood there became an attribute.
+    /// Entries whose timestamp could not be parsed. It is treated as missing, and the original value is kept as an attribute.
     pub timestamps_unreadable: u64,
-    /// Those of them that name a time zone which is not known, or which several countries have.
+    /// The subset of those whose time zone is unknown or ambiguous.
     pub zones_unknown: u64,
-    /// Entries dated more than a day after their source was last written.
+    /// Entries dated more than a day after their source was last modified.
     pub timestamps_ahead: u64,
-    /// Entries whose severity is a word or number that is not known: it became an attribute.
+    /// Entries with an unrecognized severity. The value is kept as an attribute.
     pub severities_unreadable: u64,
-    /// What the lines were recognised as, by entries.
+    /// Entry counts by detected line format.
     pub kinds: BTreeMap<LineKind, u64>,
-    /// What was refused.
+    /// The rejected lines.
     pub refused: Refusals,
 }

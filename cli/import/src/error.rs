@@ -1,130 +1,130 @@
-//! What ends an import. What refuses a single line or row is a [`Refusal`](crate::Refusal), not an error.
+//! Errors that abort an import. A single rejected line or row is a [`Refusal`](crate::Refusal), not an error.
 
 use crate::input::Compression;
 use siltstone_core::ErrorKind;
 use std::io;
 
-/// Why a source cannot be read, or not to its end.
+/// An error that prevents a source from being read to its end.
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
     /// The file cannot be opened.
-    #[error("open {source_name}: {error}")]
+    #[error("failed to open {source_name}: {error}")]
     Open {
         /// The source's name.
         source_name: String,
-        /// What the system said.
+        /// The underlying I/O error.
         error: io::Error,
     },
     /// The file has no stable content that could be read twice.
-    #[error("open {source_name}: it is not a regular file, so it has no content to be known by; give it on stdin with a source id")]
+    #[error("failed to open {source_name}: not a regular file, so it cannot be identified by its content; pass it on stdin with a source id")]
     NotRegular {
         /// The source's name.
         source_name: String,
     },
-    /// A directory was named.
-    #[error("open {source_name}: it is a directory; name the files in it, as in {source_name}/*.log")]
+    /// The path is a directory.
+    #[error("failed to open {source_name}: it is a directory; specify the files in it, for example {source_name}/*.log")]
     IsDirectory {
         /// The source's name.
         source_name: String,
     },
     /// Reading failed.
-    #[error("read {source_name} after {bytes} bytes: {error}")]
+    #[error("failed to read {source_name} after {bytes} bytes: {error}")]
     Read {
         /// The source's name.
         source_name: String,
-        /// How far the source was read, in bytes as stored.
+        /// Raw bytes read so far.
         bytes: u64,
-        /// What the system said.
+        /// The underlying I/O error.
         error: io::Error,
     },
-    /// The compressed data ends before its end mark.
-    #[error("decompress {source_name}: the {compression} data ends in the middle, after {bytes} bytes; what stood before was read")]
+    /// The compressed data is truncated.
+    #[error("failed to decompress {source_name}: the {compression} data is truncated after {bytes} bytes; the preceding data was read")]
     Truncated {
         /// The source's name.
         source_name: String,
-        /// How it is compressed.
+        /// The compression format.
         compression: Compression,
-        /// How far the source was read, in bytes as stored.
+        /// Raw bytes read so far.
         bytes: u64,
     },
-    /// The compressed data is damaged.
-    #[error("decompress {source_name}: the {compression} data is damaged near byte {bytes}: {detail}; what stood before was read")]
+    /// The compressed data is corrupt.
+    #[error("failed to decompress {source_name}: the {compression} data is corrupt near byte {bytes}: {detail}; the preceding data was read")]
     Damaged {
         /// The source's name.
         source_name: String,
-        /// How it is compressed.
+        /// The compression format.
         compression: Compression,
-        /// How far the source was read, in bytes as stored.
+        /// Raw bytes read so far.
         bytes: u64,
-        /// What the decompressor said.
+        /// The decompressor's error message.
         detail: String,
     },
-    /// A file of vectors that is no array of rows of floats, or has more or fewer rows than there are records.
-    #[error("read the vectors of {source_name}: {detail}")]
+    /// The vectors file is not a two-dimensional float array, or its row count differs from the number of records.
+    #[error("failed to read vectors from {source_name}: {detail}")]
     Npy {
         /// The file.
         source_name: String,
-        /// What is wrong with it.
+        /// A description of the problem.
         detail: String,
     },
-    /// The file is not the one that was hashed.
-    #[error("read {source_name}: it changed while it was imported; import it again when it is still")]
+    /// The file changed after it was hashed.
+    #[error("failed to read {source_name}: the file changed during import; retry when it is no longer being written")]
     Changed {
         /// The source's name.
         source_name: String,
     },
-    /// A stream is not the one that had its id before.
-    #[error("read {source_name}: its source id was given to another content, which differs before byte {offset}; give each content its own")]
+    /// The stream differs from the one previously imported with the same source id.
+    #[error("failed to read {source_name}: its source id was already used for content that differs before byte {offset}; use a new source id")]
     OtherContent {
         /// The source's name.
         source_name: String,
-        /// How far the other one was read, in bytes of the content.
+        /// How far the earlier content was read, in decompressed bytes.
         offset: u64,
     },
-    /// The content is of a kind that is not read.
-    #[error("read {source_name}: it looks like {what}, which is not read; {advice}")]
+    /// The content has an unsupported format.
+    #[error("failed to read {source_name}: it looks like {what}, which is not supported; {advice}")]
     Unsupported {
         /// The source's name.
         source_name: String,
-        /// What it looks like.
+        /// The detected format.
         what: &'static str,
-        /// What to do about it.
+        /// A suggested workaround.
         advice: &'static str,
     },
-    /// The name or the option says Parquet, the content does not.
-    #[error("read {source_name} as Parquet: it does not begin with PAR1")]
+    /// The file name or the format option indicates Parquet, but the content is not Parquet.
+    #[error("failed to read {source_name} as Parquet: it does not begin with PAR1")]
     NotParquet {
         /// The source's name.
         source_name: String,
     },
-    /// The Parquet file is damaged or uses what is not supported.
-    #[error("decode Parquet {source_name} near row {row}: {detail}")]
+    /// The Parquet file is corrupt or uses an unsupported feature.
+    #[error("failed to decode Parquet file {source_name} near row {row}: {detail}")]
     Parquet {
         /// The source's name.
         source_name: String,
-        /// The last row that was read, counted from 1.
+        /// The 1-based number of the last row read.
         row: u64,
-        /// What the decoder said.
+        /// The decoder's error message.
         detail: String,
     },
-    /// The program has nothing that decodes Parquet.
-    #[error("read {source_name}: {}", siltstone_core::left_out("Parquet"))]
+    /// The binary was built without Parquet support.
+    #[error("failed to read {source_name}: {}", siltstone_core::left_out("Parquet"))]
     LeftOut {
         /// The source's name.
         source_name: String,
     },
-    /// The temporary copy of a Parquet stream failed.
-    #[error("copy {source_name} to a temporary file, which Parquet needs: {error}")]
+    /// Copying a Parquet stream to a temporary file failed.
+    #[error("failed to copy {source_name} to a temporary file (required for Parquet): {error}")]
     Spool {
         /// The source's name.
         source_name: String,
-        /// What the system said.
+        /// The underlying I/O error.
         error: io::Error,
     },
 }
 
 impl ImportError {
-    /// What the caller should do.
+    /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -148,63 +148,63 @@ impl ImportError {
     }
 }
 
-/// Why a mapping cannot be used.
+/// An invalid field mapping.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MappingError {
-    /// The file is neither the TOML nor the JSON that is expected.
-    #[error("read the mapping: {detail}")]
+    /// The file is not a valid TOML or JSON mapping.
+    #[error("failed to parse the mapping: {detail}")]
     Syntax {
-        /// What the parser said.
+        /// The parser's error message.
         detail: String,
     },
     /// A flag without `=`.
-    #[error("read the mapping {text:?}: it is FIELD=KEY[,KEY…]")]
+    #[error("invalid mapping {text:?}: expected FIELD=KEY[,KEY…]")]
     NotAnAssignment {
         /// The flag's value.
         text: String,
     },
     /// A field without a key, or with an empty one.
-    #[error("map the field {field}: it needs a key, as in {field}=KEY")]
+    #[error("invalid mapping: field {field} needs a key, for example {field}=KEY")]
     NoKey {
         /// The field.
         field: &'static str,
     },
-    /// A mapping file that says nothing.
-    #[error("read the mapping: it is empty; each line gives a field its key, as in body = \"message\"")]
+    /// An empty mapping file.
+    #[error("the mapping is empty; each line maps a field to a key, for example body = \"message\"")]
     Empty,
-    /// A field that entries do not have.
-    #[error("map the field {field:?}: it is none of {known}")]
+    /// An unknown field.
+    #[error("invalid mapping: unknown field {field:?}; expected one of {known}")]
     UnknownField {
         /// The name.
         field: String,
-        /// The names of the fields that there are.
+        /// The valid field names.
         known: String,
     },
     /// A unit that is not known.
     #[error(transparent)]
     UnknownUnit(#[from] siltstone_line::timestamp::UnknownUnit),
-    /// One key for two fields.
-    #[error("map the key {key:?}: it would be both {first} and {second}")]
+    /// A key that is mapped to two fields.
+    #[error("invalid mapping: key {key:?} is mapped to both {first} and {second}")]
     KeyTwice {
         /// The key.
         key: String,
-        /// The field that has it.
+        /// The first field.
         first: &'static str,
-        /// The field that was to have it, too.
+        /// The second field.
         second: &'static str,
     },
-    /// More keys than one entry's fields may be looked up under.
-    #[error("map {keys} keys: at most {keys_max} are possible")]
+    /// The mapping has too many keys.
+    #[error("invalid mapping: {keys} keys exceed the limit of {keys_max}")]
     TooManyKeys {
-        /// How many there are.
+        /// The number of keys.
         keys: usize,
-        /// How many there may be.
+        /// The maximum number of keys.
         keys_max: usize,
     },
 }
 
 impl MappingError {
-    /// What the caller should do.
+    /// Returns the error category.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         ErrorKind::InvalidInput

@@ -1,34 +1,34 @@
-//! What lines were recognised as, for the summary.
+//! Detected line formats, reported in the import summary.
 
 use std::fmt;
 
-/// What a line was read as.
+/// The detected format of a line.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum LineKind {
-    /// From a container's log file as containerd and CRI-O write it; what stands in it is counted as well.
+    /// The container log format of containerd and CRI-O. The format of the wrapped line is counted as well.
     Cri,
-    /// From a container's log file as Docker writes it; what stands in it is counted as well.
+    /// Docker's container log format. The format of the wrapped line is counted as well.
     Docker,
     /// A JSON object.
     Json,
-    /// `key=value` pairs with a time or a level.
+    /// `key=value` pairs with a timestamp or a level.
     Logfmt,
     /// Syslog, RFC 5424 or RFC 3164.
     Syslog,
-    /// Kubernetes' own format.
+    /// The Kubernetes klog format.
     Klog,
     /// A web server's access log.
     Access,
-    /// A row below a header.
+    /// A CSV row under a header line.
     Csv,
-    /// Text with a time.
+    /// Text with a timestamp.
     Dated,
     /// Other text.
     Text,
 }
 
 impl LineKind {
-    /// A short name.
+    /// Returns the display name.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -40,8 +40,8 @@ impl LineKind {
             Self::Klog => "klog",
             Self::Access => "access log",
             Self::Csv => "CSV",
-            Self::Dated => "text with a time",
-            Self::Text => "text without a time",
+            Self::Dated => "text with a timestamp",
+            Self::Text => "text without a timestamp",
         }
     }
 }

@@ -1,15 +1,16 @@
-//! Turns sources of logs into batches of entries: files and streams, plain text, NDJSON and Parquet, plain or compressed with gzip or zstd.
+//! Converts log sources into batches of entries. Supports files and streams of text, NDJSON or Parquet, optionally compressed with gzip or zstd.
 //!
-//! Data passes through the modules in this order: `input` (raw bytes, identity, decompression, what the content is), `lines` (lines of bounded
-//! length), `reader` or `parquet` (entries from lines or rows, by way of `entry`, which knows the mapping), `source` (batches).
+//! Data flows through the modules in this order: `input` (raw bytes, identity, decompression, format detection), `lines` (lines of bounded
+//! length), `reader` or `parquet` (entries from lines or rows, using `entry`, which applies the mapping), `source` (batches).
 //!
-//! A log is read on where an earlier import ended ([`AnySource`], [`Ledger`]): what may have been sent before is cut into the same batches with the
-//! same (producer, sequence) keys, so a server that remembers keys adds nothing twice (AK-2). Parquet is known by its whole content, and cut by that
-//! alone.
+//! A log is resumed where an earlier import ended ([`AnySource`], [`Ledger`]). Data that may already have been sent is split into the same
+//! batches with the same (producer, sequence) keys, so a server that remembers the keys stores no duplicates (AK-2). A Parquet file is identified
+//! by its whole content, which alone determines its batches.
 //!
-//! Rows about log shards ([`Mapping::of_shards`]) become entries that say where the shards lie.
+//! Rows that describe log shards ([`Mapping::of_shards`]) become entries that hold the shard locations.
 //!
-//! Memory does not grow with the source: it is bounded by a batch, a line, and the windows of the decompressors; for Parquet by a page a column.
+//! Memory use is independent of the source size. It is bounded by one batch, one line and the decompressor windows; for Parquet, by one page per
+//! column.
 //!
 //! ```
 //! use siltstone_import::{ImportOptions, ImportSource, Input, SourceId};
@@ -24,10 +25,10 @@
 //! # Ok::<(), siltstone_import::ImportError>(())
 //! ```
 //!
-//! What is deliberately not here: the network (the caller sends batches), splitting a batch by namespace, progress bars, checks of names against
-//! the server's rules, and the substitution of a missing timestamp (the server's, so that it happens once).
+//! Not handled here: networking (the caller sends the batches), splitting a batch by namespace, progress bars, validating names against the
+//! server's rules, and substituting missing timestamps (the server does that, so that it happens only once).
 
-#![cfg_attr(not(feature = "parquet"), allow(dead_code, unused_imports, reason = "a few lines that only Parquet needs stay where they are"))]
+#![cfg_attr(not(feature = "parquet"), allow(dead_code, unused_imports, reason = "some shared code is only used for Parquet"))]
 
 mod batch;
 mod entry;

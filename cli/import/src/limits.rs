@@ -1,30 +1,30 @@
-//! The numbers that bound a batch and what may stand in it. All but the sample count decide what a batch holds: a change of one of them
-//! needs a new [`READER_VERSION`], because batches with other boundaries need other keys.
+//! Limits on batches and their contents. All except the sample count affect what a batch contains, so changing one requires a new
+//! [`READER_VERSION`]: batches with different boundaries need different keys.
 
-/// Stands in every producer's name. It goes up whenever the same content gives other batches or other entries.
+/// Part of every producer name. Increment it whenever the same content would produce different batches or entries.
 pub const READER_VERSION: u32 = 2;
 
-/// The same for Parquet. Version 2: lists of floats are vectors.
+/// The reader version for Parquet. Version 2 treats lists of floats as vectors.
 pub const PARQUET_READER_VERSION: u32 = 2;
 
-/// The longest line that is read, and the longest body of a Parquet row, in bytes. The server takes no longer body, and a decoded JSON text
-/// is never longer than its source, so one number serves all formats. Real log lines above 64 KiB are rare; 1 MiB leaves room for stack traces.
+/// The maximum length of a line, and of the body of a Parquet row, in bytes. The server rejects longer bodies, and decoded JSON text is never
+/// longer than its source, so one limit covers all formats. Real log lines rarely exceed 64 KiB; 1 MiB leaves room for stack traces.
 pub const LINE_BYTES_MAX: usize = 1 << 20;
 
-/// The most bytes that one entry may take: body, tags, attribute names and values. A nested object repeats its path in the name of each of its
-/// leaves, so that a line within its own limit could grow a thousandfold; this stops it.
+/// The maximum size of an entry: body, tags, attribute names and values. Flattening repeats a nested object's path in the name of every leaf, so
+/// without this limit a valid line could grow a thousandfold.
 pub const ENTRY_BYTES_MAX: usize = 2 * LINE_BYTES_MAX;
 
-/// A batch closes when it holds this many entries. It is just below the rows of a chunk (2,048), so a flush fills about one chunk.
+/// A batch closes at this many entries. This is just below the chunk size (2,048 rows), so one flush fills about one chunk.
 pub const BATCH_ENTRIES_MAX: usize = 2_000;
 
-/// A batch closes when it has read this many bytes of source, or when its entries take as many. With [`ENTRY_BYTES_MAX`] for the last entry
-/// it stays below the 4 MiB that gRPC takes in one message by default.
+/// A batch closes when its source bytes or its entries reach this size. Even with a last entry of [`ENTRY_BYTES_MAX`], it stays below gRPC's
+/// default message limit of 4 MiB.
 pub const BATCH_BYTES_MAX: u64 = 1 << 20;
 
-/// A batch keeps this many refusals with place and detail, and so does a summary; all are counted. Enough to see what is wrong, and no memory
-/// that grows with a source whose every line is refused.
+/// How many rejected lines a batch or summary keeps with their position and detail; all are counted. Enough for diagnosis, while bounding memory
+/// when every line of a source is rejected.
 pub(crate) const REFUSAL_SAMPLES_MAX: usize = 20;
 
-/// The longest detail text of a refusal, in bytes: messages of parsers may quote what they met.
+/// The maximum length of a rejection detail, in bytes. Parser messages may quote their input.
 pub(crate) const REFUSAL_DETAIL_BYTES_MAX: usize = 200;

@@ -1,25 +1,25 @@
-//! Lines of bounded length from a stream. A line that is too long passes by without being held.
+//! Splits a stream into lines of bounded length. Overlong lines are skipped without being buffered.
 
 use crate::input::is_pause;
 use crate::limits::LINE_BYTES_MAX;
 use std::io::{self, Read};
 
-/// How much is read at a time: large enough that the calls cost nothing, small enough for the cache.
+/// The read size: large enough to amortize the calls, small enough to fit in the CPU cache.
 const READ_BYTES: usize = 256 << 10;
 
-/// The marks that some editors put at the start of a text.
+/// The byte order mark that some editors put at the start of a text.
 const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 
-/// So many bytes before a place tell it from others.
+/// The number of bytes before a position that are used to fingerprint it.
 pub(crate) const TAIL_BYTES: usize = 1 << 10;
 
-/// So much that was given stays in the buffer for the bytes before a place. What is held back for the next lines of an entry is less.
+/// The maximum number of consumed bytes retained for fingerprints. This exceeds what the reader holds back for multi-line entries.
 const GIVEN_BYTES_MAX: u64 = 2 << 20;
 
-/// One line of the stream, without its end (`\n` or `\r\n`).
+/// One line of the stream, without its terminator (`\n` or `\r\n`).
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) enum Line<'a> {
-    /// A line within bounds.
+    /// A line within the length limit.
     Whole(&'a [u8]),
     /// A line that is longer than [`LINE_BYTES_MAX`].
     TooLong {
@@ -28,93 +28,94 @@ pub(crate) enum Line<'a> {
     },
 }
 
-/// Where a line stands, or the lines of an entry.
+/// The position of a line, or of all lines of an entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Place {
-    /// The number of the first line, counted from 1.
+    /// The 1-based number of the first line.
     pub(crate) number: u64,
-    /// Where that begins in the stream, in bytes.
+    /// The byte offset of the first line in the stream.
     pub(crate) offset: u64,
-    /// How many bytes of the stream the lines take, with their ends, and a byte order mark before them.
+    /// The size of the lines in the stream, including terminators and a leading byte order mark.
     pub(crate) bytes: u64,
-    /// How many lines there are.
+    /// The number of lines.
     pub(crate) lines: u64,
     /// The number of the last line.
     pub(crate) last_number: u64,
-    /// Where that ends.
+    /// The end offset of the last line.
     pub(crate) end: u64,
-    /// Whether lines of what follows stand before the last one: reading cannot begin between the two.
+    /// Whether lines of a later entry precede the last line. If so, reading cannot resume between the two entries.
     pub(crate) is_overlapped: bool,
 }
 
 impl Place {
-    /// The place of one line.
+    /// Returns the position of a single line.
     pub(crate) const fn new(number: u64, offset: u64, bytes: u64) -> Self {
         Self { number, offset, bytes, lines: 1, last_number: number, end: offset + bytes, is_overlapped: false }
     }
 
-    /// The same place for another entry in it. The first one stands for all lines; they overlap, so that no batch ends between the two.
+    /// Returns the position for another entry from the same lines. The first entry accounts for all lines; they overlap, so no batch ends between
+    /// them.
     pub(crate) const fn again(self) -> Self {
         Self { bytes: 0, lines: 0, ..self }
     }
 
-    /// The place with later lines.
+    /// Returns this position extended by later lines.
     pub(crate) const fn and(self, later: &Self) -> Self {
         Self { bytes: self.bytes + later.bytes, lines: self.lines + later.lines, last_number: later.last_number, end: later.end, ..self }
     }
 }
 
-/// Where reading begins within a stream's content.
+/// The position in a stream's content at which reading starts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Begin {
-    /// In bytes. With `open_bytes`, the place behind them.
+    /// The byte offset. If `open_bytes` is set, the offset after those bytes.
     pub(crate) offset: u64,
-    /// Lines that end before it.
+    /// The number of complete lines before the offset.
     pub(crate) lines: u64,
-    /// Bytes of a line before `offset` that was given though it had no end.
+    /// The length of the unterminated line that ends at `offset` and was already returned.
     pub(crate) open_bytes: u64,
 }
 
 impl Begin {
-    /// Where the stream's next byte must be from. A line without an end is read again, unless it is too long to be held.
+    /// Returns the offset at which the stream must be positioned. An unterminated line is read again, unless it is too long to buffer.
     pub(crate) const fn stream_offset(&self) -> u64 {
         if is_held(self.open_bytes) { self.offset - self.open_bytes } else { self.offset }
     }
 }
 
-/// Whether a line without an end stays in the buffer. One byte more than the longest line may be a carriage return.
+/// Returns whether an unterminated line stays in the buffer. One extra byte is allowed for a carriage return.
 const fn is_held(open_bytes: u64) -> bool {
     open_bytes <= LINE_BYTES_MAX as u64 + 1
 }
 
-/// Cuts a stream into lines.
+/// Splits a stream into lines.
 ///
-/// When the stream fails, all lines that were complete have been given, and what follows the last of them is dropped: it may be the half of a
-/// line. A pause of the stream is told as its failure; reading goes on behind it.
+/// When the stream fails, all complete lines have been returned, and the remainder is dropped because it may be a partial line. A pause in the
+/// stream is reported as an error; reading can continue afterwards.
 ///
-/// At the end of the stream a line without an end is given as it is. It stays open: if the stream goes on after all, behind a cut, the line is given
-/// once more, whole.
+/// At the end of the stream, an unterminated line is returned as is and stays open: if the stream continues after a cut, the line is returned
+/// again in full.
 pub(crate) struct Lines<R> {
     stream: R,
     buffer: Vec<u8>,
-    /// `buffer[start..end]` was read and not yet given.
+    /// `buffer[start..end]` has been read but not yet returned.
     start: usize,
     end: usize,
-    /// No line end before this.
+    /// There is no line terminator before this index.
     searched: usize,
     is_at_end: bool,
-    /// Lines given, without an open one.
+    /// The number of lines returned, excluding an open one.
     number: u64,
-    /// Where the line at `start` begins in the stream, with what was passed before it: a byte order mark, or zeros.
+    /// The stream offset of the line at `start`, including skipped leading bytes (a byte order mark or zeros).
     offset: u64,
     passed_bytes: u64,
-    /// Bytes of the line at `start` that were given without its end; more than a line may have if they are gone from the buffer.
+    /// Bytes of the line at `start` that were returned unterminated. Exceeds the line limit if they are no longer buffered.
     open_bytes: u64,
-    /// Where the stream ends for now.
+    /// The offset at which the stream temporarily ends.
     cut: u64,
-    /// What was given from here on may still be asked about.
+    /// Returned bytes from this offset on may still be requested.
     kept_from: u64,
-    /// Open lines of which more came.
+    /// The number of open lines that later grew.
     grown: u64,
 }
 
@@ -126,7 +127,7 @@ where
         Self::from(stream, Begin::default(), &[])
     }
 
-    /// Reads a stream from a place within its content; `before` is what stands before the stream's next byte.
+    /// Reads a stream from a position within its content. `before` holds the bytes preceding the stream's next byte.
     pub(crate) fn from(stream: R, begin: Begin, before: &[u8]) -> Self {
         let before = &before[before.len().saturating_sub(TAIL_BYTES)..];
         let mut buffer = vec![0; READ_BYTES];
@@ -151,33 +152,33 @@ where
         }
     }
 
-    /// Ends the stream at this offset until another one is set. A line that stands across it is given up to there.
+    /// Ends the stream at this offset until another cut is set. A line that spans the offset is returned up to that point.
     pub(crate) const fn cut_at(&mut self, offset: u64) {
         self.cut = offset;
     }
 
-    /// Nothing before this offset will be asked about any more, but for the bytes that tell it from others.
+    /// Allows bytes before this offset to be discarded, except those needed to fingerprint it.
     pub(crate) const fn keep_from(&mut self, offset: u64) {
         self.kept_from = offset;
     }
 
-    /// Where reading would go on.
+    /// Returns the position at which reading would resume.
     pub(crate) const fn place(&self) -> Begin {
         let open_bytes = if is_held(self.open_bytes) { self.open_bytes } else { 0 };
         Begin { offset: self.offset + self.passed_bytes + open_bytes, lines: self.number, open_bytes: self.open_bytes }
     }
 
-    /// What it reads. Some of that is in the buffer already.
+    /// Returns the underlying stream. Some of its data is already buffered.
     pub(crate) const fn stream(&mut self) -> &mut R {
         &mut self.stream
     }
 
-    /// Lines that were given without their ends, and then once more.
+    /// Returns the number of lines that were returned unterminated and then again.
     pub(crate) const fn grown(&self) -> u64 {
         self.grown
     }
 
-    /// The stream's bytes between two offsets, where they are still in the buffer.
+    /// Returns the bytes between two stream offsets, if they are still buffered.
     pub(crate) fn bytes(&self, from: u64, to: u64) -> Option<&[u8]> {
         let first = (self.offset + self.passed_bytes).checked_sub(self.start as u64)?;
         let (from, to) = (from.checked_sub(first)?, to.checked_sub(first)?);
@@ -187,7 +188,7 @@ where
     /// The next line, or `None` at the end.
     #[inline]
     pub(crate) fn next(&mut self) -> io::Result<Option<(Line<'_>, Place)>> {
-        // Mostly it stands in the buffer as a whole, and nothing else is to be thought of.
+        // Fast path: the whole line is in the buffer and needs no special handling.
         let is_begun = self.offset > 0 && self.open_bytes == 0 && self.buffer.get(self.start) != Some(&0);
         if is_begun && let Some((from, to, place)) = self.next_whole() {
             return Ok(Some((self.line(from, to), place)));
@@ -195,7 +196,7 @@ where
         self.next_of_stream()
     }
 
-    /// Passes the next line if its end is in the buffer: where it lies there, and its place.
+    /// Consumes the next line if its terminator is buffered. Returns its range in the buffer and its position.
     #[inline]
     fn next_whole(&mut self) -> Option<(usize, usize, Place)> {
         let at = memchr::memchr(b'\n', &self.buffer[self.searched..self.until()])?;
@@ -228,7 +229,7 @@ where
         }
         let (from, to) = (self.start, self.until());
         if from == to {
-            // Nothing at all, or a mark, is no line; zeros are a blank one.
+            // An empty remainder or a lone byte order mark is not a line; zeros count as a blank line.
             let has_zeros = self.passed_bytes > if self.offset == 0 { UTF8_BOM.len() as u64 } else { 0 };
             return Ok(has_zeros.then(|| (Line::Whole(b""), self.pass_to(from))));
         }
@@ -243,7 +244,7 @@ where
         if line.len() > LINE_BYTES_MAX { Line::TooLong { bytes: line.len() as u64 } } else { Line::Whole(line) }
     }
 
-    /// The end of what is in the buffer and before the cut.
+    /// Returns the end of the buffered data, limited by the cut.
     fn until(&self) -> usize {
         let left = self.cut.saturating_sub(self.offset + self.passed_bytes);
         usize::try_from(left).map_or(self.end, |left| self.end.min(self.start.saturating_add(left)))
@@ -253,7 +254,7 @@ where
         self.offset + self.passed_bytes + (until - self.start) as u64 >= self.cut
     }
 
-    /// Goes on behind a line's end.
+    /// Advances past a line terminator.
     fn pass_to(&mut self, next: usize) -> Place {
         let bytes = self.passed_bytes + (next - self.start) as u64;
         (self.start, self.searched, self.passed_bytes) = (next, next, 0);
@@ -263,7 +264,7 @@ where
         place
     }
 
-    /// Goes on behind a line that was given without its end. `false` where nothing follows it.
+    /// Advances past a line that was returned unterminated. Returns `false` if nothing follows it.
     fn pass_open_line(&mut self) -> io::Result<bool> {
         if !is_held(self.open_bytes) {
             let (_, has_end) = self.pass_line()?;
@@ -288,7 +289,7 @@ where
         Ok(true)
     }
 
-    /// Reads up to the end of a line that is too long, and forgets it.
+    /// Discards the rest of an overlong line.
     fn skip_line(&mut self) -> io::Result<(Line<'static>, Place)> {
         let (offset, passed_bytes) = (self.offset, std::mem::take(&mut self.passed_bytes));
         self.offset += passed_bytes;
@@ -300,7 +301,7 @@ where
         Ok((Line::TooLong { bytes: line_bytes }, Place::new(self.number, offset, passed_bytes + bytes)))
     }
 
-    /// Goes on behind the next line end, whatever stands before it: how many bytes that were, and whether there was one.
+    /// Advances past the next line terminator. Returns the number of bytes skipped and whether a terminator was found.
     fn pass_line(&mut self) -> io::Result<(u64, bool)> {
         let begin = self.offset;
         loop {
@@ -315,14 +316,14 @@ where
             match self.fill() {
                 Ok(true) => {}
                 Ok(false) => return Ok((self.offset - begin, false)),
-                // Such a line is of no use to anybody: its end can be waited for.
+                // The line is discarded anyway, so it is fine to wait for its end.
                 Err(error) if is_pause(&error) => {}
                 Err(error) => return Err(error),
             }
         }
     }
 
-    /// Passes the zeros that a line begins with: they stand where a log was cut under the program that writes it, or where a machine lost its power.
+    /// Skips leading zeros. They appear when a log is truncated while being written, or after a power failure.
     fn pass_zeros(&mut self) {
         let zeros = self.buffer[self.start..self.until()].iter().take_while(|byte| **byte == 0).count();
         self.start += zeros;
@@ -343,7 +344,7 @@ where
         Ok(())
     }
 
-    /// Reads more behind what there is. `false` at the end of the stream.
+    /// Reads more data into the buffer. Returns `false` at the end of the stream.
     fn fill(&mut self) -> io::Result<bool> {
         if self.is_at_end {
             return Ok(false);
@@ -351,8 +352,8 @@ where
         let given = (self.offset + self.passed_bytes).saturating_sub(self.kept_from);
         let kept = TAIL_BYTES + if given <= GIVEN_BYTES_MAX { given as usize } else { 0 };
         let from = self.start.saturating_sub(kept);
-        // Mostly little is left, and is moved to the front: then the same part of the buffer is used again, which is still in the cache. A long line
-        // is moved at most once for each doubling of the room, so that the cost stays linear.
+        // Usually little data remains. Moving it to the front reuses the part of the buffer that is still in the CPU cache. A long line is moved
+        // at most once per doubling of the buffer, which keeps the cost linear.
         if self.end - from < from || self.buffer.len() - self.end < READ_BYTES / 2 {
             self.buffer.copy_within(from..self.end, 0);
             self.start -= from;
@@ -378,7 +379,7 @@ where
         }
     }
 
-    /// The room that the reader holds, in bytes.
+    /// Returns the buffer capacity in bytes.
     #[cfg(test)]
     pub(crate) fn buffer_bytes(&self) -> usize {
         self.buffer.capacity()

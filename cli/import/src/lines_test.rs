@@ -2,7 +2,7 @@ use super::*;
 use proptest::prelude::*;
 use std::io::Cursor;
 
-/// Gives a few bytes at a time, so that every boundary is met.
+/// Returns a few bytes per read, to exercise every boundary.
 struct Dripping<'a>(&'a [u8], usize);
 
 impl Read for Dripping<'_> {

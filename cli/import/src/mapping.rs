@@ -1,18 +1,18 @@
-//! Which keys of the source are which fields of an entry. Everything else becomes attributes.
+//! Maps source keys to entry fields. Unmapped keys become attributes.
 
 use crate::error::MappingError;
 use serde::Deserialize;
 use siltstone_line::timestamp::TimeUnit;
 use std::collections::BTreeMap;
 
-/// A field of an entry that a key of the source can fill.
+/// An entry field that a source key can be mapped to.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Field {
-    /// When it happened.
+    /// The time of the event.
     Timestamp,
-    /// How bad it is.
+    /// The log level.
     Severity,
-    /// The tenant wall.
+    /// The namespace (tenant).
     Namespace,
     /// The workload.
     Deployment,
@@ -20,26 +20,26 @@ pub enum Field {
     Pod,
     /// The container.
     Container,
-    /// The line.
+    /// The log message.
     Body,
-    /// Where a log shard lies.
+    /// The location of a log shard.
     Uri,
-    /// How large a log shard is.
+    /// The size of a log shard.
     Bytes,
-    /// When a log shard begins.
+    /// The start time of a log shard.
     Start,
-    /// When a log shard ends.
+    /// The end time of a log shard.
     End,
 }
 
 impl Field {
-    /// All fields that a line of a log fills.
+    /// The fields of a log line.
     pub const ALL: [Self; 7] = [Self::Timestamp, Self::Severity, Self::Namespace, Self::Deployment, Self::Pod, Self::Container, Self::Body];
 
-    /// Those that a row about a log shard fills.
+    /// The fields of a row that describes a log shard.
     pub const OF_SHARDS: [Self; 8] = [Self::Uri, Self::Bytes, Self::Start, Self::End, Self::Namespace, Self::Deployment, Self::Pod, Self::Container];
 
-    /// The name that mappings use.
+    /// Returns the name used in mappings.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -58,30 +58,30 @@ impl Field {
     }
 }
 
-/// One key that is looked for.
+/// A source key that is mapped to a field.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Key {
-    /// The key as it is once nested objects are flattened: `kubernetes.namespace_name`.
+    /// The key after flattening nested objects, for example `kubernetes.namespace_name`.
     pub(crate) path: String,
     pub(crate) field: Field,
-    /// The unit of a number under this key, where it is known.
+    /// The unit of numeric timestamps under this key, if known.
     pub(crate) unit: Option<TimeUnit>,
 }
 
-/// For each field the keys that it may stand under, best first: the first key that holds a usable value wins, the others stay attributes.
+/// The candidate keys for each field, in order of preference. The first key with a usable value wins; the others remain attributes.
 ///
-/// Keys are compared after flattening, so `a.b` is both the key `a.b` and the key `b` of an object under `a`. Columns of Parquet are named the
-/// same way. A field that is not named keeps its default: its own name, and for the timestamp `timestamp_ms`, then `timestamp`; behind them, the keys
-/// that common loggers write.
+/// Keys are compared after flattening, so `a.b` matches both the key `a.b` and the key `b` of an object under `a`. Parquet columns are named the
+/// same way. An unmapped field defaults to its own name (for the timestamp, `timestamp_ms` and then `timestamp`), followed by the keys that
+/// common loggers use.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Mapping {
-    /// The fields that it names.
+    /// The explicitly mapped fields.
     keys_by_field: BTreeMap<Field, Vec<String>>,
     unit: Option<TimeUnit>,
     is_of_shards: bool,
 }
 
-/// A mapping file: each field a key or a list of keys.
+/// A mapping file: a key or a list of keys for each field.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct MappingFile {
@@ -103,31 +103,31 @@ enum OneOrMany {
 }
 
 impl Mapping {
-    /// The most keys of one mapping: each entry looks each of its keys up among them.
+    /// The maximum number of keys in a mapping. Every key of every entry is looked up among them.
     pub const KEYS_MAX: usize = 64;
 
-    /// That of rows about log shards: each becomes an entry that says where the shard lies, how large it is and from when to when it reaches. What
-    /// fills no field is a tag of the shard.
+    /// Returns the mapping for rows that describe log shards. Each row becomes an entry with the shard's location, size and time range. Unmapped
+    /// keys become tags of the shard.
     #[must_use]
     pub fn of_shards() -> Self {
         Self { is_of_shards: true, ..Self::default() }
     }
 
-    /// Whether it is that of rows about log shards.
+    /// Returns whether this mapping is for rows that describe log shards.
     #[must_use]
     pub const fn is_of_shards(&self) -> bool {
         self.is_of_shards
     }
 
-    /// The fields that can be filled.
+    /// Returns the fields that can be mapped.
     pub(crate) const fn fields(&self) -> &'static [Field] {
         if self.is_of_shards { &Field::OF_SHARDS } else { &Field::ALL }
     }
 
-    /// Reads a mapping file, JSON when it begins with `{`, else TOML.
+    /// Parses a mapping file: as JSON if it starts with `{`, otherwise as TOML.
     ///
     /// # Errors
-    /// When it cannot be parsed, names an unknown field or unit, or gives one key to two fields.
+    /// Fails if the text cannot be parsed, names an unknown field or unit, or maps one key to two fields.
     pub fn from_text(text: &str) -> Result<Self, MappingError> {
         let syntax = |detail: String| MappingError::Syntax { detail };
         let file: MappingFile = if text.trim_start_matches('\u{feff}').trim_start().starts_with('{') {
@@ -169,10 +169,10 @@ impl Mapping {
         Ok(mapping)
     }
 
-    /// Takes one flag of the form `FIELD=KEY[,KEY…]`, which replaces the field's keys.
+    /// Applies one flag of the form `FIELD=KEY[,KEY…]`, which replaces the field's keys.
     ///
     /// # Errors
-    /// When it has another form, names an unknown field or no key, or gives one key to two fields.
+    /// Fails if the flag is malformed, names an unknown field or no key, or maps one key to two fields.
     pub fn assign(&mut self, text: &str) -> Result<(), MappingError> {
         let (field, keys) = text.split_once('=').ok_or_else(|| MappingError::NotAnAssignment { text: text.to_owned() })?;
         let unknown = || {
@@ -189,17 +189,17 @@ impl Mapping {
         self.keys_by_field.insert(field, keys);
     }
 
-    /// The unit of numeric timestamps. Unless it is set, a key that ends in `_s`, `_ms`, `_us` or `_ns` says it, else the number's size does.
+    /// Sets the unit of numeric timestamps. By default it is inferred from a key suffix (`_s`, `_ms`, `_us` or `_ns`), or else from the magnitude.
     pub fn set_timestamp_unit(&mut self, unit: TimeUnit) {
         self.unit = Some(unit);
     }
 
-    /// Whether it says which keys fill a field.
+    /// Returns whether the field is explicitly mapped.
     pub(crate) fn names(&self, field: Field) -> bool {
         self.keys_by_field.contains_key(&field)
     }
 
-    /// The keys in the order in which they are preferred.
+    /// Returns the keys in order of preference.
     pub(crate) fn keys(&self) -> Vec<Key> {
         let mut keys = Vec::new();
         for field in self.fields().iter().copied() {
@@ -212,13 +212,13 @@ impl Mapping {
         keys
     }
 
-    /// A key as one that fills this field.
+    /// Builds the key that maps `path` to this field.
     pub(crate) fn key(&self, field: Field, path: &str) -> Key {
         let unit = if matches!(field, Field::Timestamp | Field::Start | Field::End) { self.unit.or_else(|| TimeUnit::of_key(path)) } else { None };
         Key { path: path.to_owned(), field, unit }
     }
 
-    /// All that decides about entries, in bytes that differ when it differs.
+    /// Hashes, unambiguously, every part of the mapping that affects the resulting entries.
     pub(crate) fn digest_into(&self, hasher: &mut blake3::Hasher) {
         for key in self.keys() {
             hasher.update(&(key.path.len() as u64).to_le_bytes());
@@ -227,10 +227,10 @@ impl Mapping {
         }
     }
 
-    /// Whether the mapping can be used.
+    /// Validates the mapping.
     ///
     /// # Errors
-    /// When one key fills two fields, or there are too many keys.
+    /// Fails if one key is mapped to two fields, or if there are too many keys.
     pub fn check(&self) -> Result<(), MappingError> {
         let mut seen = BTreeMap::new();
         for key in self.keys() {
@@ -248,7 +248,7 @@ impl Mapping {
     }
 }
 
-/// The keys, if there is at least one and none is empty: a field that nothing can fill is a slip of the pen.
+/// Returns the keys if there is at least one and none is empty. A field that no key can fill is most likely a typo.
 fn some_keys(field: Field, keys: Vec<String>) -> Result<Vec<String>, MappingError> {
     if keys.is_empty() || keys.iter().any(|key| key.trim().is_empty()) {
         return Err(MappingError::NoKey { field: field.name() });

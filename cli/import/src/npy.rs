@@ -1,7 +1,7 @@
-//! Vectors in a file of their own beside a source: NPY, one row a record.
+//! Vectors in a separate NPY file that accompanies a source, one row per record.
 //!
-//! Read row by row, in the order of the records. What is deliberately not here: arrays that are not of two dimensions, in Fortran's order or of other
-//! types than 16, 32 and 64 bit floats; they are errors. Source: NumPy's "NEP 1: a simple file format for NumPy arrays".
+//! Rows are read one at a time, in record order. Arrays must be two-dimensional, in C order, and hold 16-, 32- or 64-bit floats; anything else is
+//! an error. Source: NumPy's "NEP 1: a simple file format for NumPy arrays".
 
 use crate::error::ImportError;
 use crate::input::{HashProgress, fault_to_error, hash_content};
@@ -12,15 +12,15 @@ use std::path::{Path, PathBuf};
 
 const MAGIC: &[u8] = b"\x93NUMPY";
 
-/// Bytes of a header that are read at most: those of plain arrays have some hundred.
+/// The maximum header size. Headers of plain arrays have about a hundred bytes.
 const HEADER_BYTES_MAX: u64 = 64 << 10;
 
-/// A file of vectors that belong to the records of a source.
+/// A file with the vectors for the records of a source.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct VectorsFile {
     /// The NPY file.
     pub path: PathBuf,
-    /// The field that its vectors get.
+    /// The vector field to store them in.
     pub field: String,
 }
 
@@ -40,7 +40,7 @@ impl Number {
         }
     }
 
-    /// Numbers of 64 bits become the nearest of 32.
+    /// Converts to `f32`, rounding 64-bit values to nearest.
     fn floats(self, data: &[u8]) -> Vec<f32> {
         match self {
             Self::F16 => data.chunks_exact(2).map(|bytes| half(u16::from_le_bytes([bytes[0], bytes[1]]))).collect(),
@@ -50,7 +50,7 @@ impl Number {
     }
 }
 
-/// The rows of an NPY file, one after the other.
+/// A sequential reader for the rows of an NPY file.
 pub struct NpyRows {
     name: String,
     file: BufReader<File>,
@@ -63,10 +63,10 @@ pub struct NpyRows {
 }
 
 impl NpyRows {
-    /// Reads the file once for its identity, and its header.
+    /// Hashes the file for its identity and parses its header.
     ///
     /// # Errors
-    /// [`ImportError::Open`], [`ImportError::Read`], and [`ImportError::Npy`] for what is no array of rows of floats.
+    /// [`ImportError::Open`], [`ImportError::Read`], or [`ImportError::Npy`] if the file is not a two-dimensional float array.
     pub fn open(path: &Path) -> Result<Self, ImportError> {
         let name = path.display().to_string();
         let opened = File::open(path).and_then(|mut file| {
@@ -79,12 +79,12 @@ impl NpyRows {
         let no_array = |detail: String| ImportError::Npy { source_name: name.clone(), detail };
         let header = Header::of(&start).map_err(no_array)?;
         if header.dimensions != 2 {
-            return Err(no_array("it has one dimension; two are read: records, numbers".to_owned()));
+            return Err(no_array("the array has one dimension; expected two (records, values)".to_owned()));
         }
         let data = header.rows.checked_mul(header.dimension as u64).and_then(|numbers| numbers.checked_mul(header.number.bytes() as u64));
         if data.and_then(|data| data.checked_add(header.end)) != Some(bytes) {
             let (rows, dimension) = (header.rows, header.dimension);
-            return Err(no_array(format!("its header says {rows} rows of {dimension} numbers, but the file has another length")));
+            return Err(no_array(format!("the header specifies {rows} rows of {dimension} values, but the file size does not match")));
         }
         let seek_error = |error| ImportError::Open { source_name: name.clone(), error };
         file.seek(SeekFrom::Start(0)).map_err(seek_error)?;
@@ -95,24 +95,24 @@ impl NpyRows {
         Ok(Self { name, file: BufReader::new(file), number, rows, dimension, rows_read: 0, row, hash: content.hash })
     }
 
-    /// How many rows it has.
+    /// Returns the number of rows.
     #[must_use]
     pub const fn rows(&self) -> u64 {
         self.rows
     }
 
-    /// Numbers in a row.
+    /// Returns the number of values per row.
     #[must_use]
     pub const fn dimension(&self) -> usize {
         self.dimension
     }
 
-    /// What the content is known by.
+    /// Returns the content hash.
     pub(crate) const fn hash(&self) -> &blake3::Hash {
         &self.hash
     }
 
-    /// The next row; `None` past the last. Numbers of 64 bits become the nearest of 32.
+    /// Returns the next row, or `None` after the last. 64-bit values are rounded to the nearest `f32`.
     pub fn next_row(&mut self) -> Result<Option<Vec<f32>>, ImportError> {
         if self.rows_read == self.rows {
             return Ok(None);
@@ -124,32 +124,32 @@ impl NpyRows {
         Ok(Some(self.number.floats(&self.row)))
     }
 
-    /// Whether as many records were read as there are rows.
+    /// Checks that the number of records read equals the number of rows.
     pub(crate) fn check_end(&self, records: u64) -> Result<(), ImportError> {
-        let detail = format!("it has {} rows, but the source has {records} records: each record needs a row", self.rows);
+        let detail = format!("the file has {} rows, but the source has {records} records; each record needs a row", self.rows);
         if records == self.rows { Ok(()) } else { Err(ImportError::Npy { source_name: self.name.clone(), detail }) }
     }
 }
 
-/// One vector, from an NPY file of one row or one dimension, or a JSON list of numbers.
+/// Parses one vector from a JSON list of numbers, or from an NPY file with one row or one dimension.
 ///
 /// # Errors
-/// What is wrong with it, in words.
+/// Returns a description of the problem.
 pub fn read_vector(bytes: &[u8]) -> Result<Vec<f32>, String> {
     if bytes.trim_ascii_start().first() == Some(&b'[') {
-        let numbers: Vec<f64> = serde_json::from_slice(bytes).map_err(|error| format!("it is no JSON list of numbers: {error}"))?;
+        let numbers: Vec<f64> = serde_json::from_slice(bytes).map_err(|error| format!("not a JSON list of numbers: {error}"))?;
         return Ok(numbers.into_iter().map(|number| number as f32).collect());
     }
     if !bytes.starts_with(MAGIC) {
-        return Err("it is neither an NPY file nor a JSON list of numbers".to_owned());
+        return Err("expected an NPY file or a JSON list of numbers".to_owned());
     }
     let header = Header::of(bytes)?;
     if header.rows != 1 {
-        return Err(format!("it has {} rows; one is searched for", header.rows));
+        return Err(format!("the array has {} rows; expected one", header.rows));
     }
     let data = &bytes[usize::try_from(header.end).unwrap_or(bytes.len()).min(bytes.len())..];
     if data.len() != header.dimension * header.number.bytes() {
-        return Err("its header says another length than it has".to_owned());
+        return Err("the file size does not match the header".to_owned());
     }
     Ok(header.number.floats(data))
 }
@@ -159,58 +159,58 @@ struct Header {
     dimensions: usize,
     rows: u64,
     dimension: usize,
-    /// Where the data begins.
+    /// The offset of the data.
     end: u64,
 }
 
 impl Header {
     fn of(start: &[u8]) -> Result<Self, String> {
-        let Some(rest) = start.strip_prefix(MAGIC) else { return Err("it is no NPY file".to_owned()) };
+        let Some(rest) = start.strip_prefix(MAGIC) else { return Err("not an NPY file".to_owned()) };
         let (len, begin) = match rest {
             [1, _, low, high, ..] => (usize::from(u16::from_le_bytes([*low, *high])), 10),
             [2 | 3, _, a, b, c, d, ..] => (u32::from_le_bytes([*a, *b, *c, *d]) as usize, 12),
-            [version, ..] => return Err(format!("its version {version} is not known")),
-            [] => return Err("it ends in its header".to_owned()),
+            [version, ..] => return Err(format!("unsupported NPY version {version}")),
+            [] => return Err("the header is truncated".to_owned()),
         };
         let text = start.get(begin..begin + len).and_then(|text| std::str::from_utf8(text).ok());
-        let text = text.ok_or("its header is cut off, no text, or longer than any")?;
+        let text = text.ok_or("the header is truncated, too long or not valid text")?;
         let kind = quoted(after(text, "'descr'")?)?;
         let number = match kind {
             "<f2" => Number::F16,
             "<f4" => Number::F32,
             "<f8" => Number::F64,
-            other => return Err(format!("its numbers are {other}; 16, 32 and 64 bit floats in little-endian order are read (<f2, <f4, <f8)")),
+            other => return Err(format!("unsupported data type {other}; expected little-endian 16-, 32- or 64-bit floats (<f2, <f4, <f8)")),
         };
         if !after(text, "'fortran_order'")?.starts_with("False") {
-            return Err("it lies in Fortran's order; save numpy.ascontiguousarray of it".to_owned());
+            return Err("the array is in Fortran order; convert it with numpy.ascontiguousarray before saving".to_owned());
         }
         let shape = after(text, "'shape'")?;
-        let shape = shape.strip_prefix('(').and_then(|shape| shape.split_once(')')).ok_or("its header has no shape")?.0;
+        let shape = shape.strip_prefix('(').and_then(|shape| shape.split_once(')')).ok_or("the header has no shape")?.0;
         let sizes: Vec<u64> = shape.split(',').map(str::trim).filter(|size| !size.is_empty()).map_while(|size| size.parse().ok()).collect();
         let (rows, dimension) = match sizes[..] {
             [rows, dimension] => (rows, dimension),
-            // One vector; in a file of many that is said where the rows are counted.
+            // A single vector. Callers that expect many rows report this as an error.
             [dimension] => (1, dimension),
-            _ => return Err(format!("its shape is ({shape}); two dimensions are read: records, numbers")),
+            _ => return Err(format!("the shape is ({shape}); expected two dimensions (records, values)")),
         };
         let dimension = usize::try_from(dimension).ok().filter(|dimension| (1..=VECTOR_DIMENSION_MAX).contains(dimension));
-        let dimension = dimension.ok_or_else(|| format!("its shape is ({shape}); a vector has 1 to {VECTOR_DIMENSION_MAX} numbers"))?;
+        let dimension = dimension.ok_or_else(|| format!("the shape is ({shape}); a vector must have 1 to {VECTOR_DIMENSION_MAX} values"))?;
         Ok(Self { number, dimensions: sizes.len(), rows, dimension, end: (begin + len) as u64 })
     }
 }
 
-/// What stands behind a key of the header's dictionary.
+/// Returns the text after a key in the header dictionary.
 fn after<'a>(text: &'a str, key: &str) -> Result<&'a str, String> {
     let rest = text.split_once(key).and_then(|(_, rest)| rest.trim_start().strip_prefix(':'));
-    rest.map(str::trim_start).ok_or_else(|| format!("its header has no {key}"))
+    rest.map(str::trim_start).ok_or_else(|| format!("the header has no {key}"))
 }
 
 fn quoted(text: &str) -> Result<&str, String> {
     let text = text.strip_prefix('\'').and_then(|text| text.split_once('\''));
-    text.map(|(text, _)| text).ok_or_else(|| "its numbers are records; plain floats are read".to_owned())
+    text.map(|(text, _)| text).ok_or_else(|| "structured data types are not supported; expected plain floats".to_owned())
 }
 
-/// A 16-bit float as a 32-bit one, exactly. Source: IEEE 754-2019, section 3.6.
+/// Converts a 16-bit float to a 32-bit float, exactly. Source: IEEE 754-2019, section 3.6.
 fn half(bits: u16) -> f32 {
     let (sign, exponent, fraction) = (u32::from(bits >> 15) << 31, u32::from(bits >> 10 & 0x1f), u32::from(bits & 0x3ff));
     let magnitude = match exponent {

@@ -1,5 +1,5 @@
-//! How a source is read. Everything here but the format's override and the clock decides about entries, and so stands in the
-//! producer's name.
+//! Import options. All of them except the format override and the clock affect the resulting entries, and are therefore hashed into the producer
+//! name.
 
 use crate::input::Format;
 use crate::limits::{PARQUET_READER_VERSION, READER_VERSION};
@@ -7,30 +7,30 @@ use crate::mapping::Mapping;
 use crate::npy::VectorsFile;
 use siltstone_core::Severity;
 
-/// How a source is read.
+/// Options for reading a source.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ImportOptions {
-    /// The format, where it is not to be found out by the name and the content.
+    /// Overrides format detection by file name and content.
     pub format: Option<Format>,
-    /// Which keys are which fields. Not used for plain text.
+    /// Maps source keys to entry fields. Not used for plain text.
     pub mapping: Mapping,
-    /// The namespace of entries that bring none; empty when there is none, and such entries are refused.
+    /// The default namespace. If empty, entries without a namespace are rejected.
     pub namespace: String,
-    /// The deployment of entries that bring none.
+    /// The default deployment.
     pub deployment: String,
-    /// The pod of entries that bring none.
+    /// The default pod.
     pub pod: String,
-    /// The container of entries that bring none.
+    /// The default container.
     pub container: String,
-    /// The severity of entries that bring none.
+    /// The default severity.
     pub severity: Severity,
-    /// Whether the timestamp at the start of a line of plain text is taken as the entry's. The body keeps it in any case.
+    /// Whether a timestamp at the start of a plain text line becomes the entry's timestamp. It stays in the body either way.
     pub detect_timestamps: bool,
     /// A file with a vector for each record.
     pub vectors: Option<VectorsFile>,
-    /// Columns of Parquet that are vectors; `None` for all lists of floats. Others become attributes.
+    /// The Parquet columns to import as vectors; `None` selects all lists of floats. Other columns become attributes.
     pub vector_columns: Option<Vec<String>>,
-    /// The caller's clock, in nanoseconds since the Unix epoch. A stream's dates without a year lie near it. No part of the producer's name.
+    /// The current time, in nanoseconds since the Unix epoch. Used to infer missing years in a stream. Not part of the producer name.
     pub now_ns: Option<i64>,
 }
 
@@ -53,7 +53,7 @@ impl Default for ImportOptions {
 }
 
 impl ImportOptions {
-    /// A digest of all that decides which entries the same content gives; all but the vectors of a file of their own.
+    /// Returns a digest of every option that affects the entries produced from given content, except a separate vectors file.
     pub(crate) fn digest(&self, format: Format) -> blake3::Hash {
         let mut hasher = blake3::Hasher::new_derive_key("siltstone import options");
         let version = if format == Format::Parquet { PARQUET_READER_VERSION } else { READER_VERSION };

@@ -1,4 +1,4 @@
-//! In place of `parquet` where the program is built without it: says so.
+//! Replaces `parquet` in builds without Parquet support. Opening a file returns an error.
 
 use crate::entry::{EntryMaker, Outcome};
 use crate::error::ImportError;
@@ -6,7 +6,7 @@ use crate::input::ContentId;
 use crate::lines::Place;
 use std::fs::File;
 
-/// The rows of a Parquet file, which is never open.
+/// An uninhabited stand-in for the Parquet row reader.
 pub(crate) enum ParquetRows {}
 
 impl ParquetRows {

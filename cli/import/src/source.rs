@@ -1,4 +1,4 @@
-//! A source as a series of batches.
+//! Reads a source as a sequence of batches.
 
 use crate::batch::{Batch, Behind, Refusal, Summary};
 use crate::entry::{Made, Refused};
@@ -18,13 +18,13 @@ use std::io::Read;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A time without its zone is less than a day ahead. What is further ahead has a wrong clock, or got the wrong year.
+/// A timestamp without a zone is less than a day ahead. Anything further ahead indicates a wrong clock or a wrongly inferred year.
 const AHEAD_NS_MAX: i64 = 86_400 * 1_000_000_000;
 
 /// A source that is being read, batch by batch.
 ///
-/// The boundaries of batches depend on the content, the options and the reader's version only: not on how the bytes arrive, nor on time. Two things
-/// change that: a stream that pauses ends a batch, and a log that is read on has batches again that an earlier import may have sent.
+/// Batch boundaries depend only on the content, the options and the reader version, not on timing or on how the bytes arrive. There are two
+/// exceptions: a pause in a stream ends a batch, and a resumed log repeats the batches that an earlier import may have sent.
 pub struct ImportSource {
     name: String,
     compression: Compression,
@@ -33,28 +33,28 @@ pub struct ImportSource {
     raw_bytes_total: Option<u64>,
     content: Content,
     reader: LineReader,
-    /// A row of Parquet that no batch has yet. Steps of lines stay in the reader until then.
+    /// A Parquet row not yet added to a batch. Pending lines stay in the reader instead.
     row: Option<Step>,
     vectors: Option<NpyRows>,
     vector_field: String,
-    /// The producer that the first release gave to it.
+    /// The producer name that the first release used for this source.
     released_producer: Option<String>,
-    /// Lines or rows that are not blank.
+    /// The number of non-blank lines or rows.
     records: u64,
-    /// For how many entries the last batch had room. The next one has it at once, and does not grow.
+    /// The entry capacity of the last batch, used to preallocate the next one.
     room: usize,
     summary: Summary,
-    /// Where it was read from, and under which producer.
+    /// The position at which reading started, and the producer.
     position: ReadPosition,
-    /// Where the next batches end, because they may have been sent before.
+    /// Fixed end offsets for the next batches, which may have been sent before.
     ends: VecDeque<u64>,
     /// The first bytes of a log.
     head: Vec<u8>,
-    /// What ended the source; told once what was good before it was given.
+    /// The error that ended the source. Reported after all preceding data has been returned.
     failed: Option<ImportError>,
-    /// The stream paused, and what was held back is given first.
+    /// The stream paused; held-back entries are returned first.
     is_quiet: bool,
-    /// Whether the stream said that reading ends, though it does not.
+    /// Whether the stream signaled a stop before its real end.
     is_stopped: bool,
     is_done: bool,
 }
@@ -64,7 +64,7 @@ enum Content {
     Parquet(Box<ParquetRows>),
 }
 
-/// What a log that is read on is made of.
+/// The components of a resumed log source.
 pub(crate) struct SourceOfLines {
     pub(crate) name: String,
     pub(crate) compression: Compression,
@@ -77,17 +77,17 @@ pub(crate) struct SourceOfLines {
     pub(crate) position: ReadPosition,
 }
 
-/// What the content gives next.
+/// The result of advancing the content.
 #[derive(Clone, Copy)]
 enum Next {
-    /// There is a step.
+    /// An item is available.
     Step,
     /// Nothing for now.
     Pause,
     End,
 }
 
-/// Entries behind each other whose lines were of the same kinds. Most of a source are, and are counted at once.
+/// A run of consecutive entries with the same line formats. Most entries of a source form one run, so they are counted in bulk.
 #[derive(Default)]
 struct Alike {
     kinds: [Option<LineKind>; 2],
@@ -95,7 +95,7 @@ struct Alike {
 }
 
 impl Alike {
-    /// Adds them to the summary, and begins anew.
+    /// Adds the run to the summary and resets it.
     fn count(&mut self, summary: &mut Summary) {
         let entries = std::mem::take(&mut self.entries);
         for kind in self.kinds.into_iter().flatten().filter(|_| entries > 0) {
@@ -104,20 +104,20 @@ impl Alike {
     }
 }
 
-/// Which end of its content a source has come to.
+/// The kind of end that a source has reached.
 enum End {
-    /// That of a batch which may have been sent before: more follows.
+    /// The end of a batch that may have been sent before. More content follows.
     Cut,
-    /// One before that, because reading was stopped.
+    /// Reading was stopped before the end of such a batch.
     BeforeCut,
     Last,
 }
 
 impl ImportSource {
-    /// Opens a source that is read from its start. A file is read once before that, for its identity; `progress` hears about it.
+    /// Opens a source to be read from its start. A file is first hashed for its identity, which is reported to `progress`.
     ///
     /// # Errors
-    /// When the source cannot be opened or read, or is of a kind that is not read.
+    /// Fails if the source cannot be opened or read, or has an unsupported format.
     pub fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnMut(HashProgress)) -> Result<Self, ImportError> {
         let Opened { name, facts, identity, compression, format, content, raw_bytes, raw_bytes_total } = open(input, options, progress)?;
         let content = match content {
@@ -128,7 +128,7 @@ impl ImportSource {
         let vector_field = options.vectors.as_ref().map_or_else(String::new, |file| file.field.clone());
         let vectors_id = vectors.as_ref().map(|rows| (vector_field.as_str(), rows.hash()));
         let producer = producer_of(&identity, facts.path.as_deref(), options, format, vectors_id);
-        // That release knew no shards, and would have called such a source as the same one with lines.
+        // The first release did not support shards, and would have given this source the same name as when read as log lines.
         let released_producer = (!options.mapping.is_of_shards()).then(|| released_producer(&identity, options, format, vectors_id));
         let position = ReadPosition { producer, ..ReadPosition::default() };
         let reader = LineReader::new(format, options, &facts);
@@ -178,7 +178,7 @@ impl ImportSource {
         }
     }
 
-    /// What messages call the source.
+    /// Returns the name used for the source in messages.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
@@ -190,42 +190,43 @@ impl ImportSource {
         &self.position.producer
     }
 
-    /// The producer that the first release gave to a source that is read from its start in each run. If the server knows it, the entries are there.
+    /// Returns the first release's producer name, for sources that are always read from the start. If the server knows it, the entries were
+    /// already imported.
     #[must_use]
     pub fn released_producer(&self) -> Option<&str> {
         self.released_producer.as_deref()
     }
 
-    /// Sends it under the name that the first release gave to its producer.
+    /// Switches to the producer name that the first release used.
     pub fn send_as_released(&mut self) {
         self.position.producer = self.released_producer.take().unwrap_or_default();
     }
 
-    /// Where it is read from. For a source that is read from its start in each run that is its producer alone.
+    /// Returns the starting read position. For sources that are always read from the start, only the producer is set.
     #[must_use]
     pub const fn position(&self) -> &ReadPosition {
         &self.position
     }
 
-    /// How it is compressed.
+    /// Returns the compression format.
     #[must_use]
     pub const fn compression(&self) -> Compression {
         self.compression
     }
 
-    /// What its content is.
+    /// Returns the content format.
     #[must_use]
     pub const fn format(&self) -> Format {
         self.format
     }
 
-    /// The bytes of the source as stored, where they are known. For progress, with [`Batch::raw_bytes_read`].
+    /// Returns the raw size of the source, if known. Use it with [`Batch::raw_bytes_read`] to report progress.
     #[must_use]
     pub const fn raw_bytes_total(&self) -> Option<u64> {
         self.raw_bytes_total
     }
 
-    /// What the source gave so far.
+    /// Returns the statistics so far.
     #[must_use]
     pub const fn summary(&self) -> &Summary {
         &self.summary
@@ -234,12 +235,12 @@ impl ImportSource {
     /// The next batch, or `None` at the end.
     ///
     /// # Errors
-    /// When the source breaks. All that was good before that has been given then: the error comes after the last batch, once; `None` follows.
+    /// Fails if the source cannot be read further. The error is returned once, after the last valid batch; later calls return `None`.
     pub fn next_batch(&mut self) -> Result<Option<Batch>, ImportError> {
         let sequence = self.position.sequence + self.summary.batches + 1;
         let mut batch = Batch { sequence, entries: Vec::with_capacity(self.room), ..Batch::default() };
         let mut entry_bytes = 0;
-        // Lines of two streams may stand between each other: a batch ends where all before was given, and nothing behind.
+        // Lines of two streams may be interleaved. A batch can end only where everything before has been returned, and nothing after.
         let (mut can_end, mut reached) = (true, (0, 0));
         let mut is_cut = false;
         let mut alike = Alike::default();
@@ -258,12 +259,12 @@ impl ImportSource {
                 Ok(Next::End) => {
                     alike.count(&mut self.summary);
                     match self.end_content()? {
-                        // It has its sequence, whatever is in it.
+                        // The batch uses its sequence number even if it is empty.
                         End::Cut => is_cut = true,
                         End::Last => batch.behind = Behind::End,
                         End::BeforeCut => return Ok(None),
                     }
-                    // Blank lines at the end belong to no entry, and were read.
+                    // Trailing blank lines belong to no entry, but count as read.
                     if let Content::Lines(lines) = &self.content {
                         batch.end.offset = lines.place().offset;
                     }
@@ -316,7 +317,7 @@ impl ImportSource {
         Ok(Some(batch))
     }
 
-    /// Notes where the batch ends, and adds it to the summary.
+    /// Records where the batch ends and adds it to the summary.
     fn complete(&mut self, batch: &mut Batch) {
         if let Content::Lines(lines) = &mut self.content {
             let (end, place) = (&mut batch.end, lines.place());
@@ -341,7 +342,7 @@ impl ImportSource {
         self.summary.refused.add(&batch.refused);
     }
 
-    /// The content ended, perhaps only for a batch that may have been sent before.
+    /// Handles the end of the content, which may be just the end of a batch that may have been sent before.
     fn end_content(&mut self) -> Result<End, ImportError> {
         if let Content::Lines(lines) = &mut self.content
             && let Some(end) = self.ends.pop_front()
@@ -350,7 +351,7 @@ impl ImportSource {
                 lines.cut_at(self.ends.front().copied().unwrap_or(u64::MAX));
                 return Ok(End::Cut);
             }
-            // The batch had more. Under its sequence no other one may be sent.
+            // The original batch was longer. A different batch must not be sent under its sequence number.
             self.is_done = true;
             return if self.is_stopped { Ok(End::BeforeCut) } else { Err(ImportError::Changed { source_name: self.name.clone() }) };
         }
@@ -358,7 +359,7 @@ impl ImportSource {
         Ok(End::Last)
     }
 
-    /// Gives a record the vector of its row; each record takes one, whatever becomes of it.
+    /// Attaches the next vector row to a record. Every record consumes a row, even if it is rejected.
     fn add_vector(&mut self, next: Next) -> Result<(), ImportError> {
         let Some(rows) = &mut self.vectors else { return Ok(()) };
         let outcome = match next {
@@ -384,7 +385,7 @@ impl ImportSource {
         }
     }
 
-    /// The next thing that the content gives.
+    /// Advances the content.
     fn next(&mut self) -> Result<Next, ImportError> {
         let next = match &mut self.content {
             Content::Lines(_) => self.next_of_lines()?,
@@ -439,7 +440,7 @@ impl ImportSource {
     }
 }
 
-/// What comes next: the row, or the first step of the lines.
+/// Returns the next item: the pending Parquet row, or the line reader's first item.
 fn first_step<'s>(row: &'s mut Option<Step>, reader: &'s mut LineReader) -> Option<&'s mut Step> {
     row.as_mut().or_else(|| reader.first())
 }
@@ -453,7 +454,7 @@ fn note(made: &Made, summary: &mut Summary) {
     summary.severities_unreadable += u64::from(made.notes.severity_unreadable);
 }
 
-/// A log that had less when it was opened begins with what came since, too.
+/// Extends the recorded head of a log that was shorter than `HEAD_BYTES` when it was opened.
 fn learn_head<R: Read>(head: &mut Vec<u8>, lines: &Lines<R>, end: u64) {
     let known = head.len();
     if known < HEAD_BYTES

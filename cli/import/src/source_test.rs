@@ -28,7 +28,7 @@ fn in_namespace() -> ImportOptions {
     ImportOptions { namespace: "n".to_owned(), ..ImportOptions::default() }
 }
 
-/// All batches, and what ended the source if it was not its end.
+/// Returns all batches, and the error that ended the source, if any.
 fn drain(source: &mut ImportSource) -> (Vec<Batch>, Option<ImportError>) {
     let mut batches = Vec::new();
     loop {
@@ -53,7 +53,7 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
     encoder.finish().unwrap()
 }
 
-/// With a checksum, as the command writes it.
+/// Includes a checksum, as the `zstd` command does.
 fn zstd(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = zstd::stream::Encoder::new(Vec::new(), 1).unwrap();
     encoder.include_checksum(true).unwrap();
@@ -61,7 +61,7 @@ fn zstd(bytes: &[u8]) -> Vec<u8> {
     encoder.finish().unwrap()
 }
 
-/// Lines that do not compress to nothing.
+/// Returns lines that compress poorly.
 fn lines(count: usize) -> Vec<u8> {
     let mut state = 1u64;
     (0..count)
@@ -197,7 +197,7 @@ fn a_cut_stream_gives_its_good_part_and_then_the_error() {
     let (whole, _) = drain(&mut open_bytes("a", &text, &in_namespace()).unwrap());
     let whole = bodies(&whole);
     for (case, bytes) in [("gzip", gzip(&text)), ("zstd", zstd(&text))] {
-        // Cuts in the header, in the data within and beyond the first look, and in the checksum.
+        // Truncate in the header, in the data within and beyond the detection window, and in the checksum.
         for cut in [5, 3_000, bytes.len() / 2, bytes.len() - 1] {
             let mut found = Vec::new();
             let error = match open_bytes("a.txt", &bytes[..cut], &in_namespace()) {

@@ -1,4 +1,4 @@
-//! Lines as a cluster writes them, in a compressed file: every one becomes an entry, in batches that a second run cuts alike.
+//! Imports realistic cluster logs from a compressed file: every line becomes an entry, and a second run produces the same batches.
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -7,7 +7,7 @@ use siltstone_testkit::{Line, own_lines, real_lines, write_ndjson};
 use std::io::Write;
 use std::path::Path;
 
-/// The producer, what there was, and a digest of all batches.
+/// Returns the producer, the summary and a digest of all batches.
 fn import(path: &Path) -> (String, Summary, blake3::Hash) {
     let mut source = ImportSource::open(Input::File(path.to_owned()), &ImportOptions::default(), &mut |_| {}).unwrap();
     assert_eq!(source.format(), Format::Ndjson);

@@ -1,4 +1,4 @@
-//! The memory of an import does not grow with its source: what is allocated is counted.
+//! Counts allocations to check that an import's memory use does not grow with its source.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -12,7 +12,7 @@ struct Counting;
 static LIVE_BYTES: AtomicUsize = AtomicUsize::new(0);
 static PEAK_BYTES: AtomicUsize = AtomicUsize::new(0);
 
-// SAFETY: every call goes to the system's allocator unchanged; the counters touch no memory of its.
+// SAFETY: every call is forwarded unchanged to the system allocator; the counters do not touch its memory.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let live = LIVE_BYTES.fetch_add(layout.size(), Ordering::Relaxed) + layout.size();
@@ -31,7 +31,7 @@ unsafe impl GlobalAlloc for Counting {
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 
-/// Reads a stream to its end and gives the entries, the refusals for their length, and the peak of memory that the import added.
+/// Reads a whole stream. Returns the number of entries, the number of lines rejected as too long, and the peak additional memory.
 fn import(stream: impl Read + Send + 'static) -> (u64, u64, usize) {
     let before = LIVE_BYTES.load(Ordering::Relaxed);
     PEAK_BYTES.store(before, Ordering::Relaxed);
@@ -64,7 +64,7 @@ impl Read for Repeating {
     }
 }
 
-// One test, because the counters are the process's.
+// A single test, because the counters are process-wide.
 #[test]
 fn memory_grows_neither_with_a_line_nor_with_a_source() {
     let line = b"{\"namespace\":\"n\",\"pod\":\"p\",\"body\":\"a line of some length, as logs have them\",\"status\":200,\"peer\":{\"port\":443}}\n";

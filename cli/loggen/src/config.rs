@@ -1,15 +1,15 @@
-//! What to generate.
+//! Generator configuration.
 
-/// The choice of a run. Equal configurations give equal bytes.
+/// The parameters of a run. Equal configurations produce identical bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Config {
-    /// Which of the possible clusters and days this is.
+    /// The random seed, which determines the cluster and its events.
     pub seed: u64,
-    /// How many lines, exactly.
+    /// The exact number of lines.
     pub lines: u64,
-    /// The time after the last line, in milliseconds since the Unix epoch.
+    /// The exclusive end time, in milliseconds since the Unix epoch.
     pub end_ms: i64,
-    /// How much time the lines cover, in milliseconds; at least one second is used.
+    /// The time span that the lines cover, in milliseconds. Raised to one second if shorter.
     pub span_ms: i64,
 }
 

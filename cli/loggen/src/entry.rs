@@ -18,9 +18,9 @@ pub struct LogEntry {
     pub pod: String,
     /// The container.
     pub container: &'static str,
-    /// The line, without a newline at its end.
+    /// The log line, without a trailing newline.
     pub body: String,
-    /// Everything else. Names occur once.
+    /// Additional attributes, with unique names.
     pub attributes: Vec<(&'static str, AttributeValue)>,
 }
 
@@ -29,15 +29,15 @@ pub struct LogEntry {
 pub enum AttributeValue {
     /// Text.
     Str(String),
-    /// A whole number.
+    /// An integer.
     Int(i64),
 }
 
 impl LogEntry {
-    /// Appends the entry as one line of JSON, newline included: the fields by their names, the attributes beside them.
+    /// Appends the entry as one line of JSON, including the newline. Fields and attributes are all top-level keys.
     pub fn write_ndjson(&self, out: &mut Vec<u8>) {
         write!(out, "{{\"timestamp_ms\":{},\"severity\":\"{}\",\"namespace\":\"{}\"", self.timestamp_ms, self.severity, self.namespace)
-            .expect("a Vec takes everything");
+            .expect("writing to a Vec cannot fail");
         for (name, value) in [("deployment", self.deployment), ("pod", &self.pod), ("container", self.container), ("body", &self.body)] {
             push_name(out, name);
             push_string(out, value);
@@ -46,7 +46,7 @@ impl LogEntry {
             push_name(out, name);
             match value {
                 AttributeValue::Str(text) => push_string(out, text),
-                AttributeValue::Int(number) => write!(out, "{number}").expect("a Vec takes everything"),
+                AttributeValue::Int(number) => write!(out, "{number}").expect("writing to a Vec cannot fail"),
             }
         }
         out.extend_from_slice(b"}\n");
@@ -70,7 +70,7 @@ fn push_string(out: &mut Vec<u8>, text: &str) {
             byte @ (b'"' | b'\\') => out.extend_from_slice(&[b'\\', byte]),
             byte => {
                 let mut escaped = String::with_capacity(6);
-                write!(escaped, "\\u{byte:04x}").expect("a String takes everything");
+                write!(escaped, "\\u{byte:04x}").expect("writing to a String cannot fail");
                 out.extend_from_slice(escaped.as_bytes());
             }
         }

@@ -1,18 +1,18 @@
-//! A line that is to be written.
+//! A scheduled log line.
 
 use crate::catalog::ServiceId;
 use std::cmp::Ordering;
 
-/// What is decided about a line before its text is made.
+/// A scheduled log line whose text has not been rendered yet.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Event {
     pub(crate) time_us: i64,
-    /// Breaks ties: the order of making.
+    /// The creation order, used to break ties.
     pub(crate) order: u64,
     pub(crate) service: ServiceId,
-    /// Which of the workload's messages.
+    /// The index of the workload's message.
     pub(crate) message: usize,
-    /// Which pod writes it, and which one it is about.
+    /// The pod that writes the line, and the pod that it is about.
     pub(crate) pod: usize,
     pub(crate) subject: usize,
     pub(crate) seed: u64,
@@ -34,7 +34,7 @@ impl Event {
     }
 }
 
-// The earliest event is the greatest: `BinaryHeap` gives the greatest first.
+// The order is reversed so that `BinaryHeap`, a max-heap, returns the earliest event first.
 impl Ord for Event {
     fn cmp(&self, other: &Self) -> Ordering {
         other.key().cmp(&self.key())

@@ -1,20 +1,20 @@
-//! The pods: which exist when, and what is written when they come and go.
+//! Pod lifetimes, and the lines written when pods start and stop.
 
 use crate::catalog::{Kind, ScriptLines, Section, ServiceId, ServiceSpec, service_id, services};
 use crate::incident::PlacedIncident;
 use crate::rng::Rng;
 use crate::template::{Place, push_base32};
 
-/// How long a rollout waits between two pods, where the span of the run allows it.
+/// The delay between two pods in a rollout, if the run is long enough.
 const ROLLOUT_STEP_US: i64 = 25 * 1_000_000;
 
-/// A line about a pod that comes or goes.
+/// A line about a pod that starts or stops.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Lifecycle {
     pub(crate) time_us: i64,
     pub(crate) service: ServiceId,
     pub(crate) section: Section,
-    /// Who writes it, and whom it is about.
+    /// The pod that writes the line, and the pod that it is about.
     pub(crate) pod: usize,
     pub(crate) subject: usize,
 }
@@ -23,7 +23,7 @@ pub(crate) struct Lifecycle {
 #[derive(Clone, Debug)]
 pub(crate) struct Fleet {
     pub(crate) places: Vec<Place>,
-    /// The pods of each workload that run at the moment.
+    /// The currently running pods of each workload.
     pub(crate) running: Vec<Vec<usize>>,
     changes: Vec<Change>,
     changes_done: usize,
@@ -41,7 +41,7 @@ struct Change {
 }
 
 impl Fleet {
-    /// The pods of a run, and the lines about their changes.
+    /// Creates the pods of a run and their lifecycle lines.
     pub(crate) fn new(seed: u64, start_us: i64, span_us: i64, incidents: &[PlacedIncident]) -> (Self, Vec<Lifecycle>) {
         let mut builder = Builder::new(seed);
         let step_us = ROLLOUT_STEP_US.min(span_us / 2_000).max(1);
@@ -52,7 +52,7 @@ impl Fleet {
             }
         }
         let mut incidents: Vec<_> = incidents.iter().flat_map(|incident| incident.spec.script.iter().map(move |script| (incident, script))).collect();
-        // What follows is read in the order of time: a rollback needs its rollout.
+        // Process in time order, because a rollback depends on its rollout.
         incidents.sort_by_key(|(incident, script)| incident.at_us(script.at_permille));
         for (incident, script) in incidents {
             let time_us = incident.at_us(script.at_permille);
@@ -66,7 +66,7 @@ impl Fleet {
         builder.finish()
     }
 
-    /// Lets the changes up to a time happen. Times must not fall.
+    /// Applies all changes up to a time. Times must not decrease.
     pub(crate) fn advance(&mut self, time_us: i64) {
         while let Some(change) = self.changes.get(self.changes_done).filter(|change| change.time_us <= time_us) {
             self.running[change.service][change.slot] = change.pod;
@@ -144,7 +144,7 @@ impl Builder {
         }
     }
 
-    /// One pod of the new version, which never becomes ready: the others stay.
+    /// Starts one pod of the new version, which never becomes ready; the other pods keep running.
     fn bad_rollout(&mut self, service: ServiceId, time_us: i64) {
         let replica_set = self.replica_set(&services()[service]);
         self.bad_pod = self.new_pod(service, 0, &replica_set);
@@ -152,7 +152,7 @@ impl Builder {
         self.lifecycle(time_us, self.event_exporter, Section::PodNew, self.bad_pod);
     }
 
-    /// The pods of deployments on the bad node move elsewhere; three of them at most are told of.
+    /// Moves up to three Deployment pods off the bad node.
     fn evict(&mut self, time_us: i64, step_us: i64) {
         let on_node = |builder: &Self, pod: usize| builder.places[pod].node == builder.bad_node;
         let mut evicted: Vec<(ServiceId, usize)> = Vec::new();
@@ -169,7 +169,7 @@ impl Builder {
         }
     }
 
-    /// The pod in a slot at a time, as far as changes are known.
+    /// Returns the pod in a slot at a given time, based on the changes so far.
     fn running_at(&self, service: ServiceId, slot: usize, time_us: i64) -> usize {
         let changed = self.changes.iter().filter(|change| change.service == service && change.slot == slot && change.time_us <= time_us);
         changed.max_by_key(|change| change.time_us).map_or(self.running[service][slot], |change| change.pod)

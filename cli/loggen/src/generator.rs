@@ -1,7 +1,7 @@
-//! Lines in the order of time.
+//! Generates lines in time order.
 //!
-//! A spawn is a housekeeping line, a line of a wave, or a request with its lines; later lines wait in a heap until their time has come. The load
-//! says when the next spawn is: it counts lines, so a request that leaves five moves it on by five.
+//! A spawn is a housekeeping line, a line of a wave, or a request with all its lines. Later lines wait in a heap until they are due. The load
+//! model schedules the next spawn by line count, so a request that writes five lines advances it by five.
 
 use crate::catalog::{Kind, RequestSpec, ScriptLines, Section, Sections, ServiceId, requests, services};
 use crate::config::Config;
@@ -15,27 +15,27 @@ use crate::stamp::Stamper;
 use crate::template::{Facts, Request, Scene, push_trace};
 use std::collections::BinaryHeap;
 
-/// Requests, in 1,000ths, that fail on a good day.
+/// The baseline request failure rate, per mille.
 const FAILED_PERMILLE: u32 = 4;
 
-/// How much more often a request comes than its weight says beside the weights of housekeeping: half of all lines are requests'.
+/// Scales request weights relative to housekeeping weights, so that requests produce half of all lines.
 const REQUEST_SCALE: u64 = 2;
 
-/// A spawn of a wave is one line, others are two on average: so waves are drawn twice as often to reach their share.
+/// A wave spawn is one line and other spawns average two, so waves are drawn twice as often to reach their share.
 const WAVE_SCALE: u64 = 2;
 
-/// Generates the entries of a [`Config`], in the order of their timestamps.
+/// Generates the entries of a [`Config`] in timestamp order.
 ///
-/// As an iterator it gives a new [`LogEntry`] each time; [`Generator::next_into`] fills one that exists.
+/// As an iterator it allocates a new [`LogEntry`] each time; [`Generator::next_into`] reuses an existing one.
 #[derive(Clone, Debug)]
 pub struct Generator {
     rng: Rng,
     end_us: i64,
     lines_left: u64,
-    /// Lines that spawns have made, and how many they should.
+    /// The number of lines spawned so far, and the target.
     spawned: u64,
     to_spawn: u64,
-    /// Events are numbered in the order of making.
+    /// The number of events created, used to order them.
     made: u64,
     next_spawn_us: Option<i64>,
     load: Load,
@@ -43,10 +43,10 @@ pub struct Generator {
     incidents: Vec<PlacedIncident>,
     messages: Vec<Sections>,
     requests: Vec<RequestSpec>,
-    /// The sums of the weights up to each workload and then each kind of request.
+    /// Cumulative weights of the workloads, followed by the request kinds.
     weights: Vec<u64>,
     waiting: BinaryHeap<Event>,
-    /// Lines of rollouts and incidents whose time is fixed, the earliest last.
+    /// Rollout and incident lines with fixed times, the earliest last.
     scripted: Vec<Event>,
     facts: Facts,
     stamper: Stamper,
@@ -54,7 +54,7 @@ pub struct Generator {
 }
 
 impl Generator {
-    /// A generator at its first line.
+    /// Creates a generator positioned at its first line.
     #[must_use]
     pub fn new(config: &Config) -> Self {
         let span_us = config.span_ms.max(1_000).saturating_mul(1_000);
@@ -63,7 +63,7 @@ impl Generator {
         let incidents = PlacedIncident::place_all(config.seed, start_us, span_us);
         let (fleet, lifecycles) = Fleet::new(config.seed, start_us, span_us, &incidents);
         let load = Load::new(config.seed, start_us, span_us, &incidents);
-        let messages = services().iter().map(|service| Sections::read(service.messages).expect("a test reads all messages")).collect();
+        let messages = services().iter().map(|service| Sections::read(service.messages).expect("a test parses all messages")).collect();
         let requests = requests();
         let mut sum = 0;
         let all_weights = services().iter().map(|service| service.weight).chain(requests.iter().map(|request| request.weight * REQUEST_SCALE));
@@ -102,13 +102,13 @@ impl Generator {
         generator
     }
 
-    /// The incidents of this run, in the order of time. In a run of some ten thousand lines or more each leaves all its evidence.
+    /// Returns the incidents of this run in time order. With some tens of thousands of lines or more, all evidence of each incident appears.
     #[must_use]
     pub fn incidents(&self) -> Vec<Incident> {
         self.incidents.iter().map(PlacedIncident::published).collect()
     }
 
-    /// Puts the next entry into `entry`; `false` after the last one.
+    /// Writes the next entry into `entry`. Returns `false` after the last one.
     pub fn next_into(&mut self, entry: &mut LogEntry) -> bool {
         if self.lines_left == 0 {
             return false;
@@ -129,7 +129,7 @@ impl Generator {
                 (None, None) => return None,
             }
         }
-        // `max` is the earliest: events are ordered the other way round.
+        // `max` is the earliest, because events are ordered in reverse.
         if self.waiting.peek() > self.scripted.last() { self.waiting.pop() } else { self.scripted.pop() }
     }
 
@@ -137,7 +137,7 @@ impl Generator {
         self.next_spawn_us = (self.spawned < self.to_spawn).then(|| self.load.time_us(self.spawned, self.to_spawn, &mut self.rng));
     }
 
-    /// The lines whose time is fixed. In a short run every n-th of them, so that they stay a quarter of it.
+    /// Schedules the lines with fixed times. A short run keeps every n-th, so that they make up at most a quarter of it.
     fn script(&mut self, lifecycles: &[Lifecycle], lines: u64) {
         let mut events = Vec::new();
         for line in lifecycles {
@@ -149,7 +149,7 @@ impl Generator {
         let incidents = self.incidents.clone();
         for incident in &incidents {
             for storm in &incident.spec.storms {
-                // Each workload begins with the first message of its section: the evidence.
+                // Each workload starts with the first message of its section, which is the evidence.
                 let first = self.messages[storm.service].all(storm.section).next();
                 if let Some(message) = first {
                     let (pod, subject) = self.pods_of_wave(storm.service, storm.section);
@@ -181,19 +181,19 @@ impl Generator {
         self.rng.pick(&self.fleet.running[service])
     }
 
-    /// Some pod of a deployment, for a line about others.
+    /// Picks a random running pod as the subject of a line.
     fn any_pod(&mut self) -> usize {
         let service = self.rng.below(services().len() as u64) as usize;
         self.running_pod(service)
     }
 
-    /// Who writes a line of a wave, and about whom.
+    /// Picks the pod that writes a line of a wave, and the pod that it is about.
     fn pods_of_wave(&mut self, service: ServiceId, section: Section) -> (usize, usize) {
         let bad_pod = self.fleet.bad_pod;
         match section {
             Section::Rollout if services()[service].name == self.fleet.places[bad_pod].service => (bad_pod, bad_pod),
             Section::Rollout => (self.running_pod(service), bad_pod),
-            // Broker 1 is away and writes nothing.
+            // Broker 1 is down and writes nothing.
             Section::Kafka if services()[service].name == "kafka" => {
                 let pod = self.fleet.running[service][[0, 2][self.rng.below(2) as usize]];
                 (pod, pod)
@@ -228,7 +228,7 @@ impl Generator {
                 self.spawn_wave(time_us, wave.service, wave.section);
             }
         }
-        // Something that wrote nothing counts as a line, so that this ends.
+        // A spawn that wrote nothing still counts as a line, which guarantees termination.
         self.spawned += (self.made - made).max(1);
         self.plan_spawn();
     }
@@ -260,7 +260,7 @@ impl Generator {
         let spec = &requests[kind];
         let chosen = rng.below(spec.routes.last().map_or(0, |(sum, _)| *sum));
         let route = spec.routes.partition_point(|(sum, _)| *sum <= chosen);
-        // The hops that take part; the innermost that fails takes those outside with it, and those inside are never asked.
+        // The participating hops. A failing hop fails the outer ones too, and the inner ones are never called.
         let mut hops: Vec<_> = spec.hops.iter().filter(|hop| rng.permille(hop.chance_permille)).collect();
         let mut latency_ms = rng.with_tail(spec.latency_ms).max(1);
         let mut status = match rng.below(100) {

@@ -1,37 +1,37 @@
-//! Incidents, placed in time.
+//! Incidents and their placement in time.
 
 use crate::catalog::{IncidentSpec, incidents, services};
 use crate::rng::Rng;
 
-/// An incident of a run: what a search of its lines can be checked against.
+/// An incident in a run: the ground truth for checking search results.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Incident {
     /// A short name, such as `postgres-connections-exhausted`.
     pub name: &'static str,
-    /// What happens, in a sentence.
+    /// A one-sentence description.
     pub title: &'static str,
-    /// When it begins, in milliseconds since the Unix epoch.
+    /// The start time, in milliseconds since the Unix epoch.
     pub start_ms: i64,
-    /// When it is over.
+    /// The end time.
     pub end_ms: i64,
     /// The namespace and the workload where it began.
     pub root_cause: (&'static str, &'static str),
-    /// What it alone writes, in the order in which it appears.
+    /// The phrases unique to this incident, in order of appearance.
     pub evidence: Vec<Evidence>,
 }
 
-/// Words that a workload writes because of an incident, and only then.
+/// A phrase that a workload logs only because of an incident.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Evidence {
     /// The namespace of the workload.
     pub namespace: &'static str,
     /// The workload.
     pub deployment: &'static str,
-    /// A part of the lines' bodies.
+    /// A substring of the line bodies.
     pub phrase: &'static str,
 }
 
-/// A specification with its time.
+/// An incident specification with its assigned time.
 #[derive(Clone, Debug)]
 pub(crate) struct PlacedIncident {
     pub(crate) spec: IncidentSpec,
@@ -40,8 +40,8 @@ pub(crate) struct PlacedIncident {
 }
 
 impl PlacedIncident {
-    /// All incidents, one after another, each in its part of the span: the first of the table last, so that the one with the longest trail is
-    /// the most recent, the others in an order of chance.
+    /// Places each incident in its own part of the span. The first in the table, which has the longest trail, comes last so that it is the most
+    /// recent; the others are shuffled.
     pub(crate) fn place_all(seed: u64, start_us: i64, span_us: i64) -> Vec<Self> {
         let mut rng = Rng::fork(seed, 1);
         let mut specs = incidents();
@@ -51,7 +51,7 @@ impl PlacedIncident {
         specs.rotate_left(1);
         let part_us = span_us / specs.len() as i64;
         let placed = specs.into_iter().zip(0..).map(|(spec, at)| {
-            // From the second to the seventh tenth of the part, so that incidents neither meet nor touch the ends.
+            // Stay between the second and seventh tenth of the part, so that incidents neither overlap nor touch the ends.
             let length_us = (spec.seconds as i64 * 1_000_000).min(part_us * 4 / 10);
             let offset_us = part_us / 10 + rng.below(part_us.unsigned_abs() / 3) as i64;
             Self { spec, start_us: start_us + at * part_us + offset_us, length_us }
@@ -59,7 +59,7 @@ impl PlacedIncident {
         placed.collect()
     }
 
-    /// The time at a part of it.
+    /// Returns the time at a fraction of the incident's duration.
     pub(crate) fn at_us(&self, permille: u64) -> i64 {
         self.start_us + (i128::from(self.length_us) * i128::from(permille) / 1_000) as i64
     }

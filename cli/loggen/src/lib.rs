@@ -1,12 +1,12 @@
-//! A deterministic generator of Kubernetes-shaped logs: what the demo, the tests and the benches search.
+//! A deterministic generator of realistic Kubernetes logs, used by the demo, the tests and the benchmarks.
 //!
-//! A cluster of some forty workloads in seven namespaces writes lines as their real counterparts do: requests that leave lines in several services
-//! under one trace id, housekeeping, rollouts, a daily rhythm, bursts, and incidents that run across services ([`Generator::incidents`] tells
-//! when, where and by which words to find them). The same [`Config`] gives the same bytes on every machine: no clock, no floating-point functions,
-//! no order of a hash map.
+//! It simulates about forty workloads in seven namespaces, which log like their real counterparts: requests that span several services under one
+//! trace id, housekeeping, rollouts, a daily cycle, bursts, and cross-service incidents ([`Generator::incidents`] returns their times, locations
+//! and search phrases). The same [`Config`] produces the same bytes on every machine, because nothing depends on the clock, floating-point
+//! functions or hash map order.
 //!
-//! The messages stand in `messages/`, one file a workload (`catalog/` reads them); `fleet` holds the pods, `load` the shape over time, `generator`
-//! joins them. What is deliberately not here: Siltstone's own types; whoever imports the entries maps them.
+//! The messages are defined in `messages/`, one file per workload, and parsed by `catalog/`. `fleet` models the pods, `load` the volume over
+//! time, and `generator` combines them. This crate does not use Siltstone's own types; the importing code maps the entries.
 
 mod catalog;
 mod config;

@@ -1,10 +1,10 @@
-//! How many lines are written when: a day's rhythm, bursts, incidents.
+//! Log volume over time: the daily cycle, bursts and incidents.
 
 use crate::catalog::{Section, ServiceId, service_id};
 use crate::incident::PlacedIncident;
 use crate::rng::{Rng, mix};
 
-/// Traffic of each hour of a day (UTC), in 1,000ths of the mean: people sleep, look at lunch time, and buy in the evening.
+/// Traffic for each hour of the day (UTC), per mille of the mean: low at night, a peak at lunchtime, and the highest in the evening.
 const RHYTHM_PERMILLE: [u64; 24] = [
     420, 310, 260, 240, 250, 330, 520, 780, 980, 1_080, 1_140, 1_210, 1_290, 1_230, 1_160, 1_150, 1_190, 1_300, 1_480, 1_640, 1_700, 1_520, 1_090,
     680,
@@ -12,28 +12,28 @@ const RHYTHM_PERMILLE: [u64; 24] = [
 
 const HOUR_US: i64 = 3_600 * 1_000_000;
 
-/// How finely a span is divided. A day has one part a second.
+/// The maximum number of ticks in a span. A day has one tick per second.
 const TICKS_MAX: i64 = 100_000;
 
-/// A workload writes more than usual, and other lines.
+/// A period in which a workload logs more than usual, with different messages.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Wave {
     pub(crate) service: ServiceId,
     pub(crate) section: Section,
     pub(crate) from_us: i64,
     pub(crate) to_us: i64,
-    /// In 1,000ths of all normal lines.
+    /// The extra volume, per mille of the normal lines.
     pub(crate) share_permille: u64,
 }
 
-/// The lines over time.
+/// The distribution of lines over time.
 #[derive(Clone, Debug)]
 pub(crate) struct Load {
     start_us: i64,
     tick_us: i64,
-    /// The sum of the weights before each tick, and after the last.
+    /// The cumulative weight before each tick, and after the last.
     sums: Vec<u64>,
-    /// The tick of the last question.
+    /// The tick of the last lookup.
     tick: usize,
     pub(crate) waves: Vec<Wave>,
 }
@@ -56,7 +56,7 @@ impl Load {
         Self { start_us, tick_us, sums, tick: 0, waves }
     }
 
-    /// The time of line `line` of `lines`, with chance between it and the next. Lines must be asked for in order.
+    /// Returns the time of line `line` out of `lines`, with random jitter up to the next line. Lines must be requested in order.
     pub(crate) fn time_us(&mut self, line: u64, lines: u64, rng: &mut Rng) -> i64 {
         let total = self.sums.last().copied().unwrap_or(1);
         let share = |line: u64| (u128::from(total) * u128::from(line) / u128::from(lines)) as u64;
@@ -88,7 +88,7 @@ fn waves(seed: u64, start_us: i64, span_us: i64, incidents: &[PlacedIncident]) -
             share_permille: storm.share_permille,
         }));
     }
-    // Crawlers and password guessers come when they like, twice a day each.
+    // Crawlers and password guessers each appear twice per run, at random times.
     let mut rng = Rng::fork(seed, 2);
     for (service, share_permille) in [(service_id("shop", "ingress-nginx"), 500), (service_id("platform", "auth"), 120)] {
         for half in 0..2 {
@@ -97,7 +97,7 @@ fn waves(seed: u64, start_us: i64, span_us: i64, incidents: &[PlacedIncident]) -
             waves.push(Wave { service, section: Section::Burst, from_us, to_us, share_permille });
         }
     }
-    // Nightly work.
+    // Nightly jobs.
     let day_us = 24 * HOUR_US;
     let mut midnight_us = start_us.div_euclid(day_us) * day_us;
     while midnight_us < start_us + span_us {

@@ -5,20 +5,20 @@ use siltstone_loggen::{Config, Generator, LogEntry};
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-/// Writes Kubernetes-shaped sample logs as NDJSON to standard output. The same arguments give the same bytes.
+/// Write sample Kubernetes logs as NDJSON to standard output. The same arguments always produce the same output.
 #[derive(Parser)]
 #[command(name = "siltstone-loggen", version)]
 struct Arguments {
-    /// How many lines.
+    /// Number of lines to generate.
     #[arg(long, default_value_t = 1_000_000)]
     lines: u64,
-    /// Which of the possible clusters and days.
+    /// Random seed, which determines the cluster and its events.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// The time after the last line, in RFC 3339.
+    /// End of the time range (exclusive), in RFC 3339 format.
     #[arg(long, default_value = "2026-03-01T00:00:00Z", value_name = "TIME")]
     end: jiff::Timestamp,
-    /// How many hours the lines cover.
+    /// Length of the time range, in hours.
     #[arg(long, default_value_t = 24)]
     hours: u32,
     /// Print the incidents to standard error.
@@ -26,16 +26,16 @@ struct Arguments {
     incidents: bool,
 }
 
-/// How much is written at once.
+/// The output buffer size.
 const BUFFER_BYTES: usize = 256 * 1024;
 
 fn main() -> ExitCode {
     match write(&Arguments::parse()) {
         Ok(()) => ExitCode::SUCCESS,
-        // The reader has seen enough, as `head` has.
+        // The reader closed the pipe early, as `head` does.
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("write the lines: {error}");
+            eprintln!("failed to write to standard output: {error}");
             ExitCode::FAILURE
         }
     }

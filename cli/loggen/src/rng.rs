@@ -1,16 +1,16 @@
-//! The only source of chance: SplitMix64.
+//! The only source of randomness: SplitMix64.
 //! Source: G. Steele, D. Lea, C. Flood, "Fast splittable pseudorandom number generators", OOPSLA 2014.
 
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// Scrambles 64 bits so that near inputs give unrelated outputs.
+/// Scrambles 64 bits so that similar inputs give unrelated outputs.
 pub(crate) const fn mix(value: u64) -> u64 {
     let value = (value ^ (value >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let value = (value ^ (value >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     value ^ (value >> 31)
 }
 
-/// A stream of numbers from a seed.
+/// A seeded pseudorandom number generator.
 #[derive(Clone, Debug)]
 pub(crate) struct Rng {
     state: u64,
@@ -21,7 +21,7 @@ impl Rng {
         Self { state: seed }
     }
 
-    /// An independent stream of the same seed for each `name`.
+    /// Derives an independent generator from the seed for each `name`.
     pub(crate) const fn fork(seed: u64, name: u64) -> Self {
         Self { state: mix(seed ^ name.wrapping_mul(GOLDEN)) }
     }
@@ -31,36 +31,36 @@ impl Rng {
         mix(self.state)
     }
 
-    /// A number in `0..bound`, by multiplication (its bias of bound / 2^64 is of no concern here). 0 for a bound of 0.
+    /// Returns a number in `0..bound`, or 0 if the bound is 0. The bias of the multiplication (bound / 2^64) is negligible here.
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
         ((u128::from(self.next()) * u128::from(bound)) >> 64) as u64
     }
 
-    /// A number from `low` to `high`, both included.
+    /// Returns a number from `low` to `high`, inclusive.
     pub(crate) fn between(&mut self, low: u64, high: u64) -> u64 {
         low + self.below(high.saturating_sub(low).saturating_add(1))
     }
 
-    /// True this many times in 1,000.
+    /// Returns true with a probability of `chance` in 1,000.
     pub(crate) fn permille(&mut self, chance: u32) -> bool {
         self.below(1_000) < u64::from(chance)
     }
 
-    /// A number from `low` to `high` that is small more often than large: the range is halved up to two thirds of the possible times, each number of
-    /// halvings as likely as the others.
+    /// Returns a number from `low` to `high`, skewed toward small values. The range is halved a uniformly random number of times, up to two
+    /// thirds of the possible halvings.
     pub(crate) fn skewed(&mut self, low: u64, high: u64) -> u64 {
         let span = high.saturating_sub(low).saturating_add(1);
         let shift = self.below(u64::from(span.ilog2()) * 2 / 3 + 1);
         low + self.below((span >> shift).max(1))
     }
 
-    /// Around `typical`, with a tail: one in four doubles, one in sixteen quadruples, and so on up to 16 times.
+    /// Returns a number around `typical` with a long tail: one in four doubles, one in sixteen quadruples, and so on up to 16 times.
     pub(crate) fn with_tail(&mut self, typical: u64) -> u64 {
         let doublings = (self.next().trailing_zeros() / 2).min(4);
         self.between(typical / 2, typical + typical / 2) << doublings
     }
 
-    /// One of a slice that is not empty.
+    /// Picks an element of a non-empty slice.
     pub(crate) fn pick<T>(&mut self, items: &[T]) -> T
     where
         T: Copy,

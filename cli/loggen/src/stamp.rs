@@ -1,11 +1,11 @@
-//! Times as the programs of this world write them.
+//! Timestamp formats of common applications.
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
-/// A way to write a time. The comment shows 2026-01-02 03:04:05.123456789 UTC.
+/// A timestamp format. Each example shows 2026-01-02 03:04:05.123456789 UTC.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum TimeFormat {
     /// `2026-01-02T03:04:05.123Z`
@@ -75,7 +75,7 @@ impl TimeFormat {
     }
 }
 
-/// Writes times. Keeps the last second that it took apart: lines come nearly in order.
+/// Formats timestamps. Caches the last formatted second, because lines arrive nearly in order.
 #[derive(Clone, Debug)]
 pub(crate) struct Stamper {
     second: i64,
@@ -94,7 +94,7 @@ impl Stamper {
     }
 
     fn take_apart(&mut self, second: i64) {
-        // What lies outside jiff's years -9999 to 9999 is written as the epoch.
+        // Times outside jiff's range (years -9999 to 9999) are written as the epoch.
         let time = TimeZone::UTC.to_datetime(Timestamp::from_second(second).unwrap_or(Timestamp::UNIX_EPOCH));
         self.second = second;
         self.date.clear();
@@ -111,7 +111,7 @@ impl Stamper {
         self.month = MONTHS[usize::from(time.month().unsigned_abs()).clamp(1, 12) - 1];
     }
 
-    /// Appends `time_us`, microseconds since the Unix epoch. `noise_ns` (0 to 999) fills the digits below.
+    /// Appends `time_us`, in microseconds since the Unix epoch. `noise_ns` (0 to 999) supplies the nanosecond digits.
     pub(crate) fn write(&mut self, out: &mut String, format: TimeFormat, time_us: i64, noise_ns: u64) {
         let second = time_us.div_euclid(1_000_000);
         if second != self.second {

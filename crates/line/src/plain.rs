@@ -1,20 +1,20 @@
-//! The beginning of a line as a terminal shows it: without the codes that colour it.
+//! Strips terminal color codes from the start of a line.
 
 const ESCAPE: u8 = 0x1b;
 
-/// Times and levels stand near the start of a line.
+/// Timestamps and levels appear near the start of a line.
 pub const START_BYTES_MAX: usize = 256;
 
-/// The beginning of a line without its colour codes.
+/// The start of a line without its color codes.
 pub struct Plain {
     bytes: [u8; START_BYTES_MAX],
-    /// Behind which byte of the line each byte stands.
+    /// For each stripped byte, the offset just past it in the original line.
     ends: [u16; START_BYTES_MAX],
     len: usize,
 }
 
 impl Plain {
-    /// `None` when the line has no colour code near its start: it is plain itself.
+    /// Returns `None` if the line has no color code near its start.
     pub fn of(line: &[u8]) -> Option<Self> {
         let start = &line[..line.len().min(START_BYTES_MAX)];
         memchr::memchr(ESCAPE, start)?;
@@ -37,17 +37,17 @@ impl Plain {
         &self.bytes[..self.len]
     }
 
-    /// How many bytes of the line the first `len` plain ones take.
+    /// Returns how many bytes of the original line correspond to the first `len` stripped bytes.
     pub fn bytes_of_line(&self, len: usize) -> usize {
         len.checked_sub(1).and_then(|last| self.ends.get(last)).map_or(0, |&end| usize::from(end))
     }
 }
 
-/// The length of the code that a text begins with. Source: ECMA-48, section 5.4: parameters, then one byte from `@` on.
+/// Returns the length of the escape sequence at the start of `text`. Source: ECMA-48, section 5.4: parameters, then a final byte from `@` up.
 fn code_bytes(text: &[u8]) -> usize {
     match text.get(1) {
         Some(b'[') => text[2..].iter().position(|byte| (b'@'..=b'~').contains(byte)).map_or(text.len(), |last| last + 3),
-        // A choice of characters, as `tput sgr0` writes it.
+        // A character set selection, as written by `tput sgr0`.
         Some(b'(' | b')') => text.len().min(3),
         _ => 1,
     }

@@ -1,29 +1,29 @@
-//! One value as a source gave it.
+//! A raw value from a source.
 
 use siltstone_core::Value;
 use siltstone_line::timestamp::{Stamp, TimeUnit, timestamp_from_float, timestamp_from_number, timestamp_from_text};
 use std::borrow::Cow;
 use std::fmt::Write;
 
-/// A value as the source gave it. Absence and null never get this far.
+/// A raw value from a source. Missing and null values are filtered out earlier.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) enum Given<'a> {
     Bool(bool),
     Int(i64),
-    /// A number in JSON's digits: it is interpreted only once its use is known, so that none are lost.
+    /// A JSON number as text. It is parsed only once its use is known, so that no digits are lost.
     Number(&'a str),
     Float(f64),
     Text(Cow<'a, str>),
-    /// Bytes that are meant as bytes; a body takes them as they are.
+    /// Binary data. A body takes it unchanged.
     Bytes(Cow<'a, [u8]>),
-    /// A typed point in time, in nanoseconds since the epoch. `None` outside what those can express.
+    /// A typed timestamp, in nanoseconds since the epoch. `None` if out of range.
     Time(Option<i64>),
     /// A list, a map or a struct as JSON.
     Json(Cow<'a, str>),
 }
 
 impl Given<'static> {
-    /// A number from its digits.
+    /// Parses a number.
     pub(crate) fn of_number(text: &str) -> Self {
         match number_value(text) {
             Value::Int(number) => Self::Int(number),
@@ -45,24 +45,24 @@ impl From<Value> for Given<'static> {
 }
 
 impl Given<'_> {
-    /// Whether it is one value, not several.
+    /// Returns whether this is a scalar value.
     pub(crate) const fn is_scalar(&self) -> bool {
         !matches!(self, Self::Json(_))
     }
 
-    /// How many bytes it takes, about.
+    /// Returns the approximate size in bytes.
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Bool(_) | Self::Int(_) | Self::Float(_) | Self::Time(_) => 8,
             Self::Number(text) => text.len(),
             Self::Text(text) | Self::Json(text) => text.len(),
-            // Written in hexadecimal when they are no text.
+            // Hex-encoded if not valid UTF-8.
             Self::Bytes(bytes) => 2 * bytes.len(),
         }
     }
 
-    /// As a typed attribute. Whole numbers that leave 64 bits signed become text, digit for digit; numbers with a fraction or an exponent become
-    /// the nearest float, or text when there is none; bytes that are not UTF-8 become hexadecimal; a time becomes whole nanoseconds.
+    /// Converts to a typed attribute. Integers that overflow `i64` become text, digit for digit. Numbers with a fraction or exponent become the
+    /// nearest float, or text if out of range. Non-UTF-8 bytes are hex-encoded. Timestamps become integer nanoseconds.
     pub(crate) fn to_value(&self) -> Value {
         match self {
             Self::Bool(truth) => Value::Bool(*truth),
@@ -76,7 +76,7 @@ impl Given<'_> {
         }
     }
 
-    /// Taken as text, the way it stood in the source where that was text.
+    /// Takes the value as text, preserving the source text where there is one.
     pub(crate) fn take_text(&mut self) -> String {
         match self {
             Self::Text(text) | Self::Json(text) => std::mem::take(text).into_owned(),
@@ -85,7 +85,7 @@ impl Given<'_> {
         }
     }
 
-    /// Taken as a body: as it is, or without the line end that some shippers leave at the end of a line.
+    /// Takes the value as a body, optionally stripping the trailing newline that some shippers leave.
     pub(crate) fn take_body(&mut self, with_line_end: bool) -> Vec<u8> {
         let mut body = match self {
             Self::Bytes(bytes) => std::mem::take(bytes).into_owned(),
@@ -98,7 +98,7 @@ impl Given<'_> {
         body
     }
 
-    /// As a time.
+    /// Interprets the value as a timestamp.
     pub(crate) fn timestamp(&self, unit: Option<TimeUnit>, reference_ns: Option<i64>) -> Stamp {
         let of_text = |text: &str| timestamp_from_text(text, unit, reference_ns);
         let number = match self {
@@ -114,12 +114,12 @@ impl Given<'_> {
     }
 }
 
-/// The text of a JSON list of bytes, as journald writes a message that is not UTF-8 or has colours. `None` for any other list.
+/// Decodes a JSON list of bytes, which journald writes for non-UTF-8 or colored messages. Returns `None` for any other list.
 pub(super) fn bytes_of_list(json: &str) -> Option<Vec<u8>> {
     let is_list_of_digits =
         json.len() > 2 && json.starts_with('[') && json.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b',' | b' ' | b'[' | b']'));
     let bytes: Vec<u8> = if is_list_of_digits { serde_json::from_str(json).ok()? } else { return None };
-    // A list of small numbers is one.
+    // With other control bytes, it is an ordinary list of small numbers.
     let is_text = bytes.iter().all(|byte| *byte >= b' ' || matches!(byte, b'\t' | b'\n' | b'\r' | 0x1b));
     is_text.then_some(bytes)
 }
@@ -134,7 +134,7 @@ fn number_value(text: &str) -> Value {
     }
 }
 
-/// Bytes as text when they are that, else as hexadecimal digits.
+/// Returns the bytes as text if they are valid UTF-8, otherwise hex-encoded.
 pub(crate) fn text_or_hexadecimal(bytes: &[u8]) -> String {
     std::str::from_utf8(bytes).map_or_else(
         |_| {

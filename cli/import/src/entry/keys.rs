@@ -1,4 +1,4 @@
-//! Under which keys the fields of an entry stand: those of the mapping, then those that common loggers and shippers write.
+//! The keys that fill entry fields: first those of the mapping, then those used by common loggers and shippers.
 
 use super::given::{Given, bytes_of_list};
 use super::shard;
@@ -9,14 +9,14 @@ use siltstone_line::severity::{self, Scale};
 use siltstone_line::timestamp::Stamp;
 use std::cell::Cell;
 
-/// Numbers below are no dates of a log but durations and counts.
+/// Smaller numbers are durations or counts, not log timestamps.
 const YEAR_1973_NS: i64 = 100_000_000_000_000_000;
 
-/// The keys of common loggers and shippers, the best first, in any case of letters. They are looked for where the mapping names none for the field.
+/// The keys used by common loggers and shippers, in order of preference and matched case-insensitively. Used for fields without an explicit mapping.
 ///
-/// Sources: zap, zerolog, logrus, slog, pino, bunyan, winston, structlog, loguru, python-json-logger, log4j 2, logback, Serilog, hclog, tracing, klog
-/// and `MongoDB` by their documentation; the Elastic Common Schema; journald's export; Kubernetes' audit events; nginx' usual JSON; what Fluent Bit,
-/// Vector, Filebeat, Loki, Splunk and Google's logging write around a line.
+/// Sources: the documentation of zap, zerolog, logrus, slog, pino, bunyan, winston, structlog, loguru, python-json-logger, log4j 2, logback,
+/// Serilog, hclog, tracing, klog and `MongoDB`; the Elastic Common Schema; journald's export format; Kubernetes audit events; typical nginx JSON;
+/// and the envelopes of Fluent Bit, Vector, Filebeat, Loki, Splunk and Google Cloud Logging.
 const KNOWN: [(Field, &[&str]); 7] = [
     (
         Field::Timestamp,
@@ -118,25 +118,25 @@ const KNOWN: [(Field, &[&str]); 7] = [
 /// A key that fills a field.
 pub(super) struct KnownKey {
     pub(super) key: Key,
-    /// Whether the mapping names it, and not only the habits of loggers.
+    /// Whether the key comes from the mapping rather than from logger conventions.
     pub(super) is_mapped: bool,
-    /// How its numbers are severities, as far as the source has shown it.
+    /// The numeric severity scale inferred from the source so far.
     pub(super) scale: Cell<Scale>,
 }
 
-/// Where the value of a key belongs.
+/// The result of a key lookup.
 #[derive(Clone, Copy)]
 pub(crate) struct Slot {
-    /// The position of the key.
+    /// The index of the key.
     pub(super) at: usize,
-    /// Whether the source writes the key in the same letters.
+    /// Whether the source key matches exactly, including case.
     pub(super) is_spelled_so: bool,
 }
 
-/// All keys that fill fields, those of each field in the order in which they are preferred.
+/// All keys that fill fields, in order of preference within each field.
 pub(super) struct Keys {
     keys: Vec<KnownKey>,
-    /// The positions of the keys by length and first letter: every key of every record is looked up.
+    /// Key indexes, bucketed by length and first letter, because every key of every record is looked up.
     buckets: [Vec<usize>; BUCKETS],
 }
 
@@ -154,7 +154,7 @@ impl Keys {
         mapping.keys().into_iter().for_each(|key| keys.push(key, true));
         let of_shards: &[(Field, &[&str])] = if mapping.is_of_shards() { &shard::KNOWN } else { &[] };
         for (field, paths) in KNOWN.iter().chain(of_shards).filter(|(field, _)| mapping.fields().contains(field)) {
-            // What the caller says of all entries is worth more than a habit of some shipper.
+            // A value that the caller specifies for all entries takes precedence over shipper conventions.
             let given: &str = match field {
                 Field::Namespace => &options.namespace,
                 Field::Deployment => &options.deployment,
@@ -180,7 +180,7 @@ impl Keys {
         self.keys.push(KnownKey { scale: Cell::new(Scale::of_key(&key.path)), key, is_mapped });
     }
 
-    /// The key that is meant. Mapped keys are found as they are written, others in any case of letters.
+    /// Looks up a key. Mapped keys are case-sensitive; conventional keys are not.
     pub(super) fn slot(&self, path: &str) -> Option<Slot> {
         self.buckets[bucket(path)].iter().find_map(|&at| {
             let known = &self.keys[at];
@@ -189,7 +189,7 @@ impl Keys {
         })
     }
 
-    /// Its position.
+    /// Returns the index of a key.
     pub(super) fn find(&self, path: &str) -> Option<usize> {
         self.slot(path).map(|slot| slot.at)
     }
@@ -205,12 +205,12 @@ impl Keys {
 }
 
 impl KnownKey {
-    /// A single letter means many things: what cannot be read under it is no fault.
+    /// Single-letter keys are ambiguous, so an unparsable value under one is not reported.
     pub(super) const fn is_weak(&self) -> bool {
         !self.is_mapped && self.key.path.len() == 1
     }
 
-    /// The time that a value tells; `None` where only habit calls the key a time, and this is none.
+    /// Parses a value as a timestamp. Returns `None` if the key is only conventional and the value is not a plausible timestamp.
     pub(super) fn timestamp(&self, value: &Given<'_>, written_ns: Option<i64>, reference_ns: Option<i64>) -> Option<Stamp> {
         let stamp = value.timestamp(self.key.unit, written_ns.or(reference_ns));
         if self.is_mapped {
@@ -225,7 +225,7 @@ impl KnownKey {
         (!is_duration && written_ns.is_none_or(|written_ns| is_near(ns, written_ns))).then_some(stamp)
     }
 
-    /// Whether a value can be the body: anything where the mapping says so, else text, also as journald writes it.
+    /// Returns whether a value can be the body: any value if the key is mapped, otherwise only text (including journald byte lists).
     pub(super) fn is_body(&self, value: &Given<'_>) -> bool {
         self.is_mapped
             || match value {
@@ -236,12 +236,12 @@ impl KnownKey {
             }
     }
 
-    /// Whether shippers write a whole line of a program under the key, and not only its message.
+    /// Returns whether shippers use this key for an application's entire log line rather than just its message.
     pub(super) fn is_raw(&self) -> bool {
         !self.is_mapped && matches!(self.key.path.as_str(), "message" | "log" | "line" | "_raw" | "textPayload" | "@message")
     }
 
-    /// The severity that a value means.
+    /// Parses a value as a severity.
     pub(super) fn severity(&self, value: &Given<'_>) -> Option<Severity> {
         let of_number = |number: i64| {
             let mut scale = self.scale.get();
@@ -251,7 +251,7 @@ impl KnownKey {
         };
         let of_text = |text: &str| severity::of_text(text).or_else(|| of_number(text.trim().parse().ok()?));
         match value {
-            // MongoDB writes its levels in capitals; a small letter under "s" is anything.
+            // MongoDB writes its levels in uppercase; a lowercase letter under "s" could be anything.
             Given::Text(text) if self.is_weak() && text.len() == 1 && !text.as_bytes()[0].is_ascii_uppercase() => None,
             Given::Text(text) => of_text(text),
             Given::Bytes(bytes) => of_text(std::str::from_utf8(bytes).ok()?),
@@ -262,7 +262,7 @@ impl KnownKey {
     }
 }
 
-/// Whether two clocks mean the same moment. A time that lacks its zone is hours away from when the line was written.
+/// Returns whether two timestamps refer to about the same moment. A timestamp that lacks its zone can be hours off the write time.
 pub(crate) const fn is_near(ns: i64, other_ns: i64) -> bool {
     const NEAR_NS: u64 = 600_000_000_000;
     ns.abs_diff(other_ns) < NEAR_NS

@@ -1,41 +1,41 @@
-//! An entry and what was noticed while it was made.
+//! A parsed entry and its parse diagnostics.
 
 use super::Refused;
 use crate::batch::RefusalReason;
 use crate::kind::LineKind;
 use siltstone_core::{Entry, EntryVector, Value, VectorFault};
 
-/// An entry and what was noticed while it was made.
+/// A parsed entry and its parse diagnostics.
 #[derive(Debug)]
 pub(crate) struct Made {
     pub(crate) entry: Entry,
     pub(crate) bytes: usize,
     pub(crate) notes: Notes,
-    /// What its line was, and what the file is that has such lines.
+    /// The format of the line, and of the container log that wraps it.
     pub(crate) kinds: [Option<LineKind>; 2],
 }
 
-/// What was noticed about an entry's time and severity.
+/// Diagnostics about an entry's timestamp and severity.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[allow(clippy::struct_excessive_bools, reason = "each is counted by itself")]
+#[allow(clippy::struct_excessive_bools, reason = "each flag is counted separately")]
 pub(crate) struct Notes {
-    /// The source has a time that could not be read.
+    /// The source has a timestamp that could not be parsed.
     pub(crate) timestamp_unreadable: bool,
-    /// That time names a zone that is not known.
+    /// That timestamp has an unknown time zone.
     pub(crate) zone_unknown: bool,
-    /// There was none, and the entry has that of its neighbour.
+    /// The entry had no timestamp and inherited a neighbor's.
     pub(crate) timestamp_taken: bool,
     /// The source has a severity.
     pub(crate) has_severity: bool,
-    /// The body is a whole line of a program, which may have a time and a severity of its own.
+    /// The body is an application's entire log line, which may contain its own timestamp and severity.
     pub(crate) is_raw: bool,
-    /// The source has a severity that is not known.
+    /// The source has an unrecognized severity.
     pub(crate) severity_unreadable: bool,
-    /// It is no line among others, whose times would tell its own.
+    /// The entry is standalone and must not inherit a neighbor's timestamp.
     pub(crate) is_alone: bool,
 }
 
-/// What stands around a line, by whoever wrote the file.
+/// Metadata from the envelope that the file's writer put around a line.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Outer {
     /// When the line was written.
@@ -43,7 +43,7 @@ pub(crate) struct Outer {
     pub(crate) attributes: Vec<(String, Value)>,
     pub(crate) pod: String,
     pub(crate) container: String,
-    /// Whose file it is.
+    /// The format of the envelope.
     pub(crate) kind: Option<LineKind>,
 }
 
@@ -52,7 +52,7 @@ impl Made {
         Self { bytes: entry_bytes(&entry), entry, notes, kinds: [None; 2] }
     }
 
-    /// Notes what its line was, and what stands around that.
+    /// Records the line format and applies the envelope metadata.
     pub(crate) fn put_within(&mut self, outer: &mut Outer, kind: LineKind) {
         self.kinds = [Some(kind), outer.kind];
         if self.entry.timestamp_ns.is_none() {
@@ -71,7 +71,7 @@ impl Made {
         }
     }
 
-    /// Takes the time of a neighbour, where there was none. One that could not be read stays missing, and is told.
+    /// Inherits a neighbor's timestamp if the entry has none. An unparsable timestamp stays missing and is reported.
     pub(crate) fn take_time(&mut self, timestamp_ns: Option<i64>) {
         if self.entry.timestamp_ns.is_none() && !self.notes.timestamp_unreadable && !self.notes.is_alone {
             self.entry.timestamp_ns = timestamp_ns;
@@ -95,7 +95,7 @@ impl Made {
     }
 }
 
-/// A vector, or why the entry is refused.
+/// Validates a vector, or returns the reason for rejecting the entry.
 pub(super) fn vector_of(field: &str, values: Vec<f32>) -> Result<EntryVector, Refused> {
     match VectorFault::of(&values) {
         None => Ok(EntryVector { field: field.to_owned(), values }),
@@ -103,7 +103,7 @@ pub(super) fn vector_of(field: &str, values: Vec<f32>) -> Result<EntryVector, Re
     }
 }
 
-/// The bytes of what an entry holds, without the costs of any encoding.
+/// Returns the size of an entry's content, without encoding overhead.
 fn entry_bytes(entry: &Entry) -> usize {
     let attributes: usize = entry.attributes.iter().map(attribute_bytes).sum();
     let vectors: usize = entry.vectors.iter().map(vector_bytes).sum();

@@ -1,5 +1,5 @@
-//! From the keys and values of one line or row to an entry: the mapping, the habits of loggers, the fallbacks and the refusals, for every format
-//! alike.
+//! Builds an entry from the keys and values of one line or row. The mapping, logger conventions, defaults and rejection rules are shared by all
+//! formats.
 
 mod given;
 mod keys;
@@ -25,14 +25,14 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use tags::{PathTags, deployment_of_pod};
 
-/// Objects nested deeper than this are not flattened but kept as JSON text: it bounds the work, because each level is scanned once more, and no
-/// human writes such a path.
+/// Objects nested deeper than this are kept as JSON text instead of being flattened. This bounds the work, because each level is scanned again,
+/// and such deep paths are not queried in practice.
 pub(crate) const FLATTENED_LEVELS_MAX: usize = 16;
 
-/// A record has one key for each field at most, with few exceptions.
+/// A record usually has at most one key per field.
 const FOUND_USUAL: usize = 8;
 
-/// Why a line or row gives no entry.
+/// Why a line or row was rejected.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Refused {
     pub(crate) reason: RefusalReason,
@@ -45,22 +45,22 @@ impl Refused {
     }
 }
 
-/// An entry, or why there is none.
+/// An entry, or the reason for rejecting it.
 pub(crate) type Outcome = Result<Made, Refused>;
 
-/// Makes entries of one source.
+/// Builds the entries of one source.
 pub(crate) struct EntryMaker {
     keys: Keys,
-    /// The mapping says which keys are the body: a record that has none of them is refused.
+    /// Whether the body is explicitly mapped. If so, a record with none of its keys is rejected.
     is_body_mapped: bool,
-    /// Every entry gets a vector, and need not have a body.
+    /// Whether every entry gets a vector, which makes the body optional.
     has_vectors: bool,
     vector_columns: Option<Vec<String>>,
-    /// Records are about log shards.
+    /// Whether the records describe log shards.
     is_of_shards: bool,
-    /// Near which time the lines were written.
+    /// The approximate time at which the lines were written.
     reference_ns: Option<i64>,
-    /// What entries get that bring no value of their own. Its body and attributes are empty.
+    /// Default field values. The body and attributes are empty.
     fallback: Entry,
 }
 
@@ -88,23 +88,23 @@ impl EntryMaker {
         }
     }
 
-    /// Near which time a line was written, of which that time may be known.
+    /// Returns the reference time for a line: its write time if known, otherwise that of the source.
     pub(crate) fn reference_ns(&self, written_ns: Option<i64>) -> Option<i64> {
         written_ns.or(self.reference_ns)
     }
 
-    /// Whether entries that bring no namespace get one.
+    /// Returns whether there is a default namespace.
     pub(crate) const fn has_namespace(&self) -> bool {
         !self.fallback.namespace.is_empty()
     }
 
-    /// An entry whose source is a body alone, with what that says of itself.
+    /// Builds an entry from a bare body and the timestamp and severity detected in it.
     pub(crate) fn entry_of_body(&self, body: &[u8], timestamp_ns: Option<i64>, severity: Option<Severity>, notes: Notes) -> Outcome {
         if self.fallback.namespace.is_empty() {
             return Err(Refused::because(RefusalReason::NamespaceMissing));
         }
         let severity = severity.unwrap_or(self.fallback.severity);
-        // Most tags are empty, and a copy of nothing costs something.
+        // Most tags are empty, and even cloning an empty string has a cost.
         let copied = |tag: &str| if tag.is_empty() { String::new() } else { tag.to_owned() };
         let entry = Entry {
             namespace: copied(&self.fallback.namespace),
@@ -120,12 +120,12 @@ impl EntryMaker {
         Ok(Made::new(entry, notes))
     }
 
-    /// The field that a key fills.
+    /// Returns the field that a key fills.
     pub(crate) fn field_of(&self, path: &str) -> Option<Field> {
         self.keys.find(path).map(|at| self.keys.get(at)).filter(|known| !known.is_weak()).map(|known| known.key.field)
     }
 
-    /// The time and the severity among the fields of a line.
+    /// Finds the timestamp and severity among the fields of a line.
     pub(crate) fn time_and_severity<'f, F>(&self, fields: F, outer: &Outer) -> (Option<Stamp>, Option<Severity>)
     where
         F: Iterator<Item = (Cow<'f, str>, Given<'f>)>,
@@ -145,35 +145,35 @@ impl EntryMaker {
         (stamp, severity)
     }
 
-    /// Whether a list of floats of this name is a vector.
+    /// Returns whether a list of floats with this name is imported as a vector.
     pub(crate) fn takes_vector(&self, name: &str) -> bool {
         let is_chosen = self.vector_columns.as_ref().is_none_or(|columns| columns.iter().any(|column| column == name));
         is_chosen && !self.keys.is_mapped(name)
     }
 
-    /// Whether a nested value under this key is taken whole, as text, and not flattened.
+    /// Returns whether a nested value under this key is kept as text instead of being flattened.
     pub(crate) fn takes_whole(&self, path: &str) -> bool {
         self.keys.find(path).map(|at| self.keys.get(at)).is_some_and(|known| known.key.field == Field::Body && known.is_mapped)
     }
 
-    /// Begins to gather the keys and values of one source record, which was written at that time if it is known.
+    /// Starts collecting the keys and values of one record. `written_ns` is its write time, if known.
     pub(crate) fn gather<'a>(&'a self, written_ns: Option<i64>) -> Gather<'a> {
         Gather { maker: self, written_ns, found: Vec::with_capacity(FOUND_USUAL), attributes: Vec::new(), vectors: Vec::new(), bytes: 0 }
     }
 }
 
-/// A record as the source writes it.
+/// The source text of a record.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Record<'a> {
-    /// An object: its names and values are all in the text, and queries find them there.
+    /// A JSON object. Its text contains all names and values, so queries can find them there.
     Object(&'a str),
-    /// A row, whose names stand elsewhere.
+    /// A table row. Its column names are not part of the text.
     Row(&'a str),
-    /// No text.
+    /// A typed record without source text.
     Typed,
 }
 
-/// The keys and values of one source record, on the way to an entry.
+/// Collects the keys and values of one record and turns them into an entry.
 pub(crate) struct Gather<'a> {
     maker: &'a EntryMaker,
     written_ns: Option<i64>,
@@ -181,31 +181,31 @@ pub(crate) struct Gather<'a> {
     found: Vec<Found<'a>>,
     attributes: Vec<(String, Value)>,
     vectors: Vec<EntryVector>,
-    /// Bytes of attributes so far.
+    /// The size of the attributes so far.
     bytes: usize,
 }
 
 /// A value under a key that fills a field.
 struct Found<'a> {
-    /// The position of the key.
+    /// The index of the key.
     at: usize,
-    /// The key as the source writes it, where that differs.
+    /// The key as spelled in the source, if different.
     name: Option<Box<str>>,
     value: Given<'a>,
 }
 
 impl<'a> Gather<'a> {
-    /// Where the value of a key belongs that fills a field.
+    /// Looks up a key that fills a field.
     pub(crate) fn slot(&self, path: &str) -> Option<Slot> {
         self.maker.keys.slot(path)
     }
 
-    /// Whether a nested value under this key is taken whole.
+    /// Returns whether a nested value under this key is kept as text.
     pub(crate) fn takes_whole(&self, path: &str) -> bool {
         self.maker.takes_whole(path)
     }
 
-    /// Takes the value of a key that fills a field. The last one wins where a source repeats a key.
+    /// Adds the value of a key that fills a field. If the key is repeated, the last value wins.
     #[inline]
     pub(crate) fn fill(&mut self, slot: Slot, path: &str, value: Given<'a>) {
         let Slot { at, is_spelled_so } = slot;
@@ -217,7 +217,7 @@ impl<'a> Gather<'a> {
         }
     }
 
-    /// Takes any other value.
+    /// Adds any other value as an attribute.
     pub(crate) fn attribute(&mut self, path: &str, value: &Given<'_>) -> Result<(), Refused> {
         self.bytes += path.len() + value.bytes();
         if self.bytes > ENTRY_BYTES_MAX {
@@ -228,14 +228,14 @@ impl<'a> Gather<'a> {
         Ok(())
     }
 
-    /// Takes a vector.
+    /// Adds a vector.
     pub(crate) fn vector(&mut self, field: &str, values: Vec<f32>) -> Result<(), Refused> {
         self.vectors.push(vector_of(field, values)?);
         Ok(())
     }
 
-    /// Makes the entry. For each field the first key with a usable value wins; other values become attributes. Without a message, the record as it is
-    /// written is the body.
+    /// Builds the entry. For each field, the first key with a usable value wins; other values become attributes. If the record has no message,
+    /// its source text becomes the body.
     pub(crate) fn finish(mut self, record: Record<'_>) -> Outcome {
         let maker = self.maker;
         let mut found = std::mem::take(&mut self.found);
@@ -307,7 +307,7 @@ impl<'a> Gather<'a> {
             let entry = Entry { severity: maker.fallback.severity, vectors: self.vectors, ..entry };
             return shard.into_entry(entry, self.attributes, notes).and_then(within_limit);
         }
-        // A time or severity that is unreadable beside a readable one does no harm: it became an attribute.
+        // An unparsable timestamp or severity is harmless if another one parsed: it became an attribute.
         notes.timestamp_unreadable &= entry.timestamp_ns.is_none();
         notes.zone_unknown &= notes.timestamp_unreadable;
         notes.severity_unreadable &= severity.is_none();
@@ -316,7 +316,7 @@ impl<'a> Gather<'a> {
         let is_only_time_and_tags = !found.is_empty() && severity.is_none() && self.attributes.is_empty();
         entry.body = match (body, record) {
             (Some(body), _) => body,
-            // What has a vector can be found by it: a reference to a shard of logs needs no body.
+            // An entry with a vector is searchable without a body, for example a reference to a log shard.
             (None, _) if maker.has_vectors || !self.vectors.is_empty() => Vec::new(),
             (None, Record::Object(line)) if !maker.is_body_mapped && !is_only_time_and_tags => {
                 self.attributes.clear();
@@ -334,14 +334,14 @@ impl<'a> Gather<'a> {
 
 fn within_limit(made: Made) -> Outcome {
     if made.bytes > ENTRY_BYTES_MAX {
-        return Err(Refused { reason: RefusalReason::EntryTooLarge, detail: format!("{} bytes, more than {ENTRY_BYTES_MAX}", made.bytes) });
+        return Err(Refused { reason: RefusalReason::EntryTooLarge, detail: format!("{} bytes exceed the limit of {ENTRY_BYTES_MAX}", made.bytes) });
     }
     Ok(made)
 }
 
-/// Where a name is repeated, the last value stays, in its place.
+/// Keeps only the last attribute of each name, in its original position.
 fn keep_last_of_each_name(attributes: &mut Vec<(String, Value)>) {
-    /// Up to here comparing each with each is faster than hashing.
+    /// Up to this length, pairwise comparison is faster than hashing.
     const PAIRWISE_MAX: usize = 16;
     let repeats = if attributes.len() <= PAIRWISE_MAX {
         (1..attributes.len()).any(|index| attributes[..index].iter().any(|(name, _)| *name == attributes[index].0))

@@ -1,7 +1,7 @@
-//! From a row about a log shard to an entry: where the shard lies, how large it is and from when to when it reaches become attributes and a line that
-//! people read; everything else is a tag of it.
+//! Builds an entry from a row that describes a log shard. The shard's location, size and time range become attributes and a human-readable body;
+//! all other columns become tags.
 //!
-//! What is deliberately not here: the content of shards, which nobody opens for this.
+//! The shards themselves are never opened.
 
 use super::given::Given;
 use super::keys::KnownKey;
@@ -14,8 +14,8 @@ use siltstone_core::{Entry, Value};
 use siltstone_line::timestamp::Stamp;
 use std::collections::BTreeSet;
 
-/// The columns of usual tables of objects, the best first. Sources: Amazon S3 Inventory, manifests of Spark, Iceberg and Delta, and what people call
-/// a range of time.
+/// Common column names in object listings, in order of preference. Sources: Amazon S3 Inventory; Spark, Iceberg and Delta manifests; and common
+/// names for time ranges.
 pub(super) const KNOWN: [(Field, &[&str]); 8] = [
     (
         Field::Uri,
@@ -135,19 +135,19 @@ pub(super) const KNOWN: [(Field, &[&str]); 8] = [
     (Field::Container, &["tags.container"]),
 ];
 
-/// Columns that name the bucket of a key beside them.
+/// Columns that hold the bucket for an object key in the same row.
 const BUCKETS: [&str; 3] = ["bucket", "bucket_name", "s3_bucket"];
 
-/// What stands before the names of tags where they have a column of their own.
+/// Prefixes of tag names when tags are nested in a dedicated column.
 const TAGS: [&str; 4] = ["tags.", "labels.", "tag.", "label."];
 
-/// Names that mean a fixed field in queries.
+/// Names that refer to fixed fields in queries.
 const FIXED: [&str; 7] = ["namespace", "deployment", "pod", "container", "severity", "timestamp", "body"];
 
-/// Which attributes of an entry are labels for Grafana, as those of a pushed stream: their names, sorted, with commas.
+/// The attribute that lists which attributes are Grafana labels, as for a pushed stream: sorted, comma-separated names.
 const LABELS: &str = "loki.labels";
 
-/// A known name in all spellings: as one word, which fits `startTime` too, and a time with its unit behind it.
+/// Returns all spellings of a known name: without underscores (which also matches `startTime`) and, for times, with a unit suffix.
 pub(super) fn spellings(mapping: &Mapping, field: Field, name: &str) -> Vec<Key> {
     let units: &[&str] = if matches!(field, Field::Start | Field::End) { &["", "_s", "_ms", "_us", "_ns"] } else { &[""] };
     let mut keys = Vec::new();
@@ -162,7 +162,7 @@ pub(super) fn spellings(mapping: &Mapping, field: Field, name: &str) -> Vec<Key>
     keys
 }
 
-/// What a row says of a shard.
+/// The shard properties found in a row.
 #[derive(Default)]
 pub(super) struct Shard {
     uri: Option<String>,
@@ -172,7 +172,7 @@ pub(super) struct Shard {
 }
 
 impl Shard {
-    /// Takes the value of a key, if it is the first one that can be what the key says.
+    /// Stores the value if it is the first valid one for the key's field. Returns whether it was used.
     pub(super) fn take(&mut self, known: &KnownKey, value: &Given<'_>, reference_ns: Option<i64>, notes: &mut Notes) -> bool {
         let place = match known.key.field {
             Field::Uri => {
@@ -208,7 +208,7 @@ impl Shard {
         }
     }
 
-    /// The entry of the shard, whose tags are all other columns.
+    /// Builds the shard's entry, with all other columns as tags.
     pub(super) fn into_entry(self, mut entry: Entry, columns: Vec<(String, Value)>, mut notes: Notes) -> Result<Made, Refused> {
         let Self { uri, bytes, start_ns, end_ns } = self;
         let uri = uri.ok_or_else(|| Refused::because(RefusalReason::UriMissing))?;
@@ -246,7 +246,7 @@ fn size_of_value(value: &Given<'_>) -> Option<i64> {
     (size >= 0).then_some(size)
 }
 
-/// The tags that columns are, and the names of those that are labels. Where tags have a column of their own, only they are labels.
+/// Converts columns to tags, and also returns the label names. If tags have a dedicated column, only those tags are labels.
 fn tags_of(columns: Vec<(String, Value)>) -> (Vec<(String, Value)>, String) {
     let name_of_tag = |name: &str| {
         let tag = TAGS.iter().find_map(|before| name.strip_prefix(*before))?;
@@ -263,21 +263,21 @@ fn tags_of(columns: Vec<(String, Value)>) -> (Vec<(String, Value)>, String) {
         }
         tags.push((name, value));
     }
-    // Where labels are named, the namespace is one only if it is among them.
+    // With an explicit label list, the namespace is a label only if it is listed.
     if !labels.is_empty() {
         labels.insert("namespace".to_owned());
     }
     (tags, labels.into_iter().collect::<Vec<_>>().join(","))
 }
 
-/// Whether LogQL can write it as a label: text, not a list, under a name of letters, digits and underscores.
+/// Returns whether LogQL can express this as a label: a non-list string whose name has only letters, digits and underscores.
 fn is_label(name: &str, value: &Value) -> bool {
     let is_text = matches!(value, Value::Str(text) if !text.is_empty() && !text.starts_with(['[', '{']));
     let is_name = !name.starts_with(|first: char| first.is_ascii_digit()) && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
     is_text && is_name && !name.is_empty()
 }
 
-/// A key alone says where an object lies once its bucket is known.
+/// Turns a bare object key into a URI if its bucket is known.
 fn with_bucket(uri: String, tags: &[(String, Value)]) -> String {
     if uri.contains("://") || uri.starts_with('/') {
         return uri;
@@ -289,7 +289,7 @@ fn with_bucket(uri: String, tags: &[(String, Value)]) -> String {
     bucket.map_or_else(|| uri.clone(), |bucket| format!("s3://{bucket}/{uri}"))
 }
 
-/// The one line that people read: `s3://logs/web/07.log.zst (512.3 MB, 2026-03-02 04:00:00 to 05:00:00 UTC)`.
+/// Formats the human-readable body: `s3://logs/web/07.log.zst (512.3 MB, 2026-03-02 04:00:00 to 05:00:00 UTC)`.
 fn line_of(uri: &str, bytes: Option<i64>, start_ns: Option<i64>, end_ns: Option<i64>) -> String {
     let uri: String = uri.chars().map(|letter| if letter.is_control() { ' ' } else { letter }).collect();
     let day = |time_ns| time_of(time_ns, "%Y-%m-%d");
@@ -305,20 +305,20 @@ fn line_of(uri: &str, bytes: Option<i64>, start_ns: Option<i64>, end_ns: Option<
     if said.is_empty() { uri } else { format!("{uri} ({})", said.join(", ")) }
 }
 
-/// A time in UTC.
+/// Formats a time in UTC.
 fn time_of(time_ns: i64, format: &str) -> String {
-    // Nanoseconds in 64 bits reach from 1677 to 2262: always inside what a timestamp holds.
+    // 64-bit nanoseconds span 1677 to 2262, which is always within the range of a `Timestamp`.
     Timestamp::from_nanosecond(i128::from(time_ns)).map_or_else(|_| time_ns.to_string(), |time| time.strftime(format).to_string())
 }
 
-/// `512.3 MB`, in powers of ten.
+/// Formats a size in decimal units, for example `512.3 MB`.
 fn size_text(bytes: i64) -> String {
     const UNITS: [&str; 5] = ["kB", "MB", "GB", "TB", "PB"];
     if bytes < 1_000 {
         return format!("{bytes} B");
     }
     let (mut size, mut unit) = (bytes as f64 / 1e3, 0);
-    // What would be rounded up to 1000.0 has the next unit.
+    // A value that would round up to 1000.0 uses the next unit.
     while size >= 999.95 && unit + 1 < UNITS.len() {
         (size, unit) = (size / 1e3, unit + 1);
     }

@@ -1,10 +1,10 @@
-//! Namespace, pod and container from the paths under which Kubernetes' nodes keep logs, also where such a folder was copied elsewhere.
+//! Derives namespace, pod and container from Kubernetes node log paths, including copies of those directories.
 //!
 //! Sources: the kubelet's `/var/log/pods/NAMESPACE_POD_UID/CONTAINER/N.log` and `/var/log/containers/POD_NAMESPACE_CONTAINER-ID.log`.
 
 use std::path::Path;
 
-/// What a path tells of the entries in the file.
+/// The tags derived from a file's path.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct PathTags {
     pub(crate) namespace: String,
@@ -13,7 +13,7 @@ pub(crate) struct PathTags {
 }
 
 impl PathTags {
-    /// The tags that a path tells; all empty where it is of another kind.
+    /// Returns the tags for a path; all are empty if it is not a Kubernetes log path.
     pub(crate) fn of(path: &Path) -> Self {
         let mut names = path.iter().rev().map(|name| name.to_str().unwrap_or_default());
         let (file, container, pod) = (names.next().unwrap_or_default(), names.next().unwrap_or_default(), names.next().unwrap_or_default());
@@ -27,12 +27,12 @@ impl PathTags {
     }
 }
 
-/// `NAMESPACE_POD_UID`, `CONTAINER` and `0.log`, perhaps with what rotation appends.
+/// Parses `NAMESPACE_POD_UID`, `CONTAINER` and `0.log`, optionally with a rotation suffix.
 fn of_pod_folder(folder: &str, container: &str, file: &str) -> Option<PathTags> {
     let (restarts, _) = file.split_once(".log")?;
     let mut parts = folder.split('_');
     let (Some(namespace), Some(pod), Some(uid), None) = (parts.next(), parts.next(), parts.next(), parts.next()) else { return None };
-    // Pods that the node has from files of its own have a hash of 32 digits instead.
+    // Static pods have a 32-digit hash instead of a UUID.
     let is_uid = matches!(uid.len(), 32 | 36) && uid.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
     if is_uid && restarts.bytes().all(|byte| byte.is_ascii_digit()) { PathTags::new(namespace, pod, container) } else { None }
 }
@@ -46,8 +46,8 @@ fn of_container_file(file: &str) -> Option<PathTags> {
     if id.len() == 64 && id.bytes().all(|byte| byte.is_ascii_hexdigit()) { PathTags::new(namespace, pod, container) } else { None }
 }
 
-/// The Deployment that a pod is of, where its name surely says so: `checkout-7d4b9c6f5d-x2x4z`. Kubernetes writes both endings without vowels and the
-/// digits 0, 1 and 3, so that words and the dates of jobs are told from them.
+/// Returns the Deployment of a pod if its name is unambiguous, as in `checkout-7d4b9c6f5d-x2x4z`. Kubernetes generates both suffixes without
+/// vowels or the digits 0, 1 and 3, which distinguishes them from words and job timestamps.
 pub(crate) fn deployment_of_pod(pod: &str) -> Option<&str> {
     let is_code = |text: &str| text.bytes().all(|byte| b"bcdfghjklmnpqrstvwxz2456789".contains(&byte));
     let (rest, suffix) = pod.rsplit_once('-')?;

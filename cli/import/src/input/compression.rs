@@ -1,14 +1,14 @@
-//! Decompression. What follows the first gzip member or zstd frame is read as well, as their tools do.
+//! Decompression. Like the command-line tools, it reads concatenated gzip members and zstd frames.
 
 use crate::input::raw::{Raw, ReadFault};
 use flate2::bufread::GzDecoder;
 use std::fmt;
 use std::io::{self, BufRead, Read};
 
-/// How a source is compressed.
+/// The compression format of a source.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Compression {
-    /// Not at all.
+    /// Uncompressed.
     None,
     /// gzip, RFC 1952.
     Gzip,
@@ -27,10 +27,10 @@ impl fmt::Display for Compression {
 }
 
 impl Compression {
-    /// How many bytes [`Self::of_start`] looks at.
+    /// The number of bytes that [`Self::of_start`] inspects.
     pub(crate) const START_BYTES: usize = 4;
 
-    /// The compression of content that begins like this. Source: RFC 1952 section 2.3.1 (method 8 is the only one), RFC 8878 section 3.1.
+    /// Detects the compression from the first bytes. Source: RFC 1952 section 2.3.1 (method 8 is the only one), RFC 8878 section 3.1.
     pub(crate) fn of_start(start: &[u8]) -> Self {
         match start {
             [0x1f, 0x8b, 8, ..] => Self::Gzip,
@@ -49,7 +49,7 @@ pub(crate) enum Decompressed {
         rest: Option<Raw>,
     },
     Zstd(Box<zstd::stream::read::Decoder<'static, Raw>>),
-    /// It failed: the failure is told when the reader gets there, once.
+    /// Reading failed. The error is returned once, when the reader reaches this point.
     Failed(Option<io::Error>),
 }
 
@@ -68,10 +68,10 @@ impl Decompressed {
     }
 }
 
-/// What is in a stream: decompressed, if it begins as gzip or zstd does.
+/// Wraps a stream in a decompressor if it starts with a gzip or zstd header.
 ///
 /// # Errors
-/// When its first bytes can't be read.
+/// Fails if the first bytes cannot be read.
 pub fn decompressed(stream: Box<dyn Read + Send>) -> io::Result<Box<dyn Read + Send>> {
     let (content, _) = Decompressed::new(Raw::new(stream, None))?;
     Ok(Box::new(content))
@@ -101,7 +101,7 @@ impl Read for Decompressed {
     }
 }
 
-/// Whether another gzip member follows. Zeros behind the last one are padding, as tapes and block devices leave it.
+/// Returns whether another gzip member follows. Trailing zeros are padding, as left by tapes and block devices.
 fn has_next_member(raw: &mut Raw) -> io::Result<bool> {
     loop {
         let next = raw.peek(2)?;
@@ -122,17 +122,17 @@ fn has_next_member(raw: &mut Raw) -> io::Result<bool> {
 }
 
 fn garbage() -> io::Error {
-    ReadFault::Damaged(Compression::Gzip, "something else follows its end".to_owned()).into()
+    ReadFault::Damaged(Compression::Gzip, "trailing garbage after the last member".to_owned()).into()
 }
 
-/// Tells damage from failure: the decompressors report both as errors of reading.
+/// Distinguishes corrupt data from I/O failures; the decompressors report both as read errors.
 fn explain(error: io::Error, compression: Compression) -> io::Error {
     if error.get_ref().is_some_and(|inner| inner.is::<ReadFault>()) {
         return error;
     }
     match error.kind() {
         io::ErrorKind::UnexpectedEof => ReadFault::Truncated(compression).into(),
-        // An error of the system has a code; what the decompressors make has none.
+        // OS errors have a code; decompressor errors do not.
         _ if error.raw_os_error().is_none() => ReadFault::Damaged(compression, error.to_string()).into(),
         _ => error,
     }

@@ -1,11 +1,11 @@
-//! What the content of a source is.
+//! Format detection.
 
 use crate::error::ImportError;
 use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
 
-/// What the content of a source is.
+/// The content format of a source.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Format {
     /// Each line is a body.
@@ -26,9 +26,9 @@ impl fmt::Display for Format {
     }
 }
 
-/// A word that is no format.
+/// An unknown format name.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("read the format {text:?}: it is none of text, ndjson, parquet")]
+#[error("unknown format {text:?}; expected one of text, ndjson, parquet")]
 pub struct ParseFormatError {
     text: String,
 }
@@ -46,16 +46,16 @@ impl FromStr for Format {
     }
 }
 
-/// How much of the content is looked at. A longer first line still shows how it begins.
+/// How much content is sampled for detection. A longer first line is judged by its start.
 pub(crate) const SAMPLE_BYTES: usize = 64 << 10;
 
-/// The mark at both ends of a Parquet file.
+/// The magic bytes at both ends of a Parquet file.
 pub(crate) const PARQUET_MAGIC: &[u8] = b"PAR1";
 
-/// The format: the one that was asked for, else the extension's, else the content's.
+/// Determines the format from the explicit option, then the file extension, then the content.
 ///
 /// # Errors
-/// When the content is of a kind that is not read, or is to be Parquet and is not.
+/// Fails if the content has an unsupported format, or if Parquet is expected and the content is not Parquet.
 pub(crate) fn format_of(asked: Option<Format>, source_name: &str, sample: &[u8]) -> Result<Format, ImportError> {
     let by_extension = format_of_extension(source_name);
     let format = match asked.or(by_extension) {
@@ -64,7 +64,7 @@ pub(crate) fn format_of(asked: Option<Format>, source_name: &str, sample: &[u8])
         None if begins_with_object(sample) => Format::Ndjson,
         None => Format::Text,
     };
-    // A name may lie about the encoding, so only the option silences this. Zeros alone are no sign where the name says text.
+    // A file name can be misleading, so only the explicit option skips this check. Zero bytes alone are tolerated if the extension indicates text.
     if asked.is_none()
         && format != Format::Parquet
         && let Some((what, advice)) = unsupported(sample).or_else(|| binary(sample).filter(|_| by_extension.is_none()))
@@ -77,7 +77,7 @@ pub(crate) fn format_of(asked: Option<Format>, source_name: &str, sample: &[u8])
     Ok(format)
 }
 
-/// The format that a name promises. `.log` promises nothing: many programs write JSON into such files.
+/// Returns the format implied by a file extension. `.log` implies none, because many applications write JSON to such files.
 fn format_of_extension(name: &str) -> Option<Format> {
     let path = Path::new(name);
     let extension = |path: &Path| path.extension().map(|extension| extension.to_string_lossy().to_ascii_lowercase());
@@ -93,7 +93,7 @@ fn format_of_extension(name: &str) -> Option<Format> {
     }
 }
 
-/// Whether the first line that holds anything is, or begins like, a JSON object.
+/// Returns whether the first non-blank line is, or starts like, a JSON object.
 fn begins_with_object(sample: &[u8]) -> bool {
     let text = sample.strip_prefix(b"\xef\xbb\xbf").unwrap_or(sample).trim_ascii_start();
     let line = match memchr::memchr(b'\n', text) {
@@ -107,27 +107,27 @@ fn begins_with_object(sample: &[u8]) -> bool {
     line.first() == Some(&b'{') && serde_json::from_slice::<serde::de::IgnoredAny>(line).is_ok()
 }
 
-/// What the content looks like when it is of a kind that is not read, and what to do about it.
+/// Recognizes unsupported formats. Returns a description and a suggested workaround.
 fn unsupported(sample: &[u8]) -> Option<(&'static str, &'static str)> {
-    const UNPACK: &str = "unpack it and import what is in it";
+    const UNPACK: &str = "unpack it and import the contents";
     const CONVERT: &str = "convert it to UTF-8, for example with iconv";
     match sample {
         [0xfd, b'7', b'z', b'X', b'Z', ..] => Some(("xz data", UNPACK)),
         [b'B', b'Z', b'h', b'1'..=b'9', b'1', b'A', b'Y', ..] => Some(("bzip2 data", UNPACK)),
         [b'P', b'K', 3, 4, ..] => Some(("a zip archive", UNPACK)),
         [0x04, 0x22, 0x4d, 0x18, ..] => Some(("lz4 data", UNPACK)),
-        [0x1f, 0x8b, ..] => Some(("gzip data within compressed data", UNPACK)),
+        [0x1f, 0x8b, ..] => Some(("gzip data nested in compressed data", UNPACK)),
         _ if sample.get(257..262) == Some(b"ustar") => Some(("a tar archive", UNPACK)),
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some(("UTF-16 text", CONVERT)),
         _ => None,
     }
 }
 
-/// Text has no zeros, except before a line: there they are left where a log was cut under the program that writes it.
+/// Detects binary data. Text has no zero bytes, except before a line, where they remain after a log was truncated while being written.
 fn binary(sample: &[u8]) -> Option<(&'static str, &'static str)> {
     memchr::memchr(0, sample)?;
     let has_zero = |line: &[u8]| line.iter().skip_while(|byte| **byte == 0).any(|byte| *byte == 0);
-    sample.split(|byte| *byte == b'\n').any(has_zero).then_some(("binary data", "give the format as text to import its lines anyway"))
+    sample.split(|byte| *byte == b'\n').any(has_zero).then_some(("binary data", "set the format to text to import its lines anyway"))
 }
 
 #[cfg(test)]

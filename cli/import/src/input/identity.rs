@@ -1,5 +1,5 @@
-//! By what a source is known. What is read from its start in each run has a producer whose name is made of its content: the same content, read under
-//! the same options by the same reader, has the same name. What is read on has a key, under which the group keeps how far it was read.
+//! Source identity. A source that is always read from the start has a producer name derived from its content: the same content, options and
+//! reader version yield the same name. A resumable source has a key under which the metadata group stores its read position.
 
 use crate::input::detect::Format;
 use crate::input::rotation::Unrotated;
@@ -9,38 +9,38 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
-/// By what a stream is known, which cannot be read twice.
+/// The identity of a stream, which cannot be read twice.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SourceId {
-    /// A name that the user gave and promises to give to the same content again. Then a second run adds nothing.
+    /// A user-supplied id that always refers to the same content. A repeated import adds no entries.
     Given(String),
-    /// A name that the caller made up for this run. Then a second run adds everything again.
+    /// An id generated for this run. A repeated import adds all entries again.
     Run(String),
 }
 
-/// How far the pass over a file that learns its identity is.
+/// The progress of hashing a file for its identity.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct HashProgress {
     /// Bytes hashed.
     pub bytes: u64,
-    /// Bytes that the file had when it was opened.
+    /// The file size when it was opened.
     pub bytes_total: u64,
 }
 
-/// The content of a file as it was when it was hashed.
+/// The hash and size of a file's content.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct ContentId {
     pub(crate) hash: blake3::Hash,
     pub(crate) bytes: u64,
 }
 
-/// How much is hashed between two reports of progress.
+/// The number of bytes hashed between progress reports.
 const REPORT_BYTES: u64 = 1 << 20;
 
-/// How much is read at a time. It stays in a core's cache until it is hashed.
+/// The read size, small enough to stay in the CPU cache until it is hashed.
 const HASH_BYTES: usize = 128 << 10;
 
-/// Reads a file from its start to its end, for its hash, and goes back to the start.
+/// Hashes a whole file and rewinds it.
 pub(crate) fn hash_content(file: &mut File, progress: &mut dyn FnMut(HashProgress)) -> io::Result<ContentId> {
     let bytes_total = file.metadata()?.len();
     file.seek(SeekFrom::Start(0))?;
@@ -66,14 +66,14 @@ pub(crate) fn hash_content(file: &mut File, progress: &mut dyn FnMut(HashProgres
     Ok(ContentId { hash: hasher.finalize(), bytes })
 }
 
-/// By what a source is known, before the options come to it.
+/// The identity of a source, excluding the import options.
 pub(crate) enum Identity {
     Content(ContentId),
     Id(SourceId),
 }
 
-/// The producer of a source that is read from its start: [`PRODUCER_PREFIX`] and 32 hexadecimal digits. 128 bits, so that no two sources of one
-/// principal ever meet.
+/// Returns the producer name for a source that is read from its start: [`PRODUCER_PREFIX`] and 32 hexadecimal digits. With 128 bits, the sources
+/// of one principal do not collide.
 pub(crate) fn producer_of(
     identity: &Identity,
     path: Option<&Path>,
@@ -82,7 +82,7 @@ pub(crate) fn producer_of(
     vectors: Option<(&str, &blake3::Hash)>,
 ) -> String {
     let mut hasher = blake3::Hasher::new_derive_key("siltstone import producer");
-    // Two files may say the same.
+    // Two different files may have the same content.
     if let Some(path) = path {
         hasher.update(b"file").update(key_of(&Place::of(path).0, options).as_bytes());
     }
@@ -98,13 +98,13 @@ pub(crate) fn producer_of(
     format!("{PRODUCER_PREFIX}{}", half_hex(&hasher))
 }
 
-/// What producers' names begin with. Those of imports that kept no read positions had the digits alone.
+/// The prefix of producer names. Imports that predate read positions used only the digits.
 pub const PRODUCER_PREFIX: &str = "import-";
 
-/// Under which key the group keeps how far a log was read: that of its path, whatever rotation did to the name, or of the id that the user gave.
+/// Returns the key under which the metadata group stores a log's read position. It is derived from the path without rotation suffixes, or from
+/// the user-supplied id.
 ///
-/// Of the options only those count that the user chose: neither the reader's version nor its defaults, so that a newer program reads on where an
-/// older one ended.
+/// Only options that the user chose are included, not the reader version or its defaults, so that a newer binary resumes where an older one stopped.
 pub(crate) fn key_of(place: &Place<'_>, options: &ImportOptions) -> String {
     let mut hasher = blake3::Hasher::new_derive_key("siltstone import source");
     match place {
@@ -124,23 +124,23 @@ pub(crate) fn key_of(place: &Place<'_>, options: &ImportOptions) -> String {
     half_hex(&hasher)
 }
 
-/// Where a log is.
+/// The location of a log.
 pub(crate) enum Place<'a> {
-    /// In a folder, under a name without what rotation added.
+    /// A directory and a file name without rotation suffixes.
     File { folder: &'a Path, name: Vec<u8> },
-    /// Where the user says.
+    /// A user-supplied id.
     Id(&'a str),
 }
 
 impl<'a> Place<'a> {
-    /// That of a file by its path without symbolic links, and the digits of a date that rotation put into its name.
+    /// Returns the location for a canonical file path, and the digits of any date that rotation added to the name.
     pub(crate) fn of(path: &'a Path) -> (Self, String) {
         let Unrotated { name, date } = Unrotated::of(path.file_name().unwrap_or_default().as_encoded_bytes());
         (Self::File { folder: path.parent().unwrap_or(Path::new("")), name }, date)
     }
 }
 
-/// The keys of those fields that have other ones than by default.
+/// Returns the keys of the fields whose mapping differs from the default.
 pub(crate) fn chosen_keys(mapping: &Mapping) -> Vec<Key> {
     let (mut keys, default) = (mapping.keys(), Mapping::default().keys());
     let is_default = |key: &Key| {

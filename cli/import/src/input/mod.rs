@@ -1,4 +1,4 @@
-//! The bytes of a source: where they come from, by what they are known, how they are compressed, and what they are.
+//! Source input: origin, identity, compression and format.
 
 mod compression;
 mod detect;
@@ -26,50 +26,50 @@ use std::fs::File;
 use std::io::Read;
 use std::path::PathBuf;
 
-/// What is known of a source beside its bytes. It helps to read them, and is no part of what the source is known by.
+/// Source metadata that helps with parsing but is not part of the content identity.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct SourceFacts {
-    /// A file's path, without symbolic links: the folders of Kubernetes' logs tell the pod. `None` for a stream.
+    /// The canonical path of a file; Kubernetes log directories identify the pod. `None` for a stream.
     pub path: Option<PathBuf>,
-    /// Near which time its lines were written, in nanoseconds since the Unix epoch: a file's last modification, else the caller's clock. Some lines
-    /// have a date without a year.
+    /// The approximate write time in nanoseconds since the Unix epoch: a file's modification time, or else the caller's clock. Used for dates
+    /// that lack a year.
     pub reference_ns: Option<i64>,
 }
 
-/// Makes a stream of a file that goes on behind its present end.
+/// Turns a file into a stream that continues past its current end.
 pub type Follow = Box<dyn FnOnce(File) -> Box<dyn Read + Send> + Send>;
 
 /// Where a source comes from.
 pub enum Input {
     /// A regular file.
     File(PathBuf),
-    /// A regular file that is still written.
+    /// A regular file that is still being written.
     Growing {
-        /// Where it is.
+        /// The file path.
         path: PathBuf,
-        /// Reads it from where the file handle stands. It says when the file pauses ([`Pause`]), and when it is at its end for good. Not used for
-        /// compressed files: what is compressed does not grow.
+        /// Reads from the handle's current position, and signals pauses ([`Pause`]) and the final end. Not used for compressed files, which do
+        /// not grow.
         follow: Follow,
     },
-    /// A copy of something that lies elsewhere.
+    /// A local copy of a remote file.
     Copy {
-        /// The name of what was copied: by that and its content it is known.
+        /// The name of the original. The name and the content identify the source.
         name: String,
         /// The copy.
         path: PathBuf,
     },
-    /// The standard input.
+    /// Standard input.
     Stdin {
-        /// By what it is known.
+        /// The source identity.
         id: SourceId,
     },
     /// Any other stream.
     Stream {
-        /// What messages call it. Its extension tells the format as a file's does.
+        /// The name used in messages. Its extension determines the format, as for a file.
         name: String,
-        /// By what it is known.
+        /// The source identity.
         id: SourceId,
-        /// Its bytes. It may pause: see [`Pause`].
+        /// The data. The stream may pause: see [`Pause`].
         stream: Box<dyn Read + Send>,
     },
 }
@@ -81,7 +81,7 @@ impl fmt::Debug for Input {
 }
 
 impl Input {
-    /// What messages call the source.
+    /// Returns the name used for the source in messages.
     #[must_use]
     pub fn name(&self) -> String {
         match self {

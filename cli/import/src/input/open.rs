@@ -1,4 +1,4 @@
-//! From an input to its decompressed content: what its first bytes tell, and a stream or a file to read it from.
+//! Opens an input: detects compression and format from the first bytes, and provides the decompressed content as a stream or file.
 
 use crate::error::ImportError;
 use crate::input::compression::{Compression, Decompressed};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
-/// A source that is open, to be read from its start.
+/// An opened source, positioned at its start.
 pub(crate) struct Opened {
     pub(crate) name: String,
     pub(crate) facts: SourceFacts,
@@ -23,25 +23,25 @@ pub(crate) struct Opened {
     pub(crate) compression: Compression,
     pub(crate) format: Format,
     pub(crate) content: Content,
-    /// Bytes read of the source as stored.
+    /// Raw bytes read so far.
     pub(crate) raw_bytes: Arc<AtomicU64>,
-    /// Bytes that the source as stored has, where that is known.
+    /// The raw size of the source, if known.
     pub(crate) raw_bytes_total: Option<u64>,
 }
 
-/// What is in a source.
+/// The content of a source.
 pub(crate) enum Content {
     /// A stream of lines.
     Stream(Box<dyn Read + Send>),
-    /// A file that can be read anywhere.
+    /// A seekable file.
     File {
         file: File,
-        /// For the check, at the end, that it is still what was hashed. `None` for a private copy.
+        /// Used at the end to verify that the file did not change after hashing. `None` for a private copy.
         expected: Option<ContentId>,
     },
 }
 
-/// Opens a source that is known by its content or its id.
+/// Opens a source that is identified by its content or its id.
 pub(crate) fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnMut(HashProgress)) -> Result<Opened, ImportError> {
     let name = input.name();
     let mut facts = SourceFacts { path: None, reference_ns: options.now_ns };
@@ -52,7 +52,7 @@ pub(crate) fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnM
         Input::File(path) | Input::Growing { path, .. } | Input::Copy { path, .. } => {
             let mut file = open_file(&path, &name, options, &mut facts)?;
             if is_copy {
-                // The next run has another copy.
+                // The next run uses a different copy.
                 facts = SourceFacts { path: Some(name.clone().into()), reference_ns: options.now_ns };
             }
             let content = hash_content(&mut file, progress).map_err(|error| fault_to_error(error, &name, 0))?;
@@ -63,7 +63,7 @@ pub(crate) fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnM
     let expected = file.as_ref().map(|(_, content)| *content);
     let mut raw = Raw::new(stream, expected);
     if matches!(identity, Identity::Id(SourceId::Given(_))) {
-        // The next run must cut its batches alike, whenever its bytes arrive.
+        // The next run must produce the same batches, regardless of when the bytes arrive.
         raw.wait_through_pauses();
     }
     let begun = Begun::new(raw, &name, options)?;
@@ -77,10 +77,10 @@ pub(crate) fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnM
     Ok(Opened { name, facts, identity, compression, format, content, raw_bytes, raw_bytes_total })
 }
 
-/// Opens a regular file, and notes what is known of it.
+/// Opens a regular file and records its metadata.
 pub(crate) fn open_file(path: &Path, name: &str, options: &ImportOptions, facts: &mut SourceFacts) -> Result<File, ImportError> {
     let open_error = |error| ImportError::Open { source_name: name.to_owned(), error };
-    // Asked before it is opened: opening a pipe would wait for its writer.
+    // Check before opening, because opening a pipe would block until it has a writer.
     let kind = std::fs::metadata(path).map_err(open_error)?;
     if kind.is_dir() {
         return Err(ImportError::IsDirectory { source_name: name.to_owned() });
@@ -93,15 +93,15 @@ pub(crate) fn open_file(path: &Path, name: &str, options: &ImportOptions, facts:
     File::open(path).map_err(open_error)
 }
 
-/// A stream of which the first bytes are known: enough to tell what it is.
+/// A stream whose first bytes have been read to detect its format.
 pub(crate) struct Begun {
     pub(crate) compression: Compression,
     pub(crate) format: Format,
     /// The first bytes of the content.
     pub(crate) sample: Vec<u8>,
-    /// What follows them.
+    /// The remaining content.
     rest: Decompressed,
-    /// Bytes read of the source as stored.
+    /// Raw bytes read so far.
     pub(crate) raw_bytes: Arc<AtomicU64>,
     is_plain_parquet: bool,
 }
@@ -117,20 +117,20 @@ impl Begun {
             if sample.is_empty() {
                 return Err(read_error(fault));
             }
-            // The good part comes first.
+            // Return the valid data first.
             rest = Decompressed::Failed(Some(fault));
         }
         let format = format_of(options.format, name, &sample)?;
         Ok(Self { compression, format, sample, rest, raw_bytes, is_plain_parquet })
     }
 
-    /// The content from its start.
+    /// Returns the content from its start.
     pub(crate) fn into_stream(self) -> impl Read + Send + 'static {
         Cursor::new(self.sample).chain(self.rest)
     }
 }
 
-/// Nanoseconds since the Unix epoch; `None` far from it.
+/// Converts to nanoseconds since the Unix epoch; `None` if out of range.
 fn ns_of(time: SystemTime) -> Option<i64> {
     match time.duration_since(SystemTime::UNIX_EPOCH) {
         Ok(since) => i64::try_from(since.as_nanos()).ok(),
@@ -138,7 +138,7 @@ fn ns_of(time: SystemTime) -> Option<i64> {
     }
 }
 
-/// The first bytes of a stream: as many as wanted unless it ends, pauses or breaks before.
+/// Reads the detection sample. It is shorter if the stream ends, pauses or fails first.
 fn sample(stream: &mut Decompressed) -> (Vec<u8>, Option<io::Error>) {
     let mut sample = vec![0; SAMPLE_BYTES];
     let mut len = 0;
@@ -160,7 +160,7 @@ fn sample(stream: &mut Decompressed) -> (Vec<u8>, Option<io::Error>) {
     (sample, fault)
 }
 
-/// Copies a stream into a temporary file without a name: Parquet begins to be read at its end.
+/// Copies a stream to an anonymous temporary file, because Parquet is read starting from its footer.
 fn spool(mut stream: impl Read, source_name: &str, raw_bytes: &AtomicU64) -> Result<File, ImportError> {
     let spool_error = |error| ImportError::Spool { source_name: source_name.to_owned(), error };
     let mut file = tempfile::tempfile().map_err(spool_error)?;

@@ -1,18 +1,18 @@
-//! Streams that pause. Who reads them knows the time; here it is only known what a pause means.
+//! Pauses in streams. The caller does the timing; this module only defines what a pause means.
 
 use std::io;
 
-/// A stream that is not at its end has nothing at present. It says so by an error of reading, and may be read on behind it.
+/// A stream has no data at the moment but has not ended. It signals this with a read error, after which reading can continue.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Pause {
-    /// For a moment: whoever looks for the entries that are complete should have them.
-    #[error("nothing came for a moment")]
+    /// A brief pause: complete entries should be emitted.
+    #[error("the stream paused briefly")]
     Short,
-    /// For so long that the last entry gets no more lines either.
-    #[error("nothing came for a while")]
+    /// A pause long enough to consider the last entry complete as well.
+    #[error("the stream is idle")]
     Long,
-    /// Reading ends here, though more may come later: a line that has no end yet is left for the next import.
-    #[error("it is not read on now")]
+    /// Reading stops here, although more data may follow. An unterminated line is left for the next import.
+    #[error("reading was stopped")]
     Last,
 }
 

@@ -1,4 +1,4 @@
-//! The bytes of a source as stored: counted, and for a file checked against what was hashed.
+//! The raw bytes of a source. They are counted and, for a file, verified against its hash.
 
 use crate::error::ImportError;
 use crate::input::compression::Compression;
@@ -10,16 +10,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 const BUFFER_BYTES: usize = 128 << 10;
 
-/// What can go wrong below the lines, carried through `io::Error`.
+/// A failure below the line reader, wrapped in an `io::Error`.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReadFault {
     #[error("the file changed")]
     Changed,
-    #[error("the {0} data ends in the middle")]
+    #[error("the {0} data is truncated")]
     Truncated(Compression),
-    #[error("the {0} data is damaged: {1}")]
+    #[error("the {0} data is corrupt: {1}")]
     Damaged(Compression, String),
-    #[error("before byte {0} it is not what was read before")]
+    #[error("the content before byte {0} differs from the earlier import")]
     OtherContent(u64),
 }
 
@@ -29,7 +29,7 @@ impl From<ReadFault> for io::Error {
     }
 }
 
-/// The error of an import from the error of a read.
+/// Converts a read error to an import error.
 pub(crate) fn fault_to_error(error: io::Error, source_name: &str, bytes: u64) -> ImportError {
     let source_name = source_name.to_owned();
     match error.downcast::<ReadFault>() {
@@ -41,7 +41,7 @@ pub(crate) fn fault_to_error(error: io::Error, source_name: &str, bytes: u64) ->
     }
 }
 
-/// A stream with a buffer that can be looked into, a count, and a check at its end.
+/// A buffered stream that supports peeking, counts bytes, and verifies its hash at the end.
 pub(crate) struct Raw {
     stream: Box<dyn Read + Send>,
     buffer: Vec<u8>,
@@ -50,35 +50,35 @@ pub(crate) struct Raw {
     is_at_end: bool,
     bytes: Arc<AtomicU64>,
     check: Option<(blake3::Hasher, ContentId)>,
-    /// Whether it waits through pauses: a decompressor can't go on behind one.
+    /// Whether pauses are waited out. A decompressor cannot resume after one.
     is_patient: bool,
 }
 
 impl Raw {
-    /// Reads a stream; with `expected`, a difference from it is an error at the end.
+    /// Wraps a stream. If `expected` is set, different content causes an error at the end.
     pub(crate) fn new(stream: Box<dyn Read + Send>, expected: Option<ContentId>) -> Self {
         let check = expected.map(|content| (blake3::Hasher::new(), content));
         Self { stream, buffer: vec![0; BUFFER_BYTES], start: 0, end: 0, is_at_end: false, bytes: Arc::default(), check, is_patient: false }
     }
 
-    /// Reads a stream that begins within its source.
+    /// Wraps a stream that starts at `offset` within its source.
     pub(crate) fn from(stream: Box<dyn Read + Send>, offset: u64) -> Self {
         let raw = Self::new(stream, None);
         raw.bytes.store(offset, Ordering::Relaxed);
         raw
     }
 
-    /// How many bytes were read from the stream, for whoever watches.
+    /// Returns the shared counter of bytes read.
     pub(crate) fn counter(&self) -> Arc<AtomicU64> {
         Arc::clone(&self.bytes)
     }
 
-    /// From now on it waits through pauses.
+    /// Waits out pauses from now on.
     pub(crate) const fn wait_through_pauses(&mut self) {
         self.is_patient = true;
     }
 
-    /// At least `len` bytes that come next, or fewer when the stream ends before, or pauses. They stay.
+    /// Returns at least the next `len` bytes without consuming them, or fewer if the stream ends or pauses first.
     pub(crate) fn peek(&mut self, len: usize) -> io::Result<&[u8]> {
         while self.end - self.start < len {
             match self.fill() {
@@ -92,7 +92,7 @@ impl Raw {
         Ok(&self.buffer[self.start..self.end])
     }
 
-    /// Reads more behind what there is. `false` at the end.
+    /// Reads more data into the buffer. Returns `false` at the end.
     fn fill(&mut self) -> io::Result<bool> {
         if self.is_at_end {
             return Ok(false);
@@ -112,7 +112,7 @@ impl Raw {
         Ok(read? > 0)
     }
 
-    /// Reads what comes next from the stream. Nothing at the end.
+    /// Reads from the underlying stream. Returns 0 at the end.
     fn receive(&mut self, to: &mut [u8]) -> io::Result<usize> {
         let read = loop {
             match self.stream.read(to) {
@@ -123,7 +123,7 @@ impl Raw {
         let total = self.bytes.fetch_add(read as u64, Ordering::Relaxed) + read as u64;
         if let Some((hasher, expected)) = &mut self.check {
             hasher.update(&to[..read]);
-            // A file that grows all the time has an end only here.
+            // Without the size check, a constantly growing file would never end.
             let is_changed = total > expected.bytes || (read == 0 && (total, hasher.finalize()) != (expected.bytes, expected.hash));
             if is_changed {
                 return Err(ReadFault::Changed.into());
@@ -149,7 +149,7 @@ impl BufRead for Raw {
 
 impl Read for Raw {
     fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
-        // Where there is room for all that the buffer would take, it is not copied once more.
+        // Bypass the buffer if the destination is at least as large.
         if self.start == self.end && to.len() >= BUFFER_BYTES {
             return if self.is_at_end { Ok(0) } else { self.receive(&mut to[..BUFFER_BYTES]) };
         }

@@ -1,8 +1,8 @@
-//! What the first release (6dd1771) did when it imported a file, so that the import is known again: it left no read position, but the producer's name
-//! was made of the file's whole content, and its batches were cut by content alone.
+//! Reproduces how the first release (6dd1771) imported a file, so that such imports are recognized. That release stored no read position, but
+//! derived the producer name from the whole file content, and its batch boundaries depended only on the content.
 //!
-//! Nothing here ever changes: it is what happened. What is deliberately not here: how Parquet was cut, which still is as it was, and the exact size
-//! of an entry of nested JSON. That decides about a batch only where lines have more than 500 bytes, and matters only if the import broke off there.
+//! This code must never change. Not reproduced here: Parquet batching, which is unchanged, and the exact size of a nested JSON entry. That size
+//! affects a batch only when lines exceed 500 bytes, and matters only if the import was interrupted there.
 
 use crate::input::identity::{Identity, SourceId, chosen_keys};
 use crate::input::{Format, is_pause};
@@ -20,7 +20,7 @@ const BATCH_ENTRIES_MAX: u64 = 2_000;
 const BATCH_BYTES_MAX: u64 = 1 << 20;
 const SAMPLE_BYTES: usize = 64 << 10;
 
-/// What it took a source for. The numbers stood in the producer's name.
+/// The format as the first release detected it. The discriminants were hashed into the producer name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Kind {
     Text = 0,
@@ -28,7 +28,7 @@ enum Kind {
     Parquet = 2,
 }
 
-/// The name that it gave to a source's producer.
+/// Returns the producer name that the first release used for a source.
 pub(crate) fn released_producer(identity: &Identity, options: &ImportOptions, format: Format, vectors: Option<(&str, &blake3::Hash)>) -> String {
     let kind = match format {
         Format::Text => Kind::Text,
@@ -69,21 +69,21 @@ fn producer(identity: &Identity, options: &ImportOptions, kind: Kind, vectors: O
     producer.finalize().to_hex()[..32].to_owned()
 }
 
-/// How it read a file of lines.
+/// The first release's line reader.
 pub(crate) struct Released<'a> {
     options: &'a ImportOptions,
     format: Kind,
     keys: Vec<Key>,
 }
 
-/// Where a batch of it ended.
+/// The end of one of its batches.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct End {
     pub(crate) offset: u64,
     pub(crate) lines: u64,
-    /// Bytes of the last line, if it had no end.
+    /// The length of the last line, if it was unterminated.
     pub(crate) open_bytes: u64,
-    /// Those of all batches up to here.
+    /// The total number of entries up to this point.
     pub(crate) entries: u64,
 }
 
@@ -97,12 +97,12 @@ impl<'a> Released<'a> {
         Self { options, format, keys: keys(&options.mapping) }
     }
 
-    /// The name of the producer under which it sent the entries.
+    /// Returns the producer name under which the first release sent the entries.
     pub(crate) fn producer(&self, identity: &Identity) -> String {
         producer(identity, self.options, self.format, None)
     }
 
-    /// Where its first batches ended, so many at most. `passed` hears of each, and gets what reads the stream.
+    /// Returns the ends of the first `count` batches. `passed` is called for each with the underlying stream.
     pub(crate) fn batch_ends<R: Read>(
         &self,
         lines: &mut Lines<R>,
@@ -158,7 +158,7 @@ impl<'a> Released<'a> {
 
 type Object<'a> = BTreeMap<Cow<'a, str>, &'a RawValue>;
 
-/// Whether there is something under a key, where the names of nested objects are joined by dots.
+/// Returns whether a key has a non-null value. Names of nested objects are joined by dots.
 fn has_value(object: &Object<'_>, path: &str) -> bool {
     if object.get(path).is_some_and(|value| value.get() != "null") {
         return true;
@@ -169,7 +169,7 @@ fn has_value(object: &Object<'_>, path: &str) -> bool {
     })
 }
 
-/// The keys that it looked for: its own defaults where the user chose none.
+/// Returns the keys that the first release looked for: its own defaults, unless the user chose others.
 fn keys(mapping: &Mapping) -> Vec<Key> {
     let chosen = chosen_keys(mapping);
     let mut keys = Vec::new();

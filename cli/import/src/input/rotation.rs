@@ -1,25 +1,26 @@
-//! What rotation did to a file's name. `app.log`, `app.log.1`, `app.log.2.gz`, `app.log-20260302` and `app-2026-03-02T10-00-00.000.log` are one log.
+//! Strips rotation suffixes from file names. `app.log`, `app.log.1`, `app.log.2.gz`, `app.log-20260302` and `app-2026-03-02T10-00-00.000.log` are
+//! one log.
 //!
-//! What is deliberately not here: which of several files of one name a file is. That is told by its content.
+//! Files of the same log are distinguished elsewhere, by their content.
 
-/// A file's name without what rotation adds.
+/// A file name without rotation suffixes.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct Unrotated {
-    /// The name that the log has while it is written.
+    /// The name of the log while it is being written.
     pub(crate) name: Vec<u8>,
-    /// The digits of a date that was added. A file keeps it, while `.1` becomes `.2`. Empty without one.
+    /// The digits of an added date, or empty. A file keeps its date across rotations, whereas `.1` becomes `.2`.
     pub(crate) date: String,
 }
 
 const COMPRESSIONS: [&[u8]; 7] = [b".gz", b".gzip", b".zst", b".zstd", b".bz2", b".xz", b".lz4"];
 
-/// `app.log.1` to `app.log.999`. More digits are a number of something else.
+/// `app.log.1` to `app.log.999`. Longer numbers are not rotation counters.
 const NUMBER_DIGITS_MAX: usize = 3;
 
-/// Seconds since 1970, as logrotate writes them with `%s`.
+/// Unix seconds, as logrotate writes them with `%s`.
 const EPOCH_DIGITS: usize = 10;
 
-/// The longest extension behind a date: `.ndjson`.
+/// The longest extension after a date: `.ndjson`.
 const EXTENSION_BYTES_MAX: usize = 8;
 
 impl Unrotated {
@@ -35,7 +36,7 @@ impl Unrotated {
         if let Some(begin) = numbered_end(name) {
             return Self { name: name[..begin].to_vec(), date: String::new() };
         }
-        // The date may stand before the extension.
+        // The date may precede the extension.
         if let Some(dot) = memchr::memrchr(b'.', name).filter(|dot| is_extension(&name[dot + 1..]))
             && let Some(begin) = dated_end(&name[..dot])
         {
@@ -45,7 +46,7 @@ impl Unrotated {
     }
 }
 
-/// A name has a letter: what is all digits is an address or a number, and no log's name.
+/// A log name must contain a letter; digits alone are an address or a number.
 fn is_name(name: &[u8]) -> bool {
     name.iter().any(u8::is_ascii_alphabetic) || !name.is_ascii()
 }
@@ -58,7 +59,7 @@ fn digits(text: &[u8]) -> String {
     text.iter().filter(|byte| byte.is_ascii_digit()).map(|byte| char::from(*byte)).collect()
 }
 
-/// Where `.1` begins, if the name ends like this.
+/// Returns the start of a suffix like `.1`, if any.
 fn numbered_end(name: &[u8]) -> Option<usize> {
     let dot = memchr::memrchr(b'.', name)?;
     let number = &name[dot + 1..];
@@ -66,16 +67,16 @@ fn numbered_end(name: &[u8]) -> Option<usize> {
     (is_number && is_name(&name[..dot])).then_some(dot)
 }
 
-/// Where `-20260302`, `.2026-03-02-04` and the like begin, with the separator, if the name ends like this.
+/// Returns the start of a suffix like `-20260302` or `.2026-03-02-04`, including the separator, if any.
 fn dated_end(name: &[u8]) -> Option<usize> {
-    // All that dates, times and numbers behind them are written with.
+    // The characters of dates, times and trailing counters.
     let is_part = |byte: &u8| byte.is_ascii_digit() || matches!(byte, b'-' | b'_' | b'.' | b':' | b'T' | b'Z');
     let run = name.iter().rposition(|byte| !is_part(byte)).map_or(0, |at| at + 1);
     (run..name.len())
         .find(|&at| matches!(name[at], b'-' | b'_' | b'.') && (is_date(&name[at + 1..]) || is_epoch(&name[at + 1..])) && is_name(&name[..at]))
 }
 
-/// Whether a text begins with a year, a month and a day.
+/// Returns whether the text starts with a year, month and day.
 fn is_date(text: &[u8]) -> bool {
     let number =
         |text: &[u8]| text.iter().all(u8::is_ascii_digit).then(|| text.iter().fold(0_u32, |number, digit| number * 10 + u32::from(digit - b'0')));

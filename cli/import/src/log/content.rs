@@ -1,4 +1,4 @@
-//! The content of a log from a position on, if it is the log that the position was kept for.
+//! Reads a log from a stored position, after verifying that the position belongs to this log.
 
 use crate::input::{Compression, Decompressed, Follow, Raw, ReadFault, Released, ReleasedEnd, is_pause};
 use crate::lines::{Begin, Lines, TAIL_BYTES};
@@ -8,40 +8,40 @@ use std::io::{self, Cursor, Read, Seek, SeekFrom};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-/// So much text before a position is looked at, to know the time of the last entry and what kind of lines these are.
+/// How much text before a position is read to recover the last entry's timestamp and the line format.
 const CONTEXT_BYTES: u64 = 64 << 10;
 
-/// How much is passed over at a time.
+/// The read size for skipping.
 const PASS_BYTES: usize = 64 << 10;
 
 /// Where a log's bytes come from.
 pub(super) enum Origin {
     File {
         file: File,
-        /// How it is read behind its present end; `None` to end there.
+        /// Follows the file past its current end; `None` to stop there.
         follow: Option<Follow>,
         compression: Compression,
     },
-    /// It can be read once, so whatever comes of it is the log that the user says.
+    /// A stream can be read only once, so it is assumed to be the log that the user specified.
     Stream {
         stream: Option<Box<dyn Read + Send>>,
-        /// Where it stands, in bytes of the content.
+        /// The current offset in the content.
         offset: u64,
         raw_bytes: Arc<AtomicU64>,
     },
 }
 
-/// What stands from a position on.
+/// The content from a given position on.
 pub(super) struct ContentAt {
     pub(super) stream: Box<dyn Read + Send>,
-    /// What stands before it, up to some length.
+    /// A bounded amount of the preceding content.
     pub(super) before: Vec<u8>,
     pub(super) raw_bytes: Arc<AtomicU64>,
     pub(super) raw_bytes_total: Option<u64>,
 }
 
 impl Origin {
-    /// The content behind a position, or `None` when the position is another log's.
+    /// Returns the content after a position, or `None` if the position belongs to another log.
     pub(super) fn at(&mut self, position: &ReadPosition) -> io::Result<Option<ContentAt>> {
         let begin = begin_of(position);
         let context = CONTEXT_BYTES.max(begin.offset - begin.stream_offset() + TAIL_BYTES as u64).min(begin.offset);
@@ -77,7 +77,7 @@ impl Origin {
             }
             Self::Stream { stream, offset, raw_bytes } => {
                 let Some(mut stream) = stream.take() else { return Err(ReadFault::Changed.into()) };
-                // One that ends before the position has nothing new.
+                // A stream that ends before the position has no new data.
                 let before = pass(&mut stream, begin.offset.saturating_sub(*offset), context as usize)?.unwrap_or_default();
                 if !before.is_empty() && !ends_with(&before, &position.tail) {
                     return Err(ReadFault::OtherContent(begin.offset).into());
@@ -87,14 +87,14 @@ impl Origin {
         }
     }
 
-    /// Whether these bytes stand before an offset, as far as that is known without using up a stream.
+    /// Returns whether `tail` matches the bytes before an offset. Always true for a stream, which cannot be checked without consuming it.
     pub(super) fn may_have(&self, offset: u64, tail: Fingerprint) -> io::Result<bool> {
         let Self::File { file, compression, .. } = self else { return Ok(true) };
         let mut twin = Self::File { file: file.try_clone()?, follow: None, compression: *compression };
         Ok(twin.at(&ReadPosition { offset, tail, ..ReadPosition::default() })?.is_some())
     }
 
-    /// Where the first release ended the first of its batches, up to the newest that the server took.
+    /// Returns the first release's batch ends, up to the newest batch that the server accepted.
     pub(super) fn released_ends(&mut self, released: &Released<'_>, newest: usize, settled: usize) -> io::Result<Vec<ReleasedEnd>> {
         match self {
             Self::File { file, .. } => {
@@ -103,7 +103,7 @@ impl Origin {
                 released.batch_ends(&mut Lines::new(stream), newest, |_, _, _| {})
             }
             Self::Stream { stream, offset, .. } => {
-                // What the server may lack is read again, so it is kept.
+                // Record the data that the server may be missing, because it is read again.
                 let Some(source) = stream.take() else { return Err(ReadFault::Changed.into()) };
                 let mut lines = Lines::new(Recorder { stream: source, recorded: Vec::new(), offset: 0 });
                 let forget = |count: usize, end: &ReleasedEnd, recorder: &mut Recorder| {
@@ -113,7 +113,7 @@ impl Origin {
                 };
                 let ends = released.batch_ends(&mut lines, newest, forget)?;
                 let recorder = lines.stream();
-                // A line that had no end is looked at again.
+                // An unterminated line is read again.
                 recorder.forget(settled.min(ends.len()).checked_sub(1).map_or(0, |last| ends[last].offset - ends[last].open_bytes));
                 *offset = recorder.offset;
                 let recorded = std::mem::take(&mut recorder.recorded);
@@ -124,16 +124,16 @@ impl Origin {
     }
 }
 
-/// Keeps what is read through it.
+/// A reader that records the data passing through it.
 struct Recorder {
     stream: Box<dyn Read + Send>,
     recorded: Vec<u8>,
-    /// Where that begins.
+    /// The offset of the first recorded byte.
     offset: u64,
 }
 
 impl Recorder {
-    /// Drops what stands before an offset.
+    /// Discards recorded data before an offset.
     fn forget(&mut self, offset: u64) {
         let passed = usize::try_from(offset.saturating_sub(self.offset)).map_or(self.recorded.len(), |passed| passed.min(self.recorded.len()));
         self.recorded.drain(..passed);
@@ -157,7 +157,7 @@ fn ends_with(text: &[u8], tail: &Fingerprint) -> bool {
     text.len().checked_sub(tail.bytes as usize).is_some_and(|from| tail.bytes == 0 || Fingerprint::of(&text[from..]) == *tail)
 }
 
-/// Passes over so many bytes, and returns the last ones; `None` when the stream has fewer.
+/// Skips `bytes` bytes and returns the last `kept` of them, or `None` if the stream is shorter.
 fn pass(stream: &mut dyn Read, bytes: u64, kept: usize) -> io::Result<Option<Vec<u8>>> {
     let (mut buffer, mut recent, mut left) = (vec![0; PASS_BYTES], Vec::new(), bytes);
     while left > 0 {

@@ -1,49 +1,49 @@
-//! What the group is told while a log is read, so that a crash at any point loses nothing and doubles nothing.
+//! Tracks the read position stored in the metadata group, so that a crash at any point neither loses nor duplicates entries.
 //!
-//! Batches are sent some at once, and an import may end between any two steps: of those that were sent the next import doesn't know which arrived.
-//! So where a batch ends is kept by the group *before* it is sent. The next import cuts the same text into the same batches with the same sequences,
-//! whatever the reader of its version thinks of the lines, and the server takes each of them once (AK-2). Nothing that was sent lies behind the
-//! last end that is kept, so from there on the text may be cut anew.
+//! Several batches are in flight at a time, and an import can stop between any two steps, so the next import does not know which batches arrived.
+//! The group therefore stores the end of a batch *before* it is sent. The next import splits the same text into the same batches with the same
+//! sequence numbers, however its version parses the lines, and the server accepts each batch once (AK-2). Nothing past the last stored end was
+//! sent, so the text from there on can be split freely.
 //!
-//! What is deliberately not here: who sends, and who keeps. They make sure that a batch is sent only after [`Ledger::position`] with its end was
-//! kept, and never 64 sequences or more above one that is not answered.
+//! Not handled here: sending batches and storing positions. The caller must send a batch only after a [`Ledger::position`] that includes its end
+//! has been stored, and never 64 or more sequence numbers ahead of an unacknowledged batch.
 
 use super::refused::{KeptRefusals, RefusalCounts, add_refusal_counts};
 use crate::batch::{Batch, RefusalReason};
 use siltstone_format::manifest::{Fingerprint, ReadPosition, SEQUENCE_WINDOW};
 use std::collections::VecDeque;
 
-/// The server refuses all entries of a namespace for these reasons, until a right is given or the namespace created. It keeps sequences by namespace,
-/// so the same batch then adds just what is missing.
+/// For these reasons the server rejects all entries of a namespace until permission is granted or the namespace is created. It tracks sequence
+/// numbers per namespace, so resending the batch adds only the missing entries.
 const RETRIED_REASONS: [&str; 2] = ["not_allowed", "unknown_namespace"];
 
-/// Where a batch of a log ends, and by what the log is known there.
+/// The end of a log batch, and the fingerprints that identify the log at that point.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct BatchEnd {
-    /// In bytes of the content.
+    /// The byte offset in the content.
     pub offset: u64,
-    /// Bytes of the last line, if it has no end yet.
+    /// The length of the last line, if it is unterminated.
     pub open_bytes: u64,
-    /// Lines up to there that have an end.
+    /// The number of complete lines up to the offset.
     pub lines: u64,
-    /// What the log begins with.
+    /// The fingerprint of the start of the log.
     pub head: Fingerprint,
-    /// What stands before the end.
+    /// The fingerprint of the bytes before the offset.
     pub tail: Fingerprint,
 }
 
-/// What is known of the batches of a log: which may have been sent, and which are acknowledged.
+/// Tracks which batches of a log may have been sent and which are acknowledged.
 #[derive(Clone, Debug)]
 pub struct Ledger {
-    /// All before it is acknowledged.
+    /// Everything before this position is acknowledged.
     position: ReadPosition,
-    /// What was refused before it.
+    /// The rejections before that position.
     refusals: KeptRefusals,
-    /// What was refused before this import began to read.
+    /// The rejections before this import started reading.
     earlier: KeptRefusals,
-    /// Batches behind it that this import has read.
+    /// The batches after the position that this import has read.
     read: VecDeque<ReadBatch>,
-    /// Where batches behind those end that an earlier import may have sent.
+    /// The ends of further batches that an earlier import may have sent.
     later_ends: VecDeque<u64>,
 }
 
@@ -51,11 +51,11 @@ pub struct Ledger {
 struct ReadBatch {
     sequence: u64,
     end: BatchEnd,
-    /// How many of its entries exist now, once it is answered.
+    /// The number of its entries that are stored, once the server has responded.
     taken: Option<u64>,
-    /// By the reader and by the server.
+    /// Rejections by the reader and by the server.
     refused: RefusalCounts,
-    /// Why its last line was refused, if that has no end yet.
+    /// Why the last line was rejected, if it is unterminated.
     open_line: Option<RefusalReason>,
     has_grown_line: bool,
 }
@@ -67,17 +67,17 @@ impl ReadBatch {
 }
 
 impl Ledger {
-    /// Goes on from a position as the group keeps it.
+    /// Resumes from a stored position.
     #[must_use]
     pub fn new(mut position: ReadPosition, refusals: KeptRefusals) -> Self {
         let later_ends = std::mem::take(&mut position.batch_ends).into();
         Self { position, earlier: refusals.clone(), refusals, read: VecDeque::new(), later_ends }
     }
 
-    /// Notes a batch that was read and is to be sent. Returns whether the group must keep the position before that: it doesn't know the batch's end.
+    /// Records a batch that is about to be sent. Returns whether the position must be stored first, because the group does not know the batch's end.
     pub fn read(&mut self, batch: &Batch) -> bool {
         let is_known = self.later_ends.pop_front().is_some();
-        // A batch of which every line was refused is not sent.
+        // A batch whose lines were all rejected is not sent.
         let taken = batch.entries.is_empty().then_some(0);
         let &Batch { sequence, end, has_grown_line, .. } = batch;
         let open_line = batch.last_refused.filter(|_| end.open_bytes > 0);
@@ -87,7 +87,7 @@ impl Ledger {
         !is_known && taken.is_none()
     }
 
-    /// Notes that a batch was answered: how many of its entries exist now, and what the server refused.
+    /// Records the response to a batch: how many of its entries are stored, and which the server rejected.
     pub fn answered(&mut self, sequence: u64, taken: u64, refused: &RefusalCounts) {
         if let Some(batch) = self.read.iter_mut().find(|batch| batch.sequence == sequence) {
             batch.taken = Some(taken);
@@ -98,7 +98,7 @@ impl Ledger {
 
     fn advance(&mut self) {
         while let Some(batch @ &ReadBatch { sequence, end, taken: Some(taken), .. }) = self.read.front() {
-            // The next import sends it again, as long as the server can tell what it has of it.
+            // Hold the position so that the next import resends the batch, as long as the server can still deduplicate it.
             if batch.is_worth_a_retry() && ((self.read.len() + self.later_ends.len()) as u64) < SEQUENCE_WINDOW {
                 return;
             }
@@ -114,7 +114,7 @@ impl Ledger {
         }
     }
 
-    /// What the group is to keep now: the position with its refusals.
+    /// Encodes the position and its rejections for storage in the metadata group.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let is_held_back = self.read.front().is_some_and(ReadBatch::is_worth_a_retry);
@@ -122,22 +122,22 @@ impl Ledger {
         KeptRefusals { read_to, ..self.refusals.clone() }.encode(&self.position())
     }
 
-    /// What earlier imports refused of the lines that this one does not read.
+    /// Returns the rejections from earlier imports, for lines that this import does not read.
     #[must_use]
     pub const fn refused_earlier(&self) -> &RefusalCounts {
         &self.earlier.counts
     }
 
-    /// Where the next import would read on.
+    /// Returns the position at which the next import would resume.
     #[must_use]
     pub fn position(&self) -> ReadPosition {
         let ends = self.read.iter().map(|batch| batch.end.offset).chain(self.later_ends.iter().copied());
-        // What tells the log from others is known of its beginning already when nothing is acknowledged.
+        // The head fingerprint identifies the log even before anything is acknowledged.
         let head = self.read.back().map_or(self.position.head, |batch| batch.end.head);
         ReadPosition { head, batch_ends: ends.collect(), ..self.position.clone() }
     }
 
-    /// Entries that exist of the log, those of earlier imports included.
+    /// Returns the number of stored entries from this log, including earlier imports.
     #[must_use]
     pub const fn entries(&self) -> u64 {
         self.position.entries

@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-/// Stands in for the group and the server: keeps positions, and takes each keyed batch once.
+/// A fake metadata group and server: stores positions and accepts each keyed batch once.
 #[derive(Default)]
 struct Group {
     positions: BTreeMap<(String, String), Vec<u8>>,
     producers: BTreeMap<String, ProducerState>,
     bodies: Vec<Vec<u8>>,
-    /// How many names were given to producers.
+    /// The number of producer names issued.
     names: u64,
 }
 
@@ -27,7 +27,7 @@ impl Group {
         self.positions.insert((key.to_owned(), file.to_owned()), position.encode());
     }
 
-    /// How many entries exist now that were in the batch.
+    /// Returns how many of the batch's entries are now stored.
     fn write(&mut self, producer: &str, batch: &Batch) -> u64 {
         let entries = batch.entries.len() as u64;
         match self.producers.get_mut(producer) {
@@ -40,10 +40,10 @@ impl Group {
     }
 }
 
-/// What is left of a process's life: it ends between any two steps.
+/// The steps remaining until a simulated crash, which can happen between any two steps.
 struct Life {
     steps: usize,
-    /// Decides which request is answered next.
+    /// Selects which request completes next.
     dice: u64,
 }
 
@@ -70,7 +70,7 @@ fn open(path: &Path) -> LogSource {
     }
 }
 
-/// Imports a file as the command does. `None` when its life ended before.
+/// Imports a file as the CLI does. Returns `None` if the simulated process crashed first.
 fn import(path: &Path, group: &mut Group, life: &mut Life) -> Option<Summary> {
     const IN_FLIGHT: usize = 3;
     let log = open(path);
@@ -230,7 +230,7 @@ fn an_import_of_the_first_release_is_gone_on_with() {
     let text = lines(9_000);
     let path = folder.write("app.log", &text);
     let producer = open(&path).released_producer(&mut |_| {}).unwrap();
-    // Of its five batches the server took the first, the second and the fourth.
+    // Of the five batches, the server accepted the first, second and fourth.
     let mut batches = open(&path).read_all(producer.clone()).unwrap();
     for sequence in 1..=4 {
         let batch = batches.next_batch().unwrap().unwrap();
@@ -249,7 +249,7 @@ fn an_import_of_the_first_release_is_gone_on_with() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// A file that grows by any steps, under any of its names, imported by processes that end anywhere: nothing is lost, and nothing there twice.
+    /// A file that grows in arbitrary steps, under any of its names, with imports that crash anywhere: nothing is lost or duplicated.
     #[test]
     fn prefixes_of_a_growing_file_in_any_steps_equal_one_import(
         count in 1_usize..9_000,
@@ -266,7 +266,7 @@ proptest! {
             let name = ["app.log", "app.log.2", "app.log.3.gz", "app.log.old"][name];
             let stored = if name.ends_with("gz") { gzip(part) } else { part.to_vec() };
             let path = folder.write(name, &stored);
-            // One that a crash ended may have read a line without an end, and the next one reads it once more.
+            // A crashed import may have read an unterminated line, which the next one reads again.
             grown += import(&path, &mut group, &mut Life { steps: life, dice }).map_or(1, |summary| summary.lines_grown);
         }
         prop_assert_eq!(group.positions.len(), 1);
@@ -284,7 +284,7 @@ proptest! {
         prop_assert!(cut.iter().all(|cut| b"order".starts_with(&cut[..cut.len().min(5)])));
     }
 
-    /// Of requests that are on their way at once, none is so far ahead that the server would forget another.
+    /// No in-flight request is so far ahead that the server would forget another one.
     #[test]
     fn a_ledger_keeps_every_end_behind_the_oldest_answer(answers in prop::collection::vec(any::<prop::sample::Index>(), 1..200)) {
         let mut ledger = Ledger::new(ReadPosition::default(), KeptRefusals::default());

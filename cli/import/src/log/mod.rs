@@ -1,8 +1,7 @@
-//! Logs that are read on: a file that grew, was rotated or compressed since the last import, or a stream that the user gave an id.
+//! Resumable logs: a file that grew, was rotated or was compressed since the last import, or a stream with a user-supplied id.
 //!
-//! The group keeps for each file how far it was read ([`ReadPosition`]). A file is known again by its path, whatever rotation did to that, by what it
-//! begins with, and by what stands before the position. What is deliberately not here: who asks the group, and files that are known by their whole
-//! content.
+//! The metadata group stores a [`ReadPosition`] for each file. A file is recognized by its path (ignoring rotation suffixes), its first bytes,
+//! and the bytes before the position. Not handled here: requests to the group, and files that are identified by their whole content.
 
 mod content;
 mod ledger;
@@ -25,25 +24,25 @@ use siltstone_format::manifest::{Fingerprint, ReadPosition};
 use std::cmp::Reverse;
 use std::io::{self, Cursor, Read};
 
-/// So many bytes at its start tell a file from others of its name.
+/// The number of leading bytes that distinguish a file from others with the same name.
 pub(crate) const HEAD_BYTES: usize = 1 << 10;
 
-/// So much of a file's beginning is looked at, where reading begins behind it: the first line of a table names its columns.
+/// How much of a file's start is parsed when resuming further in. The first line of a table holds its column names.
 const FIRST_BYTES: usize = 16 << 10;
 
-/// What an input turned out to be.
+/// An opened input of either kind.
 pub enum AnySource {
-    /// It can be read on from where an earlier import ended.
+    /// A log that can be resumed where an earlier import ended.
     Log(Box<LogSource>),
-    /// It is read from its start, and known by its whole content, or for this run alone.
+    /// A source that is read from its start, and identified by its whole content or only for this run.
     Whole(Box<ImportSource>),
 }
 
 impl AnySource {
-    /// Opens an input. `progress` hears about the pass over files that are known by their whole content.
+    /// Opens an input. `progress` is called while hashing files that are identified by their whole content.
     ///
     /// # Errors
-    /// When it cannot be opened or read, or is of a kind that is not read.
+    /// Fails if the input cannot be opened or read, or has an unsupported format.
     pub fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnMut(HashProgress)) -> Result<Self, ImportError> {
         let is_for_once = matches!(input, Input::Stdin { id: SourceId::Run(_) } | Input::Stream { id: SourceId::Run(_), .. });
         if is_for_once || options.vectors.is_some() || matches!(input, Input::Copy { .. }) {
@@ -92,9 +91,9 @@ pub struct LogSource {
     facts: SourceFacts,
     options: ImportOptions,
     key: String,
-    /// That of a stream.
+    /// The id, if this is a stream.
     id: Option<SourceId>,
-    /// The digits of a date that rotation put into the file's name.
+    /// The digits of any date that rotation added to the file name.
     date: String,
     compression: Compression,
     format: Format,
@@ -103,22 +102,22 @@ pub struct LogSource {
     origin: Origin,
 }
 
-/// Where a log is read on.
+/// The result of trying to resume a log.
 pub enum ReadOn {
-    /// From one of the known positions, the one with this index.
+    /// Resumed from the known position with this index.
     Known(usize, Box<ImportSource>),
-    /// None of them is this log's.
+    /// None of the known positions belongs to this log.
     New(Box<LogSource>),
 }
 
 impl LogSource {
-    /// Under which key the group keeps how far the log was read. Rotated and compressed files have the key of their log.
+    /// Returns the key under which the metadata group stores the read position. Rotated and compressed files share the key of their log.
     #[must_use]
     pub fn key(&self) -> &str {
         &self.key
     }
 
-    /// The name of a new file among those with this key. Two imports that begin at once choose the same one.
+    /// Returns a name for a new file under this key. Concurrent imports choose the same name.
     #[must_use]
     pub fn file_key(&self, taken: &[&str]) -> String {
         let name = blake3::hash(self.head()).to_hex()[..32].to_owned();
@@ -126,7 +125,7 @@ impl LogSource {
         std::iter::once(name.clone()).chain(numbered).find(|name| !taken.contains(&name.as_str())).unwrap_or(name)
     }
 
-    /// Whether it is known by the id that the user gave.
+    /// Returns whether the log is identified by a user-supplied id.
     #[must_use]
     pub const fn is_stream(&self) -> bool {
         self.id.is_some()
@@ -136,7 +135,7 @@ impl LogSource {
         &self.sample[..self.sample.len().min(HEAD_BYTES)]
     }
 
-    /// The first time that its first lines tell.
+    /// Returns the first timestamp found in the first lines.
     #[must_use]
     pub fn first_timestamp_ns(&self) -> Option<i64> {
         let mut reader = LineReader::new(self.format, &self.options, &self.facts);
@@ -144,13 +143,13 @@ impl LogSource {
         steps.iter().find_map(|step| if let Some(Ok(made)) = &step.outcome { made.entry.timestamp_ns } else { None })
     }
 
-    /// Reads on from that of the known positions which is this log's, if one is.
+    /// Resumes from the known position that belongs to this log, if there is one.
     ///
     /// # Errors
-    /// When it cannot be read up to there; for a stream also when it is another one than its id was given to.
+    /// Fails if the log cannot be read up to the position, or if a stream differs from the one previously imported with its id.
     pub fn read_on(mut self, known: &[(ReadPosition, KeptRefusals)]) -> Result<ReadOn, ImportError> {
         let mut fitting: Vec<usize> = (0..known.len()).filter(|&index| fits(&known[index].0, &self.sample, &self.date)).collect();
-        // Files that begin alike are told apart by what stands before the position, so the longest one that fits is it.
+        // Files with the same head are distinguished by the bytes before the position, so the furthest matching position wins.
         fitting.sort_by_key(|&index| Reverse(known[index].1.read_to.map_or(known[index].0.offset, |(offset, _)| offset)));
         for index in fitting {
             let (position, refusals) = &known[index];
@@ -166,20 +165,14 @@ impl LogSource {
         Ok(ReadOn::New(Box::new(self)))
     }
 
-    /// Reads it from its start, as a log that nobody has read, and sends it under this producer.
-    ///
-    /// # Errors
-    /// When it cannot be read.
+    /// Reads the log from its start as a new log, to be sent under this producer.
     pub fn read_all(mut self, producer: String) -> Result<ImportSource, ImportError> {
         let position = ReadPosition { producer, ..ReadPosition::default() };
         let content = self.content_at(&position)?.ok_or_else(|| ImportError::Changed { source_name: self.name.clone() })?;
         Ok(self.source(content, &position))
     }
 
-    /// Reads it from its start as the first release did, by its whole content or its id alone: for a server that keeps no positions.
-    ///
-    /// # Errors
-    /// When it cannot be read.
+    /// Reads the log from its start as the first release did, identified by its whole content or its id. Used with servers that store no positions.
     pub fn read_whole(mut self, options: &ImportOptions, progress: &mut dyn FnMut(HashProgress)) -> Result<ImportSource, ImportError> {
         if let Origin::Stream { stream, .. } = &mut self.origin {
             let stream = stream.take().unwrap_or_else(|| Box::new(io::empty()));
@@ -189,16 +182,13 @@ impl LogSource {
             return Ok(source);
         }
         let producer = self.released_producer(progress)?;
-        // Such a server may have any of its batches.
+        // Such a server may already have any of the batches.
         let position = self.released_position(producer, u64::MAX, 0)?;
         let content = self.content_at(&position)?.ok_or_else(|| ImportError::Changed { source_name: self.name.clone() })?;
         Ok(self.source(content, &position))
     }
 
-    /// The producer that the first release gave to this log: it kept no position. A whole file is read for it.
-    ///
-    /// # Errors
-    /// When the file cannot be read.
+    /// Returns the producer name that the first release, which stored no positions, used for this log. This hashes the whole file.
     pub fn released_producer(&mut self, progress: &mut dyn FnMut(HashProgress)) -> Result<String, ImportError> {
         let identity = match (&self.id, &mut self.origin) {
             (Some(id), _) => Identity::Id(id.clone()),
@@ -210,11 +200,8 @@ impl LogSource {
         Ok(Released::new(&self.options, &self.name, &self.sample).producer(&identity))
     }
 
-    /// How far the first release read it: by the newest sequence that the server took from that producer, and one up to which it took all. The log
-    /// can be read on from there.
-    ///
-    /// # Errors
-    /// When it cannot be read up to there.
+    /// Reconstructs the first release's read position, from which the log can be resumed. `newest` is the highest sequence number that the server
+    /// accepted from that producer; it accepted all up to `settled`.
     pub fn released_position(&mut self, producer: String, newest: u64, settled: u64) -> Result<ReadPosition, ImportError> {
         let count = |sequence: u64| usize::try_from(sequence).unwrap_or(usize::MAX);
         let released = Released::new(&self.options, &self.name, &self.sample);
@@ -244,7 +231,7 @@ impl LogSource {
         let ContentAt { stream, before, raw_bytes, raw_bytes_total } = content;
         let begin = begin_of(position);
         let mut reader = LineReader::new(format, &options, &facts);
-        // A line that had no end stands before the position, and is read again.
+        // An unterminated line precedes the position and is read again.
         let (before, open) = before.split_at(before.len().saturating_sub((begin.offset - begin.stream_offset()) as usize));
         if before.len() as u64 == begin.stream_offset() {
             read_text(&mut reader, before);
@@ -260,14 +247,14 @@ impl LogSource {
     }
 }
 
-/// Whether a position may be that of a log which begins like this. A rotated file keeps the date in its name.
+/// Returns whether a position may belong to a log that starts with `sample`. A rotated file keeps the date in its name.
 fn fits(position: &ReadPosition, sample: &[u8], date: &str) -> bool {
     let Fingerprint { bytes, .. } = position.head;
     let is_dated_alike = position.date.is_empty() || position.date == date;
     is_dated_alike && bytes > 0 && sample.get(..bytes as usize).is_some_and(|head| Fingerprint::of(head) == position.head)
 }
 
-/// Reads the whole lines of a text.
+/// Parses the complete lines of a text.
 fn read_text(reader: &mut LineReader, text: &[u8]) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut lines = Lines::new(&text[..memchr::memrchr(b'\n', text).map_or(0, |at| at + 1)]);

@@ -1,43 +1,40 @@
-//! What was refused of a log, kept with its read position: those lines are not read again, and every import of the log must still tell of them.
+//! Rejection counts stored with a log's read position. The rejected lines are not read again, but every import of the log must still report them.
 
 use serde::{Deserialize, Serialize};
 use siltstone_format::envelope::{EnvelopeError, Kind};
 use siltstone_format::manifest::{Fingerprint, ReadPosition};
 use std::collections::BTreeMap;
 
-const RECORD: Kind = Kind { what: "refusals of a log", magic: *b"SLrf", version: 1 };
+const RECORD: Kind = Kind { what: "log rejection counts", magic: *b"SLrf", version: 1 };
 
-/// Numbers of refused entries, by the name of the reason.
+/// Counts of rejected entries, by reason name.
 pub type RefusalCounts = BTreeMap<String, u64>;
 
-/// The refusals that belong to a read position.
+/// The rejections that belong to a read position.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct KeptRefusals {
-    /// Those before the position.
+    /// The rejections before the position.
     pub(super) counts: RefusalCounts,
-    /// The reason under which the last line is counted, if it had no line end yet.
+    /// The reason under which the last line is counted, if it was unterminated.
     pub(super) open_line: Option<String>,
-    /// Where reading ended and what stood before that, if the position was held back for entries that are to be sent again.
+    /// The offset and tail fingerprint at which reading ended, if the position was held back so that entries are resent.
     pub(super) read_to: Option<(u64, Fingerprint)>,
 }
 
 impl KeptRefusals {
-    /// A position and its refusals from what the group keeps.
-    ///
-    /// # Errors
-    /// [`EnvelopeError`] for any other bytes.
+    /// Decodes a stored position and its rejections.
     pub fn decode(bytes: &[u8]) -> Result<(ReadPosition, Self), EnvelopeError> {
         let (refusals, rest) = if RECORD.version_of(bytes).is_some() { RECORD.decode_prefix(bytes)? } else { (Self::default(), bytes) };
         Ok((ReadPosition::decode(rest)?, refusals))
     }
 
-    /// What the group keeps. Most logs have no refusals, and their position stands alone.
+    /// Encodes the value for storage. Most logs have no rejections, and then only the position is stored.
     pub(super) fn encode(&self, position: &ReadPosition) -> Vec<u8> {
         let own = if *self == Self::default() { Vec::new() } else { RECORD.encode(self).expect("a few reasons fit one record") };
         [own, position.encode()].concat()
     }
 
-    /// Goes on behind the last line. One that was refused while half written does not count once it has grown: it is read again.
+    /// Moves past the last line. A line rejected while half written no longer counts once it has grown, because it is read again.
     pub(super) fn close_line(&mut self, has_grown: bool) {
         if let Some(count) = self.open_line.take().filter(|_| has_grown).and_then(|reason| self.counts.get_mut(&reason)) {
             *count = count.saturating_sub(1);
@@ -46,7 +43,7 @@ impl KeptRefusals {
     }
 }
 
-/// Adds counts to a sum of them.
+/// Adds `more` to `sum`.
 pub fn add_refusal_counts(sum: &mut RefusalCounts, more: &RefusalCounts) {
     for (reason, count) in more {
         let sum = sum.entry(reason.clone()).or_default();

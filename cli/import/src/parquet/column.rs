@@ -1,4 +1,4 @@
-//! One column outside lists and maps.
+//! Reads a column that is not inside a list or map.
 
 use crate::entry::Given;
 use parquet::basic::{ConvertedType, LogicalType, TimeUnit};
@@ -10,32 +10,32 @@ use parquet::schema::types::ColumnDescPtr;
 use std::borrow::Cow;
 use std::fmt::Write;
 
-/// A column of a row group, decoded some rows at a time.
+/// A column of a row group, decoded a few rows at a time.
 pub(super) struct FlatColumn {
-    /// The names of the structs above it and its own, with dots between.
+    /// The dotted path of the column, including enclosing structs.
     pub(super) name: String,
     description: ColumnDescPtr,
     meaning: Meaning,
     reader: ColumnReader,
-    /// For each decoded row, whether it has a value. Empty for a required column.
+    /// The definition level of each decoded row. Empty for a required column.
     levels: Vec<i16>,
     values: Values,
     next_level: usize,
     next_value: usize,
 }
 
-/// What the values stand for, where the physical type does not say it.
+/// The logical interpretation of the physical values.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Meaning {
     Plain,
-    /// Text, or bytes that claim to be.
+    /// Bytes annotated as text; they may still be invalid UTF-8.
     Text,
-    /// A point in time: the number counts units of this many nanoseconds.
+    /// A timestamp, in units of this many nanoseconds.
     Time(i64),
     Unsigned32,
     Unsigned64,
     Uuid,
-    /// Whatever the decoder's own conversion makes of it: decimals, dates, half floats.
+    /// Uses the decoder's own conversion: decimals, dates, half floats.
     Converted,
 }
 
@@ -69,7 +69,7 @@ impl FlatColumn {
         Ok(Self { name, description, meaning, reader, levels: Vec::new(), values, next_level: 0, next_value: 0 })
     }
 
-    /// Decodes this many rows. All earlier ones must have been taken.
+    /// Decodes the next `rows` rows. All earlier rows must have been consumed.
     pub(super) fn decode(&mut self, rows: usize) -> Result<(), String> {
         let levels = &mut self.levels;
         levels.clear();
@@ -84,16 +84,16 @@ impl FlatColumn {
             (ColumnReader::DoubleColumnReader(reader), Values::Double(values)) => read(reader, rows, levels, values),
             (ColumnReader::ByteArrayColumnReader(reader), Values::Bytes(values)) => read(reader, rows, levels, values),
             (ColumnReader::FixedLenByteArrayColumnReader(reader), Values::FixedBytes(values)) => read(reader, rows, levels, values),
-            _ => return Err(format!("the column {} changed its type", self.name)),
+            _ => return Err(format!("column {} changed its type", self.name)),
         }
         .map_err(|error| format!("column {}: {error}", self.name))?;
         if read != rows || (is_optional && levels.len() != rows) {
-            return Err(format!("column {}: {read} rows where {rows} are expected", self.name));
+            return Err(format!("column {}: read {read} rows, expected {rows}", self.name));
         }
         Ok(())
     }
 
-    /// The column's name and the value of the next decoded row; `None` when it has none.
+    /// Returns the column name and the value of the next decoded row, or `None` if it is null.
     pub(super) fn next(&mut self) -> Option<(&str, Given<'_>)> {
         let level_max = self.description.max_def_level();
         if level_max > 0 {
@@ -184,8 +184,8 @@ impl Meaning {
     }
 }
 
-/// Nanoseconds of the deprecated timestamps of twelve bytes: nanoseconds of the day, then the Julian day. Source: the Parquet format's page
-/// about logical types.
+/// Converts a deprecated 12-byte timestamp (nanoseconds of the day, then the Julian day) to nanoseconds. Source: the Parquet format's page on
+/// logical types.
 fn int96_ns(value: &Int96) -> Option<i64> {
     const JULIAN_DAY_OF_EPOCH: i64 = 2_440_588;
     const DAY_NS: i128 = 86_400_000_000_000;
@@ -194,7 +194,7 @@ fn int96_ns(value: &Int96) -> Option<i64> {
     i64::try_from(i128::from(i64::from(day) - JULIAN_DAY_OF_EPOCH) * DAY_NS + ns_of_day).ok()
 }
 
-/// A UUID as everybody writes it: `6ba7b810-9dad-11d1-80b4-00c04fd430c8`.
+/// Formats a UUID in canonical form: `6ba7b810-9dad-11d1-80b4-00c04fd430c8`.
 fn uuid(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(2 * bytes.len() + 4);
     for (at, byte) in bytes.iter().enumerate() {
@@ -206,7 +206,7 @@ fn uuid(bytes: &[u8]) -> String {
     text
 }
 
-/// What the decoder's own conversion made of a value that is no list, map or struct.
+/// Converts a scalar field from the decoder.
 pub(super) fn given_of_field(field: &Field) -> Option<Given<'static>> {
     Some(match field {
         Field::Null => return None,

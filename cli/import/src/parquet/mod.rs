@@ -1,12 +1,11 @@
-//! Rows of a Parquet file to entries, without Arrow.
+//! Converts Parquet rows to entries, without Arrow.
 //!
-//! Columns outside lists and maps, those of structs included, are read as columns, a few rows at a time; a column of a struct has the path of its
-//! names as its name, and so does an entry of a map. Lists of floats become vectors, other lists JSON text. Row groups are read one after the other,
-//! pages as they are needed.
+//! Columns outside lists and maps, including struct members, are read column-wise, a few rows at a time. Struct members and map entries are named
+//! by their dotted path. Lists of floats become vectors; other lists become JSON text. Row groups are read sequentially, and pages on demand.
 //!
-//! The decoder may panic on damaged files, so every call into it is guarded, and a panic is an error of the file.
+//! The decoder may panic on corrupt files, so every call into it is guarded and a panic is reported as a file error.
 //!
-//! What is deliberately not here: encrypted files, predicates, the page index, codecs beyond snappy, gzip, zstd and lz4.
+//! Not supported: encrypted files, predicates, the page index, and codecs other than snappy, gzip, zstd and lz4.
 
 mod column;
 mod nested;
@@ -23,7 +22,7 @@ use parquet::file::reader::{FileReader, SerializedFileReader};
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// How many rows are decoded at a time. Small, because a row may hold a body of a megabyte.
+/// The number of rows decoded at a time. It is small because a row may hold a 1 MiB body.
 const ROWS_AT_A_TIME: usize = 128;
 
 /// The rows of a Parquet file.
@@ -45,7 +44,7 @@ struct Group {
     flat: Vec<FlatColumn>,
     nested: Option<NestedColumns>,
     rows_left: usize,
-    /// Rows of the flat columns that were decoded and not yet given.
+    /// Rows of the flat columns that are decoded but not yet returned.
     rows_decoded: usize,
 }
 
@@ -75,7 +74,7 @@ impl ParquetRows {
         })
     }
 
-    /// How much of the file the rows so far stand for, in bytes.
+    /// Estimates how many bytes of the file correspond to the rows read so far.
     pub(crate) fn raw_bytes_read(&self) -> u64 {
         if self.is_done || self.rows_total == 0 {
             return self.bytes_total;
@@ -84,7 +83,7 @@ impl ParquetRows {
         u64::try_from(share).unwrap_or(self.bytes_total)
     }
 
-    /// The next row as an entry, or as the reason why it is none.
+    /// Returns the next row as an entry or a rejection.
     pub(crate) fn next(&mut self, maker: &EntryMaker) -> Result<Option<(Outcome, Place)>, ImportError> {
         let fault = |detail, row| ImportError::Parquet { source_name: self.source_name.clone(), row, detail };
         loop {
@@ -109,7 +108,7 @@ impl ParquetRows {
         }
     }
 
-    /// Checks that the file is still the one that was hashed: it was read here and there, so only another pass can tell.
+    /// Verifies that the file did not change after hashing. It was read out of order, so this takes another pass.
     fn finish(&mut self) -> Result<(), ImportError> {
         if self.is_done {
             return Ok(());
@@ -124,10 +123,10 @@ impl ParquetRows {
 impl Group {
     fn open(reader: &SerializedFileReader<File>, row_group: usize) -> Result<Self, String> {
         let group = reader.get_row_group(row_group).map_err(|error| error.to_string())?;
-        let rows_left = usize::try_from(group.metadata().num_rows()).map_err(|_| "a row group has less than no rows".to_owned())?;
+        let rows_left = usize::try_from(group.metadata().num_rows()).map_err(|_| "a row group has a negative row count".to_owned())?;
         let schema = group.metadata().schema_descr_ptr();
         let repeated: Vec<usize> = (0..schema.num_columns()).filter(|&index| schema.column(index).max_rep_level() > 0).collect();
-        // A field at the top that has a list or map anywhere in it is read whole, by the reader of rows.
+        // A top-level field that contains a list or map anywhere is read entirely by the row reader.
         let is_nested = |index: usize| repeated.iter().any(|&other| schema.get_column_root_idx(other) == schema.get_column_root_idx(index));
         let mut flat = Vec::new();
         for index in (0..schema.num_columns()).filter(|&index| !is_nested(index)) {
@@ -137,7 +136,7 @@ impl Group {
         Ok(Self { flat, nested, rows_left, rows_decoded: 0 })
     }
 
-    /// One row: as an entry or refused, and the bytes of its values.
+    /// Returns the next row as an entry or a rejection, and the size of its values.
     fn next(&mut self, maker: &EntryMaker) -> Result<(Outcome, u64), String> {
         if self.rows_decoded == 0 {
             let rows = self.rows_left.min(ROWS_AT_A_TIME);
@@ -159,7 +158,7 @@ impl Group {
         for (name, value) in values.chain(nested_values) {
             bytes += value.bytes() as u64;
             if value.bytes() > 2 * LINE_BYTES_MAX {
-                let detail = format!("the column {name} has about {} bytes, more than {LINE_BYTES_MAX}", value.bytes());
+                let detail = format!("column {name} has about {} bytes; the limit is {LINE_BYTES_MAX}", value.bytes());
                 result = Err(Refused { reason: RefusalReason::LineTooLong, detail });
                 continue;
             }
@@ -179,7 +178,7 @@ impl Group {
         }
         let made = result.and_then(|()| gather.finish(Record::Typed)).and_then(|made| {
             if made.entry.body.len() > LINE_BYTES_MAX {
-                let detail = format!("a body of {} bytes, more than {LINE_BYTES_MAX}", made.entry.body.len());
+                let detail = format!("the body has {} bytes; the limit is {LINE_BYTES_MAX}", made.entry.body.len());
                 return Err(Refused { reason: RefusalReason::LineTooLong, detail });
             }
             Ok(made)
@@ -188,12 +187,12 @@ impl Group {
     }
 }
 
-/// Calls the decoder. What it says of an error or a panic is the error.
+/// Calls the decoder and converts a panic into an error message.
 fn guard<T>(call: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
-    // Whatever the panic left behind is not used again: the error ends the source.
+    // State left by the panic is never used again, because the error ends the source.
     catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|panic| {
         let message = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
-        Err(format!("the decoder gave up: {}", message.unwrap_or("no reason given")))
+        Err(format!("the decoder panicked: {}", message.unwrap_or("no reason given")))
     })
 }
 

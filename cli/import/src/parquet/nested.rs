@@ -1,4 +1,4 @@
-//! Fields with lists or maps in them: lists of floats as vectors, other lists as JSON text. Structs and maps are flattened, as objects are.
+//! Fields that contain lists or maps. Lists of floats become vectors, other lists JSON text. Structs and maps are flattened like JSON objects.
 
 use super::column::given_of_field;
 use crate::entry::{FLATTENED_LEVELS_MAX, Given, text_or_hexadecimal};
@@ -11,19 +11,19 @@ use std::borrow::Cow;
 use std::fmt::{Display, Write};
 use std::sync::Arc;
 
-/// The fields of a row group that have lists or maps in them, read row by row.
+/// The fields of a row group that contain lists or maps, read row by row.
 pub(super) struct NestedColumns {
     rows: ReaderIter,
     /// The fields that are lists of floats.
     float_lists: Vec<String>,
 }
 
-/// What a row has in its lists and maps.
+/// The values of a row's lists and maps.
 #[derive(Default)]
 pub(super) struct NestedValues {
-    /// By name.
+    /// Values, by name.
     pub(super) values: Vec<(String, Given<'static>)>,
-    /// Vectors, by name. A number that is missing is NaN.
+    /// Vectors, by name. A null element becomes NaN.
     pub(super) vectors: Vec<(String, Vec<f32>)>,
 }
 
@@ -40,16 +40,16 @@ impl NestedColumns {
         Ok(Self { rows, float_lists })
     }
 
-    /// The values of the next row. `takes_vector` says of a list of floats whether it is one, `takes_whole` of a field whether it is not flattened.
+    /// Returns the next row's values. `takes_vector` selects the float lists that are vectors, `takes_whole` the fields that are not flattened.
     pub(super) fn next(&mut self, takes_vector: &dyn Fn(&str) -> bool, takes_whole: &dyn Fn(&str) -> bool) -> Result<NestedValues, String> {
-        let row = self.rows.next().ok_or("the lists and maps have fewer rows than the other columns")?.map_err(|error| error.to_string())?;
+        let row = self.rows.next().ok_or("the list and map columns have fewer rows than the other columns")?.map_err(|error| error.to_string())?;
         let mut nested = NestedValues::default();
         for (name, field) in row.get_column_iter() {
             if let Field::ListInternal(list) = field
                 && self.float_lists.contains(name)
                 && takes_vector(name)
             {
-                // A list without numbers is no vector, as null is none.
+                // An empty list, like null, yields no vector.
                 if !list.elements().is_empty() {
                     nested.vectors.push((name.clone(), list.elements().iter().map(number_of).collect()));
                 }
@@ -61,7 +61,7 @@ impl NestedColumns {
     }
 }
 
-/// Adds a field, or the fields in it, by the names that lead to them.
+/// Adds a field, or its nested fields, under dotted names.
 fn flatten(name: String, field: &Field, level: usize, to: &mut Vec<(String, Given<'static>)>) {
     match field {
         Field::Group(row) if level < FLATTENED_LEVELS_MAX => {
@@ -79,7 +79,7 @@ fn flatten(name: String, field: &Field, level: usize, to: &mut Vec<(String, Give
     }
 }
 
-/// The fields at the top that are plain lists of floats.
+/// Returns the top-level fields that are plain lists of floats.
 fn float_lists(schema: &SchemaDescPtr) -> Vec<String> {
     let mut lists = Vec::new();
     for (root, field) in schema.root_schema().get_fields().iter().enumerate() {
@@ -161,7 +161,7 @@ fn key_text(key: &Field) -> Cow<'_, str> {
 }
 
 fn write_string(text: &str, to: &mut String) {
-    // A string always has a JSON form.
+    // Serializing a string cannot fail.
     to.push_str(&serde_json::to_string(text).unwrap_or_default());
 }
 

@@ -1,4 +1,4 @@
-//! The files in `tests/data` were written by pyarrow and DuckDB, so that another implementation is the referee.
+//! The files in `tests/data` were written by pyarrow and DuckDB, so the reader is checked against independent implementations.
 
 use super::*;
 use crate::batch::Refusals;
@@ -111,7 +111,7 @@ fn what_is_not_supported_is_said() {
     assert!(matches!(read_all(stream(b"PAR1"), &asked), Err(ImportError::Parquet { .. })));
 }
 
-/// A file with a row for each body, some of them missing, in row groups of `group_rows`.
+/// Returns a file with one row per (possibly null) body, in row groups of `group_rows`.
 fn written(bodies: &[Option<Vec<u8>>], group_rows: usize) -> Vec<u8> {
     let schema = parse_message_type("message m { required int64 seq; optional binary body (UTF8); }").unwrap();
     let mut writer = SerializedFileWriter::new(Vec::new(), Arc::new(schema), Arc::default()).unwrap();
@@ -176,7 +176,7 @@ fn no_flipped_byte_and_no_cut_makes_it_panic() {
     for name in ["rows_snappy.parquet", "rows_zstd.parquet", "int96.parquet"] {
         let bytes = std::fs::read(golden(name)).unwrap();
         let options = ImportOptions { namespace: "n".into(), ..ImportOptions::default() };
-        // All of the footer, where the structure is, and every third byte of the pages.
+        // Corrupt every byte of the footer, which holds the structure, and every third byte of the pages.
         for at in (0..bytes.len()).filter(|at| *at > bytes.len() * 2 / 3 || at % 3 == 0) {
             let mut broken = bytes.clone();
             broken[at] ^= 0xff;
@@ -189,8 +189,7 @@ fn no_flipped_byte_and_no_cut_makes_it_panic() {
     assert!(errors > 1_000, "{errors}");
 }
 
-/// A file with a body and a list of floats for each row: `None` for no list, `None` in it for a number that is missing.
-/// A body and a list of numbers, each of which may be null.
+/// A row with a body and a list of floats. The body, the list and each element may be null.
 type ListRow<'a> = (Option<&'a str>, Option<Vec<Option<f64>>>);
 
 fn with_lists(rows: &[ListRow<'_>]) -> Vec<u8> {
@@ -245,7 +244,7 @@ fn lists_of_floats_are_vectors_and_stand_in_for_a_body() {
     let invalid = RefusalReason::InvalidVector;
     assert_eq!(reasons, [(5, RefusalReason::BodyMissing), (6, invalid), (7, invalid), (8, invalid)]);
 
-    // Of columns that are not chosen, and of those that fill a field, lists stay text.
+    // Lists stay text in columns that are not selected or that fill a field.
     let options = ImportOptions { vector_columns: Some(vec!["other".into()]), ..options };
     let (entries, _) = read_all(stream(&bytes), &options).unwrap();
     assert!(entries.iter().all(|entry| entry.vectors.is_empty()));

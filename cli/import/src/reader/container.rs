@@ -1,7 +1,7 @@
-//! What a container's runtime puts around a line in its log file, and what tools put before it that show several containers.
+//! Parses the envelopes that container runtimes put around log lines, and the prefixes added by tools that show several containers.
 //!
-//! Sources: the Kubernetes CRI's logging format (`TIME stream TAGS text`, where the tag `P` marks a part of a line); Docker's `json-file` driver,
-//! whose lines end in `\n` unless the rest follows; `docker compose logs` (`web-1  | text`); `kubectl logs --prefix` (`[pod/web-0/app] text`).
+//! Sources: the Kubernetes CRI logging format (`TIME stream TAGS text`, where the tag `P` marks a partial line); Docker's `json-file` driver,
+//! whose lines end in `\n` unless they are partial; `docker compose logs` (`web-1  | text`); `kubectl logs --prefix` (`[pod/web-0/app] text`).
 
 use super::held::Stream;
 use crate::entry::Outer;
@@ -13,20 +13,20 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// Names of Kubernetes have up to 253 letters, and stand near the start of a line.
+/// Kubernetes names have up to 253 characters and appear near the start of a line.
 const NAMES_BYTES_MAX: usize = 512;
 
-/// A line, or a part of one, as a runtime wrote it.
+/// A full or partial line as written by a container runtime.
 pub(super) struct Wrapped<'a> {
     pub(super) stream: Stream,
     pub(super) outer: Outer,
     pub(super) text: Cow<'a, [u8]>,
-    /// Whether the rest follows in the next line of the stream.
+    /// Whether the line continues in the next line of the same stream.
     pub(super) is_part: bool,
 }
 
 impl<'a> Wrapped<'a> {
-    /// Takes off what is around a line; `None` when nothing is.
+    /// Unwraps a line. Returns `None` if it has no envelope.
     pub(super) fn of(line: &'a [u8]) -> Option<Self> {
         match line.first()? {
             b'0'..=b'9' => Self::of_cri(line),
@@ -43,7 +43,7 @@ impl<'a> Wrapped<'a> {
             Some(rest) => (Stream::Stdout, rest),
             None => (Stream::Stderr, rest.strip_prefix(b"stderr ")?),
         };
-        // The last space is missing where an editor cut the blanks at the ends of lines.
+        // The last space is missing if an editor trimmed trailing whitespace.
         let (tags, text) = memchr::memchr(b' ', rest).map_or((rest, &b""[..]), |at| (&rest[..at], &rest[at + 1..]));
         let is_part = match tags.split(|byte| *byte == b':').next()? {
             b"F" => false,
@@ -56,7 +56,7 @@ impl<'a> Wrapped<'a> {
     }
 
     fn of_docker(line: &'a [u8]) -> Option<Self> {
-        // Most JSON is no such line, and is not to be read twice.
+        // Most JSON lines are not Docker lines; avoid parsing them twice.
         let inner = line[1..].trim_ascii_start();
         if !inner.starts_with(b"\"log\"") && !inner.starts_with(b"\"attrs\"") {
             return None;
@@ -78,7 +78,7 @@ impl<'a> Wrapped<'a> {
     fn of_compose(line: &'a [u8]) -> Option<Self> {
         let is_name = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_.".contains(&byte);
         let (name, rest) = line.split_at(line.iter().take(NAMES_BYTES_MAX).take_while(|byte| is_name(**byte)).count());
-        // Compose numbers its containers. Other words before a bar are a table's.
+        // Compose numbers its containers. Any other word before a `|` belongs to a table.
         let number = name.rsplit(|byte| b"-_".contains(byte)).next().filter(|number| number.len() < name.len())?;
         let text = rest.strip_prefix(b" ")?.trim_ascii_start().strip_prefix(b"|")?;
         let is_numbered = !number.is_empty() && number.iter().all(u8::is_ascii_digit);
@@ -92,24 +92,24 @@ impl<'a> Wrapped<'a> {
         Self::of_container(pod, container, &names[end + 1..])
     }
 
-    /// A line of one of several containers: the lines of an entry are of one.
+    /// Builds a line from one of several containers. All lines of an entry come from the same container.
     fn of_container(pod: &str, container: &str, text: &'a [u8]) -> Option<Self> {
         let mut hasher = DefaultHasher::new();
         (pod, container).hash(&mut hasher);
         let outer = Outer { pod: pod.to_owned(), container: container.to_owned(), ..Outer::default() };
-        // The last space is missing where a line is empty.
+        // The last space is missing if the line is empty.
         let text = if text.is_empty() { text } else { text.strip_prefix(b" ")? };
         Some(Self { stream: Stream::Container(hasher.finish()), outer, text: Cow::Borrowed(text), is_part: false })
     }
 }
 
-/// A JSON object behind a time, as `kubectl logs --timestamps` writes it, and that time.
+/// Splits a line into a JSON object and the timestamp before it, as written by `kubectl logs --timestamps`.
 pub(super) fn json_behind_time(line: &[u8]) -> Option<(&[u8], i64)> {
     let (time, object) = time_before(line, |rest| rest.starts_with(b"{"))?;
     Some((object, timestamp_from_text(str::from_utf8(time).ok()?, None, None).ns()?))
 }
 
-/// Cuts off a time as RFC 3339 has it, where what is wanted stands behind it: 20 bytes to the second, 35 to the nanosecond with an offset.
+/// Splits off a leading RFC 3339 timestamp if `is_wanted` accepts the rest. It has 20 bytes with seconds, up to 35 with nanoseconds and an offset.
 fn time_before(line: &[u8], is_wanted: impl Fn(&[u8]) -> bool) -> Option<(&[u8], &[u8])> {
     let space = 20 + line.get(20..line.len().min(36))?.iter().position(|byte| *byte == b' ')?;
     let (time, rest) = (&line[..space], &line[space + 1..]);
@@ -117,7 +117,7 @@ fn time_before(line: &[u8], is_wanted: impl Fn(&[u8]) -> bool) -> Option<(&[u8],
 }
 
 impl Stream {
-    /// The stream under OpenTelemetry's name for it.
+    /// Returns the stream as an attribute under its OpenTelemetry name.
     fn attribute(self) -> (String, Value) {
         ("log.iostream".to_owned(), Value::Str(if self == Self::Stderr { "stderr" } else { "stdout" }.to_owned()))
     }
@@ -132,7 +132,7 @@ struct DockerLine<'a> {
     stream: Cow<'a, str>,
     #[serde(borrow)]
     time: Cow<'a, str>,
-    /// Labels and environment that the daemon was told to write.
+    /// Labels and environment variables that the daemon is configured to log.
     #[serde(default)]
     attrs: BTreeMap<String, String>,
 }

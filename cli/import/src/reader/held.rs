@@ -1,7 +1,7 @@
-//! What is held back: entries whose next lines may follow, lines whose rest may follow, and what stands behind them.
+//! The queue of pending items: entries that may get more lines, partial lines, and everything after them.
 //!
-//! Everything is given in the order of the first lines, so that a reader that begins where the first line held back stands gives just what follows.
-//! Where the lines of two streams interleave there is no such place between two entries: [`Place::is_overlapped`] says it.
+//! Items are returned in the order of their first lines, so a reader that resumes at the first pending line returns exactly the remaining
+//! entries. Where two streams interleave, there is no such resume point between two entries; [`Place::is_overlapped`] marks this.
 
 use super::Step;
 use super::trace::Open;
@@ -10,46 +10,46 @@ use crate::limits::LINE_BYTES_MAX;
 use crate::lines::Place;
 use std::collections::VecDeque;
 
-/// Who wrote a line, where something around it says that. The lines of an entry are of one stream.
+/// The output stream of a line, if its envelope specifies one. All lines of an entry come from the same stream.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Stream {
-    /// The file has but one.
+    /// The file has a single stream.
     Only,
     Stdout,
     Stderr,
-    /// That of one container among several, by a hash of its names.
+    /// One of several containers, identified by a hash of its names.
     Container(u64),
 }
 
-/// So many lines of the other stream may stand between two lines of an entry.
+/// The maximum number of lines from other streams between two lines of an entry.
 const LINES_BETWEEN_MAX: u64 = 100;
 
-/// What may be held back; beyond, all of it is given as it is. A batch may grow by as much.
+/// Limits on pending data; beyond them, everything is flushed as is. A batch can exceed its limits by this much.
 const HELD_ITEMS_MAX: usize = 1_000;
 const HELD_BYTES_MAX: u64 = 1 << 20;
 
-/// While no line had a time, so much waits for the first one: what a program prints before it begins to log happened just before that.
+/// Limits on how much data waits for the first timestamp. What an application prints before it starts logging happened just before that time.
 const UNDATED_ITEMS_MAX: usize = 100;
 const UNDATED_BYTES_MAX: u64 = 64 << 10;
 
-/// The beginning of something that is read once it is whole.
+/// The start of a record that is parsed once it is complete.
 pub(super) struct Part {
-    /// Empty once it is longer than a line may be.
+    /// Cleared once it exceeds the line limit.
     pub(super) text: Vec<u8>,
     pub(super) bytes: usize,
     pub(super) rest: Rest,
-    /// What the runtime says of it.
+    /// The runtime's envelope metadata.
     pub(super) outer: Outer,
 }
 
-/// What is to come.
+/// The kind of continuation that is expected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Rest {
     /// The rest of a line that the runtime wrote in parts.
     Line,
-    /// Further lines of a row, one of whose cells is still open.
+    /// More lines of a row with an unclosed quoted cell.
     Row,
-    /// Further lines of a JSON object.
+    /// More lines of a JSON object.
     Object,
 }
 
@@ -68,21 +68,21 @@ impl Part {
     }
 }
 
-/// Something that is held back.
+/// A pending item.
 pub(super) struct Item {
-    /// What became of its lines so far.
+    /// The result for its lines so far.
     step: Step,
     stream: Stream,
-    /// For an entry: what may still belong to it.
+    /// For an entry, the state that decides which lines may still be appended.
     open: Option<Open>,
-    /// It is but the beginning of a line. Few are.
+    /// Set if the item is an incomplete record, which is rare.
     part: Option<Box<Part>>,
-    /// Blank lines behind it: a part of it if more of it follows.
+    /// Trailing blank lines. They become part of the entry if more lines follow.
     blank: Option<Place>,
 }
 
 impl Item {
-    /// Whether a line without a time belongs to the entry. `plain` is the line without colours, `written_ns` when a runtime got it.
+    /// Returns whether an undated line belongs to the entry. `plain` is the line without colors; `written_ns` is when the runtime received it.
     pub(super) fn takes(&mut self, plain: &[u8], line: &[u8], written_ns: Option<i64>) -> bool {
         let (Some(outcome), Some(open)) = (&self.step.outcome, &mut self.open) else { return false };
         let blank_lines = self.blank.map_or(0, |blank| blank.lines as usize);
@@ -102,33 +102,33 @@ impl Item {
         }
     }
 
-    /// Notes a blank line behind the entry.
+    /// Records a blank line after the entry.
     pub(super) fn add_blank(&mut self, place: &Place) {
         self.blank = Some(self.blank.map_or(*place, |blank| blank.and(place)));
     }
 
-    /// Its last line, blank ones included.
+    /// Returns the position of its last lines, including blank ones.
     fn end(&self) -> &Place {
         self.blank.as_ref().unwrap_or(&self.step.place)
     }
 
-    /// Whether something may follow that belongs to it, seen from the line of this number.
+    /// Returns whether the line with this number could still continue the item.
     fn is_open(&self, number: u64) -> bool {
         (self.open.is_some() || self.part.is_some()) && number <= self.end().last_number + 1 + LINES_BETWEEN_MAX
     }
 }
 
-/// What is held back.
+/// The queue of pending items.
 pub(super) struct Held {
-    /// In the order of their first lines. They are large, so that it is their boxes which are moved.
+    /// Ordered by first line. Items are large, so they are boxed to make moves cheap.
     items: VecDeque<Box<Item>>,
-    /// The last one that was dropped: its box is used again.
+    /// The last dropped item, kept to reuse its allocation.
     spare: Option<Box<Item>>,
-    /// So many at the front are complete. They are dropped before the next line comes.
+    /// The number of complete items at the front. They are dropped before the next line arrives.
     complete: usize,
-    /// How many of them are parts: mostly none, and then none is looked for.
+    /// The number of incomplete records. Usually zero, which skips the search for them.
     parts: usize,
-    /// No line had a time so far, and not many passed.
+    /// Whether the first few lines are still waiting for a timestamp.
     waits_for_time: bool,
 }
 
@@ -137,19 +137,19 @@ impl Held {
         Self { items: VecDeque::new(), spare: None, complete: 0, parts: 0, waits_for_time: true }
     }
 
-    /// Where the first line that is held back begins.
+    /// Returns the offset of the first pending line.
     #[cfg(test)]
     pub(super) fn from(&self) -> Option<u64> {
         self.items.front().map(|item| item.step.place.offset)
     }
 
-    /// The entry that a line of this stream may belong to, and what may.
+    /// Returns the open entry that a line of this stream could continue.
     pub(super) fn open(&mut self, stream: Stream, number: u64) -> Option<&mut Item> {
         let is_open = |item: &&mut Box<Item>| item.stream == stream && item.open.is_some() && item.is_open(number);
         self.items.iter_mut().rev().find(is_open).map(Box::as_mut)
     }
 
-    /// Adds an entry, or why there is none, with what may still belong to it. It ends the one before it in its stream.
+    /// Adds an entry or rejection with its continuation state. This closes the previous entry of the stream.
     pub(super) fn push_entry(&mut self, outcome: Outcome, open: Option<Open>, stream: Stream, place: &Place) {
         self.items.iter_mut().filter(|before| before.stream == stream).for_each(|before| before.open = None);
         if self.waits_for_time
@@ -165,13 +165,13 @@ impl Held {
         self.push(None, None, None, stream, &place);
     }
 
-    /// Adds the beginning of a line.
+    /// Adds an incomplete record.
     pub(super) fn push_part(&mut self, part: Part, stream: Stream, place: Place) {
         self.parts += 1;
         self.push(None, None, Some(Box::new(part)), stream, &place);
     }
 
-    /// Adds something behind all that begins before it.
+    /// Inserts an item after all items that start before it.
     fn push(&mut self, outcome: Option<Outcome>, open: Option<Open>, part: Option<Box<Part>>, stream: Stream, place: &Place) {
         let behind = self.items.iter().rev().take_while(|other| other.step.place.number > place.number).count();
         let item = match self.spare.take() {
@@ -189,7 +189,7 @@ impl Held {
         }
     }
 
-    /// The first time in a source is that of all lines before it.
+    /// Assigns the first timestamp of a source to all preceding lines.
     fn date_all(&mut self, timestamp_ns: Option<i64>) {
         self.waits_for_time = false;
         for item in &mut self.items {
@@ -203,12 +203,12 @@ impl Held {
         self.parts > 0
     }
 
-    /// Takes out the beginning of a stream's line.
+    /// Removes and returns a stream's incomplete record.
     pub(super) fn take_part(&mut self, stream: Stream, rests: &[Rest]) -> Option<(Part, Place, Stream)> {
         self.remove_part(|item, part| item.stream == stream && rests.contains(&part.rest))
     }
 
-    /// Takes out the beginning of a line whose rest does not come: `number` is that of the line that comes next, `None` at the end.
+    /// Removes and returns an incomplete record that will not be continued. `number` is that of the next line, or `None` at the end.
     pub(super) fn take_lapsed_part(&mut self, number: Option<u64>) -> Option<(Part, Place, Stream)> {
         self.remove_part(|item, _| number.is_none_or(|number| !item.is_open(number)))
     }
@@ -223,10 +223,10 @@ impl Held {
         Some((*part?, step.place, stream))
     }
 
-    /// Whether too much is held back; `end` is that of the last line.
+    /// Returns whether too much is pending. `end` is the end offset of the last line.
     pub(super) fn is_full(&self, end: u64) -> bool {
         let Some(first) = self.items.front().filter(|_| self.items.len() > 1) else { return false };
-        // There is no more than stands between the first line and the last.
+        // The distance from the first line to the last is an upper bound.
         let may_be_full = end - first.step.place.offset > HELD_BYTES_MAX;
         self.items.len() > HELD_ITEMS_MAX || may_be_full && self.bytes() > HELD_BYTES_MAX
     }
@@ -235,15 +235,15 @@ impl Held {
         self.items.iter().map(|item| item.step.place.bytes).sum()
     }
 
-    /// The first step that is complete. Entries are large: nothing moves them before they are taken from here.
+    /// Returns the first complete item by reference, because entries are large and should be moved only once.
     pub(super) fn first(&mut self) -> Option<&mut Step> {
         self.items.front_mut().filter(|_| self.complete > 0).map(|item| &mut item.step)
     }
 
-    /// Drops it.
+    /// Drops the first complete item.
     pub(super) fn drop_first(&mut self) {
         match self.items.front_mut().map(|item| (item.blank.take(), item)) {
-            // Blank lines behind an entry are a step of their own.
+            // Blank lines after an entry form a separate item.
             Some((Some(place), item)) => item.step = Step { outcome: None, place },
             _ => {
                 self.spare = self.items.pop_front();
@@ -252,14 +252,14 @@ impl Held {
         }
     }
 
-    /// Finds what is complete once the line of this number was read; everything at the end, where `number` is `None`.
+    /// Determines which items are complete after the line with this number. At the end, `number` is `None` and all are.
     pub(super) fn find_complete(&mut self, number: Option<u64>) {
         if self.waits_for_time && number.is_some() && self.items.len() <= UNDATED_ITEMS_MAX && self.bytes() <= UNDATED_BYTES_MAX {
             return;
         }
-        // Without any item nothing waits, and the first line may still have a time.
+        // If there are no items yet, keep waiting: the first line may still have a timestamp.
         self.waits_for_time &= self.items.is_empty();
-        // The end of the lines so far. Where the next item begins behind it, all before that is given, and does not overlap with what follows.
+        // The end of the lines so far. If the next item starts after it, all earlier items are complete and do not overlap with later ones.
         let mut end = 0;
         self.complete = 0;
         for at in 0..self.items.len() {
@@ -267,7 +267,7 @@ impl Held {
                 self.note_complete(at);
             }
             let item = &self.items[at];
-            // A beginning is taken out before it is given, however long its rest has not come.
+            // An incomplete record must be removed and parsed before it is returned, however long it has waited.
             if item.part.is_some() || number.is_some_and(|number| item.is_open(number + 1)) {
                 return;
             }
@@ -276,7 +276,7 @@ impl Held {
         self.note_complete(self.items.len());
     }
 
-    /// Notes that so many are complete. Those of which that was not known yet overlap: no batch may end between them.
+    /// Marks the first `count` items as complete. The newly completed ones overlap, so no batch may end between them.
     fn note_complete(&mut self, count: usize) {
         for at in self.complete..count {
             let (item, is_overlapped) = (&mut self.items[at], at + 1 < count);

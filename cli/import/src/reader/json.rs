@@ -1,7 +1,7 @@
-//! One line of NDJSON to the keys and values of an entry.
+//! Parses one NDJSON line into the keys and values of an entry.
 //!
-//! Every value is first taken as it is written (`RawValue`), and looked into only as far as its use needs: strings without escapes are borrowed,
-//! digits of numbers are kept, arrays are not looked into at all, and no tree is built.
+//! Every value is first taken as a `RawValue` and parsed only as far as needed: strings without escapes are borrowed, numbers keep their digits,
+//! arrays are not parsed, and no tree is built.
 
 use crate::batch::RefusalReason;
 use crate::entry::{EntryMaker, FLATTENED_LEVELS_MAX, Gather, Given, Outcome, Record, Refused};
@@ -10,10 +10,10 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::fmt;
 
-/// Makes an entry from a line, which was written at that time if it is known.
+/// Builds an entry from a line. `written_ns` is its write time, if known.
 pub(crate) fn entry_from_json(line: &[u8], maker: &EntryMaker, written_ns: Option<i64>) -> Outcome {
     let text = std::str::from_utf8(line)
-        .map_err(|error| Refused { reason: RefusalReason::InvalidUtf8, detail: format!("first bad byte at column {}", error.valid_up_to() + 1) })?;
+        .map_err(|error| Refused { reason: RefusalReason::InvalidUtf8, detail: format!("first invalid byte at column {}", error.valid_up_to() + 1) })?;
     let read = |object_text: &str| {
         let mut object = Object { line: object_text, gather: maker.gather(written_ns), path: String::new(), levels: 0, refused: None };
         match object.read(object_text) {
@@ -30,7 +30,7 @@ pub(crate) fn entry_from_json(line: &[u8], maker: &EntryMaker, written_ns: Optio
     outcome
 }
 
-/// The text with quotes around the numbers that JSON does not have, but Python writes; `None` when there are none.
+/// Quotes the non-standard floats that Python writes (NaN and infinities). Returns `None` if there are none.
 fn quote_floats(text: &str) -> Option<String> {
     const FLOATS: [&str; 3] = ["NaN", "Infinity", "-Infinity"];
     memchr::memmem::find(text.as_bytes(), b"NaN").or_else(|| memchr::memmem::find(text.as_bytes(), b"Infinity"))?;
@@ -51,7 +51,7 @@ fn quote_floats(text: &str) -> Option<String> {
     Some(quoted)
 }
 
-/// How long the string is that begins here, quotes included.
+/// Returns the length of the string at the start of `text`, including quotes.
 fn string_length(text: &str) -> Option<usize> {
     let mut at = 1;
     loop {
@@ -63,8 +63,8 @@ fn string_length(text: &str) -> Option<usize> {
     }
 }
 
-/// The objects of a line that is a JSON array of them, or has one behind the other, as Amazon's Firehose writes them; `None` when anything else is in
-/// it.
+/// Splits a line that is a JSON array of objects, or concatenated objects as Amazon Firehose writes them. Returns `None` if it contains anything
+/// else.
 pub(super) fn objects_of_line(line: &[u8]) -> Option<Vec<&str>> {
     let elements: Vec<&RawValue> = if line.starts_with(b"[") {
         serde_json::from_slice(line).ok()?
@@ -74,17 +74,17 @@ pub(super) fn objects_of_line(line: &[u8]) -> Option<Vec<&str>> {
     elements.into_iter().map(|element| Some(element.get()).filter(|text| text.starts_with('{'))).collect()
 }
 
-/// What a line is to an object over several lines that began before it.
+/// How a line relates to a multi-line object that started before it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Further {
     Within,
     Last,
-    /// It does not belong to it.
+    /// The line is not part of the object.
     Foreign,
 }
 
 impl Further {
-    /// By their indentation, as all who write such objects do it.
+    /// Decides by indentation, which all pretty-printers use.
     pub(super) fn of_object(object: &[u8], line: &[u8]) -> Self {
         let indentation = |text: &[u8]| text.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
         match line.trim_ascii_start().first() {
@@ -96,14 +96,14 @@ impl Further {
     }
 }
 
-/// Reads an object, and the objects in it, into a gatherer.
+/// Reads an object, including nested objects, into a record builder.
 struct Object<'a> {
     line: &'a str,
     gather: Gather<'a>,
-    /// The keys above the object, each with a dot behind it.
+    /// The keys of the enclosing objects, each followed by a dot.
     path: String,
     levels: usize,
-    /// Why the line is refused, when it is not for its syntax.
+    /// Why the line is rejected, if not for its syntax.
     refused: Option<Refused>,
 }
 
@@ -114,10 +114,10 @@ impl<'a> Object<'a> {
         result.map_err(|error| self.refuse(text, error))
     }
 
-    /// Notes what is wrong with a part of the line, unless a part of that part was noted before.
+    /// Records an error in a part of the line, unless a nested part already recorded one.
     fn refuse(&mut self, part: &str, error: serde_json::Error) -> serde_json::Error {
         self.refused.get_or_insert_with(|| {
-            // A part is a slice of the line, so the distance of their addresses is its place in it.
+            // The part is a subslice of the line, so the address difference is its offset.
             let begin = (part.as_ptr() as usize).saturating_sub(self.line.as_ptr() as usize);
             let text = error.to_string();
             let message = text.rfind(" at line ").map_or(text.as_str(), |at| &text[..at]);
@@ -146,7 +146,7 @@ impl<'a> Object<'a> {
             Some(b't') => Given::Bool(true),
             Some(b'f') => Given::Bool(false),
             Some(b'"') => {
-                // Most values are such text. It is handed on from here, because a value that may be any kind is copied in pieces.
+                // Most values are strings. Pass them on directly, because a value of unknown variant is copied piecewise.
                 let text = Given::Text(string(raw).map_err(|error| self.refuse(raw, error))?);
                 let Some(slot) = slot else { return self.attribute(name, &text) };
                 self.gather.fill(slot, name, text);
@@ -169,7 +169,7 @@ impl<'a> Object<'a> {
     fn attribute(&mut self, name: &str, value: &Given<'_>) -> Result<(), serde_json::Error> {
         self.gather.attribute(name, value).map_err(|refused| {
             self.refused = Some(refused);
-            serde_json::Error::custom("refused")
+            serde_json::Error::custom("rejected")
         })
     }
 
@@ -183,7 +183,7 @@ impl<'a> Object<'a> {
     }
 }
 
-/// The text of a JSON string with its quotes.
+/// Decodes a quoted JSON string.
 #[inline]
 fn string(raw: &str) -> Result<Cow<'_, str>, serde_json::Error> {
     let inner = raw.get(1..raw.len().saturating_sub(1)).unwrap_or_default();
@@ -193,8 +193,8 @@ fn string(raw: &str) -> Result<Cow<'_, str>, serde_json::Error> {
     }
 }
 
-/// The text of a JSON string whose first escape stands there. It is made at once and in one piece, which `serde_json` does not do. `None` where that
-/// has to look at it: for the halves of a surrogate pair, and for what is no escape.
+/// Unescapes a JSON string whose first escape is at `first`, in one pass and one buffer, unlike `serde_json`. Returns `None` for surrogate pairs
+/// and invalid escapes, which are left to `serde_json`.
 fn unescaped(text: &str, first: usize) -> Option<String> {
     let mut plain = String::with_capacity(text.len());
     let (mut rest, mut at) = (text, first);
@@ -219,7 +219,7 @@ fn unescaped(text: &str, first: usize) -> Option<String> {
             Some(next) => at = next,
             None => {
                 plain.push_str(rest);
-                // Entries are kept for a while, with the room that the escapes took.
+                // Entries are held for a while, so release the capacity that the escapes used.
                 plain.shrink_to_fit();
                 return Some(plain);
             }
@@ -251,7 +251,7 @@ where
     }
 }
 
-/// A key, borrowed where it has no escapes.
+/// Deserializes a key, borrowing it if it has no escapes.
 struct KeySeed;
 
 impl<'t> DeserializeSeed<'t> for KeySeed {

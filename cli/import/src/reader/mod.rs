@@ -1,8 +1,8 @@
-//! From lines to entries. Each line is read for what it is, in layers: what a container's runtime put around it (`container`), then a row (`table`),
-//! JSON (`json`) or text (`text`). A line without a time may belong to the entry before it (`trace`); until that is known, the entry is held back
-//! (`held`).
+//! Converts lines to entries. Each line is detected in layers: the container runtime's envelope (`container`), then a table row (`table`), JSON
+//! (`json`) or text (`text`). An undated line may continue the previous entry (`trace`); until that is decided, the entry is held in a queue of
+//! pending items.
 //!
-//! What it gives depends on the lines, the options and what is known of the source: not on how the bytes arrive.
+//! The output depends on the lines, the options and the source metadata, but not on how the bytes arrive.
 
 mod container;
 mod held;
@@ -28,22 +28,22 @@ use table::Table;
 use text::{Start, without_colours};
 use trace::{Open, severity_of_trace};
 
-/// What became of lines.
+/// The result of reading one or more lines.
 pub(crate) struct Step {
-    /// An entry, or why there is none; `None` where there was nothing to read.
+    /// An entry or a rejection; `None` for blank lines.
     pub(crate) outcome: Option<Outcome>,
-    /// Where the lines stand.
+    /// The position of the lines.
     pub(crate) place: Place,
 }
 
-/// How lines are read.
+/// How lines are parsed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Mode {
-    /// Each for what it is.
+    /// Detect the format of each line.
     Detect,
-    /// Each is a body.
+    /// Each line is a body.
     Text,
-    /// Each is a JSON object.
+    /// Each line is a JSON object.
     Json,
 }
 
@@ -53,33 +53,33 @@ pub(crate) struct LineReader {
     detect_timestamps: bool,
     maker: EntryMaker,
     held: Held,
-    /// The time of the last entry that had one: entries that bring none have it, too.
+    /// The most recent timestamp, inherited by entries that have none.
     last_ns: Option<i64>,
-    /// What the first line says of all others.
+    /// The structure of the source, inferred from its first line.
     frame: Frame,
-    /// Whether the last line was text behind a time: the next one is probably, too.
+    /// Whether the last line was text after a timestamp. If so, the next one probably is too.
     is_dated: bool,
 }
 
-/// Spreadsheets and consoles write so many lines above a header at most: a title, who exported it and when.
+/// The maximum number of lines that spreadsheets and consoles write above a header, such as a title, the author and the export date.
 const TITLE_LINES_MAX: usize = 5;
 
-/// What the first line of a source says of all others.
+/// The structure of a source, inferred from its first line.
 enum Frame {
-    /// It was not read yet, or so many lines of text without a time, which may be the title of a table.
+    /// Undecided. `titles` counts the undated text lines so far, which may be the title of a table.
     Unknown {
         titles: usize,
     },
     Lines,
     Table(Table),
-    /// One JSON array of objects, a line or more for each.
+    /// One JSON array of objects, each on one or more lines.
     Array,
 }
 
 impl LineReader {
-    /// A reader of a source of this format, which decides only where it was asked for.
+    /// Creates a reader. `format` applies only if it was set explicitly; otherwise each line is detected.
     pub(crate) fn new(format: Format, options: &ImportOptions, facts: &SourceFacts) -> Self {
-        // A file of vectors has a row for each line.
+        // A vectors file needs exactly one record per line.
         let mode = match format {
             _ if options.mapping.is_of_shards() => Mode::Json,
             _ if options.format.is_none() && options.vectors.is_none() => Mode::Detect,
@@ -98,18 +98,18 @@ impl LineReader {
         }
     }
 
-    /// What makes entries of records that are no lines.
+    /// Returns the entry factory, for records that are not lines.
     pub(crate) const fn maker(&self) -> &EntryMaker {
         &self.maker
     }
 
-    /// Where the first line stands that is held back: all entries before it were given, and none behind it.
+    /// Returns the offset of the first pending line. All entries before it have been returned, and none after it.
     #[cfg(test)]
     pub(crate) fn held_from(&self) -> Option<u64> {
         self.held.from()
     }
 
-    /// Takes the next line. What is complete by it is to be taken out before another one comes.
+    /// Consumes the next line. Completed items must be removed before the next call.
     pub(crate) fn take(&mut self, line: &Line<'_>, place: Place) {
         while let Some((part, place, stream)) = self.held.take_lapsed_part(Some(place.number)) {
             self.read_part(part, stream, place);
@@ -128,7 +128,7 @@ impl LineReader {
         if self.held.is_full(place.end) { self.finish() } else { self.held.find_complete(Some(place.number)) }
     }
 
-    /// Completes what is held back: no line follows, for now.
+    /// Completes all pending items, because no line follows for now.
     pub(crate) fn finish(&mut self) {
         while let Some((part, place, stream)) = self.held.take_lapsed_part(None) {
             self.read_part(part, stream, place);
@@ -136,17 +136,17 @@ impl LineReader {
         self.held.find_complete(None);
     }
 
-    /// The first of the steps that are complete.
+    /// Returns the first completed item.
     pub(crate) fn first(&mut self) -> Option<&mut Step> {
         self.held.first()
     }
 
-    /// Drops that one.
+    /// Drops the first completed item.
     pub(crate) fn drop_first(&mut self) {
         self.held.drop_first();
     }
 
-    /// Takes out the steps that are complete.
+    /// Drains the completed items.
     pub(crate) fn steps(&mut self) -> impl Iterator<Item = Step> {
         std::iter::from_fn(|| {
             let first = self.first()?;
@@ -169,7 +169,7 @@ impl LineReader {
         if is_part { self.hold(part, stream, place) } else { self.read_part(part, stream, place) }
     }
 
-    /// Reads what was held back until it was whole, or until its rest did not come.
+    /// Parses a pending record that is now complete or will not be continued.
     fn read_part(&mut self, part: Part, stream: Stream, place: Place) {
         let Part { text, bytes, rest, mut outer } = part;
         if bytes > LINE_BYTES_MAX {
@@ -178,7 +178,7 @@ impl LineReader {
         match rest {
             Rest::Line => self.read(&text, &mut outer, stream, place),
             Rest::Row => {
-                // Where the last cell never ended, its quote was only a letter, and each line is a row.
+                // If the last cell was never closed, its quote was a literal character and each line is a row.
                 let is_open = matches!(&self.frame, Frame::Table(table) if table.is_open_behind(&text, false));
                 let mut place = place;
                 for row in text.split(|byte| is_open && *byte == b'\n') {
@@ -194,7 +194,7 @@ impl LineReader {
         }
     }
 
-    /// Reads a line without what a runtime put around it.
+    /// Parses a line whose runtime envelope has been removed.
     fn read(&mut self, line: &[u8], outer: &mut Outer, stream: Stream, place: Place) {
         match self.mode {
             Mode::Detect => self.detect(line, outer, stream, place),
@@ -215,7 +215,7 @@ impl LineReader {
         if let Some((part, before, _)) = self.held.take_part(stream, &[Rest::Object, Rest::Row]) {
             return self.read_further(part, before, line, outer, stream, place);
         }
-        // What RFC 7464 puts before each object, as in `journalctl -o json-seq`.
+        // The RFC 7464 record separator, as written by `journalctl -o json-seq`.
         let line = line.strip_prefix(b"\x1e").unwrap_or(line);
         let text = line.trim_ascii();
         if text.is_empty() {
@@ -224,7 +224,7 @@ impl LineReader {
         if let Frame::Unknown { titles } = self.frame {
             let may_begin = stream == Stream::Only && self.last_ns.is_none() && titles <= TITLE_LINES_MAX;
             self.frame = if may_begin { Frame::behind_titles(titles, line, &self.maker) } else { Frame::Lines };
-            // Excel is told the delimiter by a line of its own.
+            // Excel specifies the delimiter on a separate line.
             let is_hint = matches!(text, [b's', b'e', b'p', b'=', _]);
             if is_hint || matches!(self.frame, Frame::Table(_) | Frame::Array) {
                 return self.add_blank(stream, place);
@@ -252,11 +252,11 @@ impl LineReader {
             if text[0] == b'{' && text.ends_with(b"}") && self.read_objects(text, outer, stream, place) {
                 return;
             }
-            // As text it would be refused for the namespace that it may well name: what is wrong with it is its JSON.
+            // As text it would be rejected for lacking a namespace, which it may well contain. Report the invalid JSON instead.
             if text.starts_with(b"{\"") && !self.maker.has_namespace() {
                 return self.add_record(json::entry_from_json(text, &self.maker, outer.timestamp_ns), outer, LineKind::Json, stream, place);
             }
-            // The first line of an object over several, unless it stands within an entry of text.
+            // The first line of a multi-line object, unless it continues a text entry.
             let written_ns = outer.timestamp_ns;
             if text == b"{" && !self.held.open(stream, place.number).is_some_and(|item| item.takes(line, line, written_ns)) {
                 return self.hold(Part::new(line, Rest::Object, std::mem::take(outer)), stream, place);
@@ -265,7 +265,7 @@ impl LineReader {
         self.read_text(line, outer, stream, place);
     }
 
-    /// Reads a further line of a row or an object.
+    /// Parses a continuation line of a row or an object.
     fn read_further(&mut self, mut part: Part, before: Place, line: &[u8], outer: &mut Outer, stream: Stream, place: Place) {
         let further = match &self.frame {
             Frame::Table(table) if table.is_open_behind(line, true) => Further::Within,
@@ -273,7 +273,7 @@ impl LineReader {
             _ => Further::of_object(&part.text, line),
         };
         if further == Further::Foreign || part.bytes + line.len() >= LINE_BYTES_MAX {
-            // The end never came.
+            // The record was never closed.
             self.read_part(part, stream, before);
             return self.read(line, outer, stream, place);
         }
@@ -283,9 +283,9 @@ impl LineReader {
         if further == Further::Last { self.read_part(part, stream, place) } else { self.hold(part, stream, place) }
     }
 
-    /// Reads a JSON object. Whether it is one.
+    /// Parses a JSON object. Returns whether the line is one.
     fn read_json(&mut self, line: &[u8], outer: &mut Outer, stream: Stream, place: Place) -> bool {
-        // Whoever copies objects out of an array leaves the commas.
+        // Objects copied out of an array often keep their trailing commas.
         let line = line.trim_ascii_end().strip_suffix(b",").unwrap_or(line);
         let mut outcome = json::entry_from_json(line, &self.maker, outer.timestamp_ns);
         if matches!(&outcome, Err(refused) if refused.reason == RefusalReason::InvalidUtf8) {
@@ -298,7 +298,7 @@ impl LineReader {
         true
     }
 
-    /// Adds the entry of a record, with what stands around it.
+    /// Adds the entry for a record, applying its envelope.
     fn add_record(&mut self, mut outcome: Outcome, outer: &mut Outer, kind: LineKind, stream: Stream, place: Place) {
         if let Ok(made) = &mut outcome {
             self.read_raw(made, outer);
@@ -307,7 +307,7 @@ impl LineReader {
         self.add(outcome, None, stream, &place);
     }
 
-    /// Looks into a message that may be a whole line of a program, for what the record around it does not say.
+    /// Extracts a missing timestamp or severity from a message that may be an application's entire log line.
     fn read_raw(&self, made: &mut Made, outer: &Outer) {
         if !made.notes.is_raw || made.notes.has_severity && made.entry.timestamp_ns.is_some() {
             return;
@@ -321,7 +321,7 @@ impl LineReader {
         }
     }
 
-    /// Reads a line of several JSON objects. Whether it is one.
+    /// Parses a line of several JSON objects. Returns whether the line is one.
     fn read_objects(&mut self, line: &[u8], outer: &Outer, stream: Stream, place: Place) -> bool {
         let Some(objects) = json::objects_of_line(line) else { return false };
         let mut place = place;
@@ -342,10 +342,10 @@ impl LineReader {
         self.add_record(outcome, &mut Outer::default(), LineKind::Csv, Stream::Only, place);
     }
 
-    /// Reads a line if it is surely text behind a time. Nothing that it cannot be is looked for; the entry is what [`read`](Self::read) makes of it.
+    /// Fast path for a line that is certainly text after a timestamp. Skips the other checks and produces the same entry as [`read`](Self::read).
     fn read_dated(&mut self, line: &[u8], place: &Place) -> bool {
         let Some((stamp, time_bytes)) = plainest_at_start(line, self.maker.reference_ns(None)) else { return false };
-        // A container's stream, an object or a request may follow.
+        // The timestamp may be followed by a container stream name, an object or a request.
         let is_text = matches!(line[time_bytes..], [b' ', behind, ..] if !matches!(behind, b's' | b'{' | b'"'));
         if !is_text || self.held.has_parts() {
             return false;
@@ -416,7 +416,7 @@ impl Frame {
 }
 
 fn too_long(bytes: u64) -> Refused {
-    Refused { reason: RefusalReason::LineTooLong, detail: format!("{bytes} bytes, more than {LINE_BYTES_MAX}") }
+    Refused { reason: RefusalReason::LineTooLong, detail: format!("{bytes} bytes exceed the limit of {LINE_BYTES_MAX}") }
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Each kind of line, and what belongs together.
+//! Tests for each line format and for multi-line entries.
 
 use super::*;
 use crate::lines::Lines;
@@ -15,7 +15,7 @@ fn options() -> ImportOptions {
     ImportOptions { namespace: "shop".to_owned(), ..ImportOptions::default() }
 }
 
-/// What a source gives.
+/// The output of a source.
 pub(super) struct Read {
     pub(super) entries: Vec<Entry>,
     refused: Vec<Refused>,
@@ -47,7 +47,7 @@ fn read_with(text: &[u8], options: &ImportOptions, facts: &SourceFacts) -> Read 
         read.lines += place.lines;
         bytes += place.bytes;
     }
-    // Zeros alone are nothing.
+    // A source of only zeros produces nothing.
     assert!(bytes == text.len() as u64 || text.iter().all(|byte| *byte == 0), "every byte belongs to something");
     read
 }
@@ -56,7 +56,7 @@ pub(super) fn read(text: &str) -> Read {
     read_with(text.as_bytes(), &options(), &SourceFacts { path: None, reference_ns: Some(MINUTE_NS) })
 }
 
-/// The second within the minute of the tests, the severity and the body of each entry.
+/// Returns each entry's second within the test minute, its severity and its body.
 pub(super) fn seen(text: &str) -> Vec<(Option<i64>, &'static str, String)> {
     let second = |entry: &Entry| entry.timestamp_ns.map(|ns| (ns - MINUTE_NS) / SECOND_NS);
     read(text).entries.iter().map(|entry| (second(entry), entry.severity.name(), String::from_utf8_lossy(&entry.body).into_owned())).collect()
@@ -104,7 +104,7 @@ fn a_line_that_names_its_level_begins_an_entry_without_a_time() {
     let text = "2026-03-02T04:02:01Z INFO ready\nWARNING: the cache is cold\n$ systemctl stop shop\n2026-03-02T04:02:09Z INFO bye\n";
     let wanted = [(Some(1), "info"), (Some(1), "warn"), (Some(1), "unspecified"), (Some(9), "info")];
     assert_eq!(seen(text).into_iter().map(|(second, severity, _)| (second, severity)).collect::<Vec<_>>(), wanted);
-    // The trace of a logged error may begin with its own "Error:"; behind a line without trouble it is news.
+    // The trace of a logged error may start with its own "Error:". After a non-error line, that starts a new entry.
     assert_eq!(bodies("2026-03-02T04:02:01Z ERROR cannot pay\nError: refused\n    at pay (shop.js:7)\n").len(), 1);
     assert_eq!(bodies("2026-03-02T04:02:01Z INFO ready\nError: refused\n    at pay (shop.js:7)\n").len(), 2);
 }
@@ -284,7 +284,7 @@ fn an_object_without_a_message_is_its_own_body() {
     let line = r#"{"time_iso8601":"2026-03-02T04:02:05+00:00","status":"502","request":"GET /cart"}"#;
     let entry = &read(line).entries[0];
     assert_eq!((entry.timestamp_ns, &entry.body[..], entry.attributes.len()), (Some(MINUTE_NS + 5 * SECOND_NS), line.as_bytes(), 0));
-    // A duration is no time.
+    // A duration is not a timestamp.
     let entry = &read(r#"{"msg":"done","time":0.25}"#).entries[0];
     assert_eq!((entry.timestamp_ns, attribute(entry, "time")), (None, Some(&Value::Float(0.25))));
 }
@@ -339,9 +339,9 @@ fn objects_over_several_lines_and_in_arrays_are_objects() {
     }
     let container = "2026-03-02T04:02:05Z stderr F [{\"msg\":\"a\"},{\"msg\":\"a\"}]\n";
     assert_eq!(seen(container).into_iter().map(|(second, ..)| second).collect::<Vec<_>>(), [Some(5); 2]);
-    // What no strict parser reads has its time and its level all the same.
+    // Timestamp and level are extracted even if the line is not strict JSON.
     assert_eq!(seen("{\"time\":\"2026-03-02T04:02:05Z\",\"level\":\"error\",\"loss\":nan}\n")[0].1, "error");
-    // Scripts print objects that are no JSON; and some never end.
+    // Scripts print objects that are not JSON, and some are never closed.
     assert_eq!(bodies("{\n  level: 'info'\n}\nnext\n"), ["{\n  level: 'info'\n}", "next"]);
     assert_eq!(bodies("{\n  level: 'info'\nnext\n"), ["{\n  level: 'info'", "next"]);
     assert_eq!(bodies("2026-03-02T04:02:01Z INFO answer:\n{\n  \"a\": 1\n}\n").len(), 1);
@@ -392,7 +392,7 @@ fn an_asked_for_format_is_kept_to() {
     assert_eq!(undated.entries.iter().map(|entry| entry.timestamp_ns).collect::<Vec<_>>(), [None, None]);
 }
 
-/// Pieces of lines that mean something, in any order.
+/// Generates meaningful line fragments in any order.
 fn any_log() -> impl Strategy<Value = String> {
     let piece = prop_oneof![
         Just("2026-03-02T04:02:01Z "),

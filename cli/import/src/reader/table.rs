@@ -1,5 +1,5 @@
-//! Tables as spreadsheets and consoles save them: a header, then a record a row. Source: RFC 4180; also with semicolons or tabs, as spreadsheets
-//! write them where the comma is the decimal point.
+//! CSV tables as exported by spreadsheets and consoles: a header, then one record per row. Source: RFC 4180. Semicolons and tabs are accepted
+//! too, because spreadsheets use them in locales with a decimal comma.
 
 use crate::entry::{EntryMaker, Given, Outcome, Record};
 use crate::mapping::Field;
@@ -8,20 +8,20 @@ use std::borrow::Cow;
 /// The header of a table.
 pub(super) struct Table {
     delimiter: char,
-    /// People who type tables put a space behind each delimiter. It is no part of the cell.
+    /// Whether a space follows each delimiter, as in hand-written tables. It is not part of the cell.
     is_spaced: bool,
     names: Vec<String>,
-    /// The column of the message, else the last one.
+    /// The index of the message column, or else the last column.
     message: usize,
 }
 
 impl Table {
-    /// The table that begins with this line. A header has nothing but names, and the time among them.
+    /// Parses a header line. A header contains only names, one of which must be a timestamp column.
     pub(super) fn of_header(line: &[u8], maker: &EntryMaker) -> Option<Self> {
         let line = str::from_utf8(line).ok()?;
         [(',', false), (';', false), ('\t', false), (',', true), (';', true)].into_iter().find_map(|(delimiter, is_spaced)| {
             let mut names: Vec<String> = cells(line, delimiter, is_spaced).iter().map(|name| name.trim_end().to_owned()).collect();
-            // Some write a delimiter behind the last column, too.
+            // Some tools write a trailing delimiter.
             names.pop_if(|name| name.is_empty());
             let is_name = |name: &String| {
                 let begins_as_name = name.starts_with(|first: char| first.is_alphabetic() || matches!(first, '_' | '@'));
@@ -29,7 +29,7 @@ impl Table {
             };
             let column = |field: Field| names.iter().rposition(|name| maker.field_of(name) == Some(field));
             let message = column(Field::Body);
-            // A space behind a comma may be a sentence's.
+            // A comma followed by a space may be part of a sentence.
             let has_enough = message.is_some() || names.len() > 2 && !is_spaced;
             let is_header = names.iter().all(is_name) && column(Field::Timestamp).is_some() && has_enough;
             let message = message.unwrap_or(names.len().saturating_sub(1));
@@ -37,7 +37,7 @@ impl Table {
         })
     }
 
-    /// Whether a record that ends with this line has a cell that is still open.
+    /// Returns whether a quoted cell is still open at the end of this line.
     pub(super) fn is_open_behind(&self, line: &[u8], mut is_quoted: bool) -> bool {
         let mut begins_cell = true;
         let mut bytes = line.iter().peekable();
@@ -52,12 +52,12 @@ impl Table {
         is_quoted
     }
 
-    /// Whether a record has nothing in its cells.
+    /// Returns whether all cells of a record are empty.
     pub(super) fn is_blank(&self, record: &[u8]) -> bool {
         record.iter().all(|byte| byte.is_ascii_whitespace() || char::from(*byte) == self.delimiter)
     }
 
-    /// Makes an entry of a record.
+    /// Builds an entry from a record.
     pub(super) fn entry(&self, record: &[u8], maker: &EntryMaker) -> Outcome {
         let record = String::from_utf8_lossy(record);
         let mut gather = maker.gather(None);
@@ -74,7 +74,7 @@ impl Table {
         gather.finish(Record::Row(&record))
     }
 
-    /// The cells of a record by their columns. Where there are too many, a message with delimiters in it was written without quotes.
+    /// Returns one cell per column. Surplus cells are assumed to come from an unquoted message that contains delimiters.
     fn columns<'r>(&self, record: &'r str) -> Vec<Cow<'r, str>> {
         let mut cells = cells(record, self.delimiter, self.is_spaced);
         while cells.len() > self.names.len() && cells.pop_if(|cell| cell.is_empty()).is_some() {}
@@ -89,7 +89,7 @@ impl Table {
     }
 }
 
-/// The cells of a record. A quote that does not end is a letter.
+/// Splits a record into cells. An unclosed quote is a literal character.
 fn cells(record: &str, delimiter: char, is_spaced: bool) -> Vec<Cow<'_, str>> {
     let mut cells = Vec::new();
     let mut rest = record;
@@ -98,7 +98,7 @@ fn cells(record: &str, delimiter: char, is_spaced: bool) -> Vec<Cow<'_, str>> {
             rest = rest.trim_start_matches(' ');
         }
         let (cell, behind) = rest.strip_prefix('"').and_then(quoted_cell).unwrap_or((Cow::Borrowed(""), rest));
-        // What stands behind the closing quote belongs to the cell all the same.
+        // Text after the closing quote still belongs to the cell.
         let (bare, behind) = behind.split_at(behind.find(delimiter).unwrap_or(behind.len()));
         cells.push(if cell.is_empty() { Cow::Borrowed(bare) } else { cell + bare });
         match behind.strip_prefix(delimiter) {
@@ -108,7 +108,7 @@ fn cells(record: &str, delimiter: char, is_spaced: bool) -> Vec<Cow<'_, str>> {
     }
 }
 
-/// The text up to the closing quote, and what stands behind that. Two quotes are one of the text.
+/// Returns the text up to the closing quote, and the remainder. A doubled quote is a literal quote.
 fn quoted_cell(text: &str) -> Option<(Cow<'_, str>, &str)> {
     let mut from = 0;
     loop {

@@ -1,4 +1,4 @@
-//! What a line of plain text says of itself: its time and its level. The body stays the line, byte for byte.
+//! Extracts the timestamp and level from a plain text line. The body remains the line, byte for byte.
 
 use crate::entry::{EntryMaker, Given, Notes, Outer, is_near};
 use crate::kind::LineKind;
@@ -8,7 +8,7 @@ use siltstone_line::severity::{self, is_only_a_level};
 use siltstone_line::timestamp::{Stamp, plainest_at_start, timestamp_at_start};
 use std::borrow::Cow;
 
-/// What a line says of itself.
+/// The format, timestamp and severity detected at the start of a line.
 pub(super) struct Start {
     pub(super) kind: LineKind,
     pub(super) stamp: Option<Stamp>,
@@ -16,11 +16,11 @@ pub(super) struct Start {
 }
 
 impl Start {
-    /// Reads the start of a line without colours. `outer` is what stands around it.
+    /// Parses the start of a line without colors. `outer` is its envelope.
     pub(super) fn of(line: &[u8], detect_timestamps: bool, maker: &EntryMaker, outer: &Outer) -> Self {
         let reference_ns = maker.reference_ns(outer.timestamp_ns);
         let plainest = if detect_timestamps { plainest_at_start(line, reference_ns) } else { None };
-        // Fields begin with a name or a bracket.
+        // Structured fields start with a name or a bracket.
         if detect_timestamps
             && plainest.is_none()
             && let Some(start) = Self::of_fields(line, maker, outer)
@@ -30,12 +30,12 @@ impl Start {
         let found = if detect_timestamps { plainest.or_else(|| timestamp_at_start(line, reference_ns)) } else { None };
         let (stamp, end) = found.map_or((None, 0), |(stamp, end)| (Some(stamp), end));
         let kind = kind_of(line, stamp.is_some(), &line[end..]);
-        // The status of a request is none of the server's troubles.
+        // The HTTP status of a request is not the severity of the line.
         let severity = if kind == LineKind::Access { None } else { severity::of_plain(line, plainest.map(|(_, bytes)| bytes)) };
         Self { kind, stamp, severity }
     }
 
-    /// What the fields of a line say that has nothing else. Objects that get here are bodies of others, or no strict JSON.
+    /// Parses a line that consists only of fields. Objects that reach this point are bodies of other records, or not strict JSON.
     fn of_fields(line: &[u8], maker: &EntryMaker, outer: &Outer) -> Option<Self> {
         let (kind, (stamp, severity)) = if siltstone_line::is_logfmt(line) {
             let pairs = siltstone_line::logfmt(line).map(|pair| (Cow::Borrowed(pair.key), Given::Text(pair.value)));
@@ -49,7 +49,7 @@ impl Start {
         (stamp.is_some() || severity.is_some()).then_some(Self { kind, stamp, severity })
     }
 
-    /// The time, unless the line was written at quite another one: then it lacks its zone.
+    /// Returns the timestamp, unless it is far from the write time, which means that it lacks its zone.
     pub(super) fn timestamp_ns(&self, outer: &Outer) -> Option<i64> {
         let ns = self.stamp.and_then(Stamp::ns)?;
         outer.timestamp_ns.is_none_or(|written_ns| is_near(ns, written_ns)).then_some(ns)
@@ -76,16 +76,16 @@ fn kind_of(line: &[u8], is_dated: bool, behind_time: &[u8]) -> LineKind {
     }
 }
 
-/// A line as a terminal shows it: without its colour codes. Of a coloured one only the start, where times and levels stand.
+/// Strips color codes. For a colored line, only the start is returned, which is where timestamps and levels appear.
 pub(super) fn without_colours(line: &[u8]) -> Cow<'_, [u8]> {
     Plain::of(line).map_or(Cow::Borrowed(line), |plain| Cow::Owned(plain.bytes().to_vec()))
 }
 
-/// The level that a line without a time begins with, and whether it is written as loggers do (`ERROR `, `[warn]`), not as messages (`Error: `).
+/// Returns the leading level of an undated line, and whether it is in logger style (`ERROR `, `[warn]`) rather than message style (`Error: `).
 pub(super) fn level_at_start(line: &[u8]) -> Option<(Severity, bool)> {
     let (in_brackets, text) = line.strip_prefix(b"[").map_or((false, line), |rest| (true, rest));
     let (word, rest) = text.split_at(text.iter().position(|byte| !byte.is_ascii_alphabetic()).unwrap_or(text.len()));
-    // "Error handling is on" begins a sentence.
+    // "Error handling is on" is a sentence.
     let is_upper = word.len() > 2 && word.iter().all(u8::is_ascii_uppercase);
     let is_level = match rest.first() {
         Some(b']') => in_brackets,

@@ -1,38 +1,38 @@
-//! Which lines belong to the entry before them: those without a time behind one that has one, and in any file the further lines of a stack trace.
+//! Decides which lines continue the previous entry: undated lines after a dated one, and stack trace lines in any file.
 
 use super::text::level_at_start;
 use crate::limits::LINE_BYTES_MAX;
 use siltstone_core::Severity;
 
-/// A program writes the lines of an entry at once. What its runtime got later from it is another entry.
+/// An application writes the lines of an entry together. A line that the runtime received this much later starts another entry.
 const AT_ONCE_NS: u64 = 500_000_000;
 
-/// An entry of more lines takes only further frames of a trace: what goes on for so long is no text that somebody logged at once.
+/// Beyond this many lines, an entry accepts only stack frames. Longer text is unlikely to come from a single log call.
 const LINES_MAX: u64 = 500;
 
-/// An entry of which more lines may follow.
+/// An entry that may get more lines.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Open {
-    /// Whether it began with a time.
+    /// Whether it started with a timestamp.
     is_dated: bool,
     severity: Severity,
     trace: Trace,
-    /// When its last line was written, where a runtime says it.
+    /// When its last line was written, if the runtime recorded that.
     written_ns: Option<i64>,
 }
 
-/// Which trace the lines so far are, and how it goes on.
+/// The kind of stack trace seen so far, and its parser state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Trace {
     None,
-    /// Of Java, JavaScript, .NET, Ruby and the like: frames are indented.
+    /// Java, JavaScript, .NET, Ruby and similar: frames are indented.
     Indented,
-    /// Frames are indented; the first line that is not says what happened, and is the last.
+    /// Frames are indented; the first unindented line is the exception message and ends the trace.
     Python,
     PythonEnd,
-    /// Calls at the margin, their places behind a tab.
+    /// Calls are unindented; their locations follow after a tab.
     Go,
-    /// The next line says what happened.
+    /// The next line is the panic message.
     RustMessage,
     Rust,
 }
@@ -47,17 +47,17 @@ impl Open {
         Self { is_dated, severity, trace, written_ns }
     }
 
-    /// That of a line which begins with its time, and so with no trace.
+    /// Returns the state for a line that starts with a timestamp, and therefore not with a trace.
     pub(super) const fn dated(severity: Severity) -> Self {
         Self { is_dated: true, severity, trace: Trace::None, written_ns: None }
     }
 
-    /// Whether a line without a time belongs to the entry, which has so many lines, and with this one so many bytes.
+    /// Returns whether an undated line continues the entry. `lines` is the entry's line count; `bytes` is its size including this line.
     pub(super) fn takes(&mut self, line: &[u8], written_ns: Option<i64>, lines: u64, bytes: usize) -> bool {
         if bytes >= LINE_BYTES_MAX {
             return false;
         }
-        // Nothing but the end of a colour.
+        // The line contained only a color reset.
         if line.trim_ascii().is_empty() {
             return true;
         }
@@ -71,12 +71,12 @@ impl Open {
         is_taken
     }
 
-    /// Whether a line at the margin says by itself that it is another entry.
+    /// Returns whether an unindented line clearly starts another entry.
     fn is_ended_by(&self, line: &[u8]) -> bool {
         if line.starts_with(b"> ") || line.starts_with(b"$ ") {
             return true;
         }
-        // A trace that was logged with a line before it may begin with "Error:", too. Behind a line that tells of no trouble, it is another entry.
+        // A logged trace may also start with "Error:". After a line below warning level, that starts another entry.
         let is_trouble = |severity| severity >= Severity::ERROR && (Severity::TRACE..Severity::WARN).contains(&self.severity);
         match level_at_start(line) {
             Some((severity, is_of_logger)) => is_of_logger || is_trouble(severity),
@@ -85,7 +85,7 @@ impl Open {
     }
 }
 
-/// The severity of an uncaught error, by the first line of its trace.
+/// Returns the severity of an uncaught error from the first line of its trace.
 pub(super) fn severity_of_trace(line: &[u8]) -> Option<Severity> {
     Trace::of_first_line(line).map(|(_, severity)| severity)
 }
@@ -102,7 +102,7 @@ impl Trace {
             (b"Uncaught ", Trace::Indented, Severity::ERROR),
             (b"thread '", Trace::Rust, Severity::ERROR),
         ];
-        // Most lines begin with the digits of their time.
+        // Most lines start with the digits of a timestamp.
         line.first().filter(|first| first.is_ascii_alphabetic())?;
         let &(_, trace, severity) = BEGINNINGS.iter().find(|(beginning, ..)| line.starts_with(beginning))?;
         match trace {
@@ -112,7 +112,7 @@ impl Trace {
         }
     }
 
-    /// Whether a line is a further one of the trace, or of one that begins with it.
+    /// Returns whether a line continues the trace or starts one.
     fn goes_on(&mut self, line: &[u8]) -> bool {
         let is_indented = line[0].is_ascii_whitespace();
         let begins = |beginnings: &[&[u8]]| beginnings.iter().any(|beginning| line.starts_with(beginning));
@@ -133,14 +133,14 @@ impl Trace {
     }
 }
 
-/// `info: Microsoft.Hosting.Lifetime[14]`: .NET's console logger writes the message below, indented.
+/// Matches `info: Microsoft.Hosting.Lifetime[14]`. .NET's console logger writes the message indented on the next line.
 fn is_category(line: &[u8]) -> bool {
     let Some((level, category)) = line.split_at_checked(4) else { return false };
     let is_level = matches!(level, b"trce" | b"dbug" | b"info" | b"warn" | b"fail" | b"crit");
     is_level && category.starts_with(b": ") && category.ends_with(b"]") && !category[2..].contains(&b' ')
 }
 
-/// A frame as most languages write it, behind its indentation.
+/// Matches a stack frame in most languages, after its indentation.
 fn is_frame(line: &[u8]) -> bool {
     const BEGINNINGS: [&[u8]; 6] = [b"at ", b"from ", b"... ", b"File \"", b"Suppressed: ", b"--- End of "];
     BEGINNINGS.iter().any(|beginning| line.starts_with(beginning))

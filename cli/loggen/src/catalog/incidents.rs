@@ -1,4 +1,4 @@
-//! What goes wrong, and in which order its traces appear.
+//! The incidents, and the order in which their symptoms appear.
 
 use super::{Section, ServiceId, service_id};
 
@@ -7,32 +7,32 @@ use super::{Section, ServiceId, service_id};
 pub(crate) struct IncidentSpec {
     pub(crate) name: &'static str,
     pub(crate) title: &'static str,
-    /// How long it lasts where the span of the run allows it.
+    /// The duration, if the run is long enough.
     pub(crate) seconds: u64,
-    /// Where it began.
+    /// The workload that is the root cause.
     pub(crate) root: ServiceId,
-    /// Who suffers, in the order in which it spreads.
+    /// The affected workloads, in the order in which the incident spreads.
     pub(crate) storms: Vec<Storm>,
-    /// Lines at given moments.
+    /// Lines at fixed times.
     pub(crate) script: Vec<Script>,
-    /// What becomes of requests.
+    /// The effect on requests.
     pub(crate) damage: Option<Damage>,
-    /// Words that this incident alone writes, in the order in which they appear: workload and phrase.
+    /// The workloads and phrases unique to this incident, in order of appearance.
     pub(crate) evidence: Vec<(ServiceId, &'static str)>,
 }
 
-/// A workload that writes more, and other lines, for a part of the incident.
+/// A workload that logs more, with different messages, during part of the incident.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Storm {
     pub(crate) service: ServiceId,
     pub(crate) section: Section,
     pub(crate) from_permille: u64,
     pub(crate) to_permille: u64,
-    /// In 1,000ths of all normal lines.
+    /// The extra volume, per mille of the normal lines.
     pub(crate) share_permille: u64,
 }
 
-/// Lines at one moment.
+/// Lines written at a fixed time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Script {
     pub(crate) at_permille: u64,
@@ -44,15 +44,15 @@ pub(crate) struct Script {
 pub(crate) enum ScriptLines {
     /// All messages of the section.
     All(Section),
-    /// A new version is rolled out, as far as its pods start.
+    /// A rollout of a new version whose pod never becomes ready.
     BadRollout,
-    /// Back to the version before.
+    /// A rollback to the previous version.
     Rollback,
     /// The pods of the bad node are evicted.
     Evict,
 }
 
-/// What becomes of requests that pass one of the workloads.
+/// The effect on requests that pass through one of the workloads.
 #[derive(Clone, Debug)]
 pub(crate) struct Damage {
     pub(crate) services: Vec<ServiceId>,
@@ -91,7 +91,7 @@ const EVENTS: (&str, &str) = ("kube-system", "event-exporter");
 const KUBELET: (&str, &str) = ("kube-system", "kubelet");
 const ALERTS: (&str, &str) = ("observability", "alertmanager");
 
-/// All incidents. A run of a day has each of them once.
+/// Returns all incidents. A one-day run has each of them once.
 pub(crate) fn incidents() -> Vec<IncidentSpec> {
     use Section::{Cert, CertFixed, Disk, DiskFixed, Kafka, Pool, Redis, RolledBack, Rollout};
     vec![

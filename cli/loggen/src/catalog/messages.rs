@@ -1,11 +1,11 @@
-//! The files of messages.
+//! Parses the message files.
 //!
 //! A line is `WEIGHT SEVERITY MESSAGE`, optionally with ` @@ name=value name=value` for attributes; `[name]` begins a section, `#` a comment.
 
 use crate::rng::Rng;
 use crate::template::Template;
 
-/// The severities, as the files and the entries write them.
+/// The severity names used in the files and in entries.
 const SEVERITIES: [&str; 6] = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
 
 /// A message that a workload writes.
@@ -16,7 +16,7 @@ pub(crate) struct Message {
     pub(crate) attributes: Vec<(&'static str, Template)>,
 }
 
-/// When messages are written.
+/// The situation in which a message is written.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Section {
     /// At any time.
@@ -27,7 +27,7 @@ pub(crate) enum Section {
     /// When a pod starts and stops: all of them, in order.
     Startup,
     Shutdown,
-    /// In a burst of the workload's own.
+    /// In a burst specific to the workload.
     Burst,
     /// In each of the incidents.
     Pool,
@@ -36,11 +36,11 @@ pub(crate) enum Section {
     Cert,
     Redis,
     Kafka,
-    /// The other ends of incidents.
+    /// When incidents are resolved.
     CertFixed,
     RolledBack,
     DiskFixed,
-    /// Kubernetes' view of a pod: all of them, in order.
+    /// Kubernetes events for a pod: all of them, in order.
     PodNew,
     PodGone,
     Evicted,
@@ -72,22 +72,22 @@ impl Section {
     }
 }
 
-/// How many there are.
+/// The number of sections.
 const SECTIONS: usize = Section::Evicted as usize + 1;
 
 /// The messages of one workload.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sections {
     messages: Vec<Message>,
-    /// For each section the messages and the sum of the weights up to each.
+    /// For each section, the cumulative weights and message indexes.
     weights: [Vec<(u64, usize)>; SECTIONS],
 }
 
 impl Sections {
-    /// Reads files of messages.
+    /// Parses message files.
     ///
     /// # Errors
-    /// The line that is wrong, and what about it.
+    /// Returns the invalid line and the reason.
     pub(crate) fn read(files: &[&'static str]) -> Result<Self, String> {
         let mut sections = Self::default();
         for file in files {
@@ -105,15 +105,15 @@ impl Sections {
 
     fn add(&mut self, section: Section, line: &'static str) -> Result<(), String> {
         let mut words = line.splitn(3, ' ');
-        let mut word = || words.next().ok_or("WEIGHT SEVERITY MESSAGE expected");
-        let weight: u64 = word()?.parse().map_err(|_| "the weight is no number")?;
+        let mut word = || words.next().ok_or("expected WEIGHT SEVERITY MESSAGE");
+        let weight: u64 = word()?.parse().map_err(|_| "the weight is not a number")?;
         let severity = word()?;
         let severity = SEVERITIES.into_iter().find(|known| *known == severity).ok_or("unknown severity")?;
         let (body, attributes) = word()?.split_once(" @@ ").map_or((line.splitn(3, ' ').nth(2).unwrap_or_default(), ""), |parts| parts);
         let attributes = attributes
             .split_ascii_whitespace()
             .map(|attribute| {
-                let (name, value) = attribute.split_once('=').ok_or("attributes are name=value")?;
+                let (name, value) = attribute.split_once('=').ok_or("expected attributes of the form name=value")?;
                 Ok((name, Template::parse(value)?))
             })
             .collect::<Result<_, String>>()?;
@@ -127,7 +127,7 @@ impl Sections {
         !self.weights[section as usize].is_empty()
     }
 
-    /// A message of a section by the weights; `None` if it is empty.
+    /// Picks a weighted random message from a section, or `None` if it is empty.
     pub(crate) fn choose(&self, section: Section, rng: &mut Rng) -> Option<usize> {
         let weights = &self.weights[section as usize];
         let chosen = rng.below(weights.last()?.0);

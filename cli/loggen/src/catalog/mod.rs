@@ -1,4 +1,4 @@
-//! The cluster: which workloads there are, what they write, which requests pass through them, what can go wrong.
+//! The simulated cluster: its workloads, their messages, the requests that pass through them, and the incidents.
 
 mod incidents;
 mod messages;
@@ -10,13 +10,13 @@ pub(crate) use messages::{Section, Sections};
 pub(crate) use requests::{RequestSpec, requests};
 pub(crate) use services::{Kind, NODES, ServiceSpec, services};
 
-/// A workload by its place in the table of [`services()`].
+/// An index into [`services()`].
 pub(crate) type ServiceId = usize;
 
-/// The workload of a namespace and a name.
+/// Looks up a workload by namespace and name.
 ///
 /// # Panics
-/// When there is none: the tables name what stands in them, and a test reads them all.
+/// If there is no such workload. The tables only refer to defined workloads, and a test loads them all.
 pub(crate) fn service_id(namespace: &str, name: &str) -> ServiceId {
     let at = services().iter().position(|service| service.namespace == namespace && service.name == name);
     at.unwrap_or_else(|| panic!("no workload {namespace}/{name}"))

@@ -1,4 +1,4 @@
-//! The requests: one leaves lines in several workloads, under one trace id.
+//! Requests. Each one produces lines in several workloads under one trace id.
 
 use super::{ServiceId, service_id};
 use crate::template::Template;
@@ -6,32 +6,32 @@ use crate::template::Template;
 /// A kind of request.
 #[derive(Clone, Debug)]
 pub(crate) struct RequestSpec {
-    /// How often it comes.
+    /// The relative frequency.
     pub(crate) weight: u64,
-    /// The sum of the weights up to each route.
+    /// The routes with their cumulative weights.
     pub(crate) routes: Vec<(u64, Route)>,
-    /// How long it typically takes.
+    /// The typical latency.
     pub(crate) latency_ms: u64,
     /// From the outermost workload to the innermost.
     pub(crate) hops: Vec<Hop>,
 }
 
-/// What is asked for.
+/// An HTTP route.
 #[derive(Clone, Debug)]
 pub(crate) struct Route {
     pub(crate) method: &'static str,
-    /// As the attribute `route` names it.
+    /// The value of the `route` attribute.
     pub(crate) name: &'static str,
     pub(crate) path: Template,
 }
 
-/// A workload on the way.
+/// A workload on the request path.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Hop {
     pub(crate) service: ServiceId,
-    /// In how many of 1,000 requests it takes part.
+    /// The share of requests in which it takes part, per mille.
     pub(crate) chance_permille: u32,
-    /// When it writes its line, as a part of the request's time.
+    /// When it writes its line, as a fraction of the request's latency.
     pub(crate) at_permille: u64,
 }
 
@@ -43,7 +43,7 @@ fn request(weight: u64, latency_ms: u64, routes: &[(u64, &'static str, &'static 
         (sum, Route { method, name, path })
     });
     let depth = hops.len() as u64;
-    // The innermost answers first, the outermost when all is done.
+    // The innermost workload responds first, the outermost last.
     let hops = hops.iter().zip(0..).map(|((namespace, name, chance_permille), at)| Hop {
         service: service_id(namespace, name),
         chance_permille: *chance_permille,

@@ -1,17 +1,17 @@
-//! The level that a line of plain text gives itself.
+//! Detects the log level of a plain text line.
 //!
-//! It stands near the start: behind the time, names of hosts, threads and loggers, and numbers; before the message. So words are looked at one after
-//! another until they read like a sentence. What is deliberately not here: the meaning of messages. "no error found" has no level.
+//! The level appears near the start: after the timestamp, numbers, and host, thread and logger names, but before the message. Words are therefore
+//! scanned until they look like a sentence. The meaning of the message is ignored: "no error found" has no level.
 
 use super::{priority, usual};
 use crate::plain::{Plain, START_BYTES_MAX};
 use siltstone_core::Severity;
 
-/// PostgreSQL behind syslog has a dozen words before the level.
+/// PostgreSQL via syslog has a dozen words before the level.
 const WORDS_MAX: usize = 16;
 
-/// The severity that a line of plain text gives itself, in the place where loggers put it: `2026-03-02 04:02:21 ERROR …`, `[warn] …`, `E0302 …`,
-/// `<3>…`. `None` when it gives none; a word of the message is none.
+/// Returns the severity of a plain text line, taken from where loggers put it: `2026-03-02 04:02:21 ERROR …`, `[warn] …`, `E0302 …`, `<3>…`.
+/// Returns `None` if there is none; words in the message do not count.
 #[must_use]
 pub fn of_line(line: &[u8]) -> Option<Severity> {
     match Plain::of(line) {
@@ -20,8 +20,8 @@ pub fn of_line(line: &[u8]) -> Option<Severity> {
     }
 }
 
-/// As [`of_line`], for a line without colours. Where it begins with a time as most lines have it, `time_bytes` tells how long that is: no level is
-/// looked for in it.
+/// Like [`of_line`], for a line without colors. If the line starts with a timestamp in the common format, `time_bytes` is its length and it is
+/// skipped.
 pub fn of_plain(line: &[u8], time_bytes: Option<usize>) -> Option<Severity> {
     let text = &line[..line.len().min(START_BYTES_MAX)];
     match time_bytes.and_then(|len| without_time(text, len)) {
@@ -33,14 +33,14 @@ pub fn of_plain(line: &[u8], time_bytes: Option<usize>) -> Option<Severity> {
     }
 }
 
-/// The level that stands alone and in capitals behind such a time, where nearly all loggers have it: what follows does not matter then.
+/// Fast path: returns a standalone uppercase level directly after such a timestamp, where nearly all loggers put it.
 pub fn behind_time(line: &[u8], time_bytes: usize) -> Option<Severity> {
     let rest = without_time(&line[..line.len().min(START_BYTES_MAX)], time_bytes)?.strip_prefix(b" ")?;
     let word = &rest[..rest.iter().position(|byte| *byte == b' ')?];
     if word.first()?.is_ascii_uppercase() { usual(word) } else { None }
 }
 
-/// What stands behind a time. `None` where that has letters, which might be a level.
+/// Returns the text after the timestamp, or `None` if the timestamp contains letters that might be a level.
 fn without_time(text: &[u8], time_bytes: usize) -> Option<&[u8]> {
     let (time, rest) = text.split_at_checked(time_bytes)?;
     time.get(DATE_AND_TIME_BYTES..)?.iter().all(is_of_time).then_some(rest)
@@ -52,7 +52,7 @@ const DATE_BYTES: usize = 10;
 /// `2026-03-02T04:02:21`.
 const DATE_AND_TIME_BYTES: usize = 19;
 
-/// Whether a byte may stand in a fraction or an offset. No level has such letters alone.
+/// Returns whether a byte can appear in a fraction or an offset. No level consists only of these.
 const fn is_of_time(byte: &u8) -> bool {
     matches!(byte, b'0'..=b'9' | b'.' | b',' | b':' | b'+' | b'-' | b'Z' | b'z')
 }
@@ -68,21 +68,21 @@ fn level(text: &[u8]) -> Option<Severity> {
     in_words(text, WORDS_MAX, is_redis(text))
 }
 
-/// The level in the first words of a text.
+/// Finds the level in the first words of a text.
 fn in_words(text: &[u8], words_max: usize, is_redis: bool) -> Option<Severity> {
     let mut before = Before::default();
     let mut rest = text;
     for _ in 0..words_max {
         let len = rest.iter().position(u8::is_ascii_whitespace).unwrap_or(rest.len());
         let word = &rest[..len];
-        // In capitals and alone, such a word is a level wherever it stands.
+        // A standalone uppercase level word counts in any position.
         if word.first().is_some_and(u8::is_ascii_uppercase)
             && !is_redis
             && let Some(severity) = usual(word)
         {
             return Some(severity);
         }
-        // A request or a JSON object is what the line is about.
+        // A request or a JSON object is already the payload.
         if matches!(word, [] | [b'"', ..] | [b'{', b'"', ..]) {
             return None;
         }
@@ -106,13 +106,13 @@ fn klog(text: &[u8]) -> Option<Severity> {
     if is_klog { Severity::of_word(str::from_utf8(&[*level]).ok()?) } else { None }
 }
 
-/// Whether a line begins with a process and its role, as in `4711:M 02 Mar 2026 04:02:21.373 # …`.
+/// Returns whether a line starts with a Redis process id and role, as in `4711:M 02 Mar 2026 04:02:21.373 # …`.
 fn is_redis(text: &[u8]) -> bool {
     let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
     digits > 0 && matches!(text[digits..], [b':', b'A'..=b'Z', b' ', ..])
 }
 
-/// Redis has marks for levels. Source: `redis.conf`, `serverLogRaw`.
+/// Redis uses symbols for levels. Source: `redis.conf`, `serverLogRaw`.
 const fn mark_of_redis(word: &[u8]) -> Option<Severity> {
     match word {
         b"." | b"-" => Some(Severity::DEBUG),
@@ -122,21 +122,21 @@ const fn mark_of_redis(word: &[u8]) -> Option<Severity> {
     }
 }
 
-/// What stands before a word.
+/// The context preceding a word.
 #[derive(Default)]
 struct Before {
-    /// How many words that may belong to a sentence.
+    /// The number of preceding words that may belong to a sentence.
     plain_words: usize,
     is_in_brackets: bool,
     is_number: bool,
 }
 
 impl Before {
-    /// Adds a word, and tells whether the message has begun with it.
+    /// Adds a word and returns whether the message has started.
     fn add(&mut self, word: &[u8]) -> bool {
         self.is_number = word.iter().all(u8::is_ascii_digit);
         if self.is_in_brackets || matches!(word, [b'[' | b'(' | b'<' | b'{', ..]) {
-            // The name of a thread may have several words.
+            // A thread name may have several words.
             self.is_in_brackets = !word.iter().any(|byte| matches!(byte, b']' | b')' | b'>' | b'}'));
             return false;
         }
@@ -157,19 +157,19 @@ impl Before {
             [b'A'..=b'Z', .., b'a'..=b'z'] if letters[1..].iter().all(|byte| !byte.is_ascii_uppercase()) => return true,
             _ => {}
         }
-        // Behind a program's name and colon begins what it says.
+        // The message starts after an application name and a colon.
         self.plain_words = if letters.len() < word.len() { 0 } else { self.plain_words + 1 };
         self.plain_words > 1
     }
 }
 
-/// Whether a word is made of letters, as in a sentence.
+/// Returns whether a word consists of letters, as in a sentence.
 fn is_plain(word: &[u8]) -> bool {
     let word = word.strip_suffix(b",").or_else(|| word.strip_suffix(b".")).unwrap_or(word);
     !word.is_empty() && word.iter().all(|byte| byte.is_ascii_alphabetic() || *byte == b'\'')
 }
 
-/// The level in the word of `len` bytes that a text begins with. There may be other things in it: `[core:error]`, `thread/INFO]:`,
+/// Finds the level in the first word of `text`, which has `len` bytes and may contain other parts: `[core:error]`, `thread/INFO]:`,
 /// `2026-03-02|WARN|Mailer|full`.
 fn in_word(text: &[u8], len: usize, before: &Before) -> Option<Severity> {
     let is_mark = |byte: &u8| matches!(byte, b'[' | b']' | b'(' | b')' | b'{' | b'}' | b'<' | b'>' | b'|' | b'/' | b':' | b';' | b',');
@@ -186,21 +186,21 @@ fn in_word(text: &[u8], len: usize, before: &Before) -> Option<Severity> {
     None
 }
 
-/// A part of a word between marks.
+/// A part of a word between delimiters.
 struct Piece<'a> {
     text: &'a [u8],
-    /// The mark before it in its word.
+    /// The preceding delimiter within the word.
     opening: Option<u8>,
     /// The rest of the line.
     behind: &'a [u8],
 }
 
 impl Piece<'_> {
-    /// The severity, if this is a level in the place of one.
+    /// Returns the severity if this is a level name in a position where levels appear.
     fn level(&self, before: &Before) -> Option<Severity> {
         // npm writes "ERR!", Erlang "=ERROR".
         let name = without_punctuation(self.text);
-        // Most of what is no level is a number.
+        // Most non-level pieces are numbers.
         if !name.first()?.is_ascii_alphabetic() {
             return None;
         }
@@ -220,14 +220,14 @@ impl Piece<'_> {
         is_level.then_some(severity)
     }
 
-    /// Whether a single letter is followed as levels are, and not as in "I am", "I/O" or "C/C++".
+    /// Returns whether the text after a single letter suggests a level, unlike "I am", "I/O" or "C/C++".
     fn is_letter_of_a_level(&self, before: &Before) -> bool {
         match self.behind {
             // Android: E/Mailer( 4711)
             [b'/', tag @ ..] => self.text != b"C" && tag.iter().take_while(|byte| byte.is_ascii_alphanumeric()).count() > 1,
             // Ruby: E, [2026-03-02T04:02:21.373461 #7]
             [b',', b' ', b'[', ..] => true,
-            // MongoDB: E NETWORK. etcd: E |. Android, behind process and thread: E Mailer.
+            // MongoDB: E NETWORK. etcd: E |. Android, after the process and thread ids: E Mailer.
             [b' ', behind @ ..] => {
                 let next = behind.trim_ascii_start().split(u8::is_ascii_whitespace).next().unwrap_or_default();
                 !next.is_empty() && (before.is_number || !is_plain(next) || next.len() > 1 && next.iter().all(u8::is_ascii_uppercase))
@@ -236,13 +236,13 @@ impl Piece<'_> {
         }
     }
 
-    /// Whether a word in small letters is set off from what follows: `error: …`, `info<tab>…`, `warn Disk is full`. "error in line 7" is a sentence.
+    /// Returns whether a lowercase word is set off from what follows: `error: …`, `info<tab>…`, `warn Disk is full`. "error in line 7" is a sentence.
     fn is_before_a_message(&self) -> bool {
         matches!(self.behind, [b':' | b'|' | b'[' | b'\t', ..] | [b' ', b' ' | b'-' | b'|' | b'[' | b'A'..=b'Z', ..])
     }
 }
 
-/// A text without the punctuation at its ends.
+/// Trims punctuation from both ends.
 fn without_punctuation(mut text: &[u8]) -> &[u8] {
     while let [b'!'..=b'/' | b':'..=b'@' | b'['..=b'`' | b'{'..=b'~', rest @ ..] = text {
         text = rest;
@@ -253,7 +253,7 @@ fn without_punctuation(mut text: &[u8]) -> &[u8] {
     text
 }
 
-/// Whether a level's word means little else.
+/// Returns whether a level name has no common other meaning.
 pub fn is_only_a_level(name: &str) -> bool {
     const OTHERS: [&str; 14] =
         ["alert", "assert", "config", "failure", "fine", "finer", "finest", "http", "log", "normal", "note", "success", "system", "verbose"];

@@ -9,7 +9,7 @@ pub use scale::Scale;
 
 use siltstone_core::Severity;
 
-/// The severity that a value means which is nothing but that: `warn`, `E`, `[Error]`, `INFO2`, `daemon.err`, `<3>`. Plain numbers are for [`Scale`].
+/// Parses a value that is only a severity: `warn`, `E`, `[Error]`, `INFO2`, `daemon.err`, `<3>`. Use [`Scale`] for plain numbers.
 #[must_use]
 pub fn of_text(text: &str) -> Option<Severity> {
     if let Some(severity) = usual(text.as_bytes()) {
@@ -20,12 +20,12 @@ pub fn of_text(text: &str) -> Option<Severity> {
         return Some(severity);
     }
     let word = text.trim_matches(|letter: char| letter.is_ascii_punctuation() || letter == ' ');
-    // The word behind a facility or an enumeration's name.
+    // The word after a facility or an enum name.
     let last = word.strip_prefix("SEVERITY_NUMBER_").or_else(|| word.rsplit('.').next()).unwrap_or(word);
     Severity::of_word(last).or_else(|| of_step(last))
 }
 
-/// The severity of a word that nearly all loggers have. Most levels are one of these, and nothing is to be lowered, cut or looked up for them.
+/// Fast path for the level names that nearly all loggers use. They need no case folding, trimming or lookup.
 const fn usual(word: &[u8]) -> Option<Severity> {
     match word {
         b"INFO" | b"info" => Some(Severity::INFO),
@@ -36,7 +36,7 @@ const fn usual(word: &[u8]) -> Option<Severity> {
     }
 }
 
-/// Go's slog has steps between its levels, which are OpenTelemetry's: `INFO+2`, `DEBUG-4`. Its zap numbers what is more verbose: `Level(-2)`.
+/// Parses Go's slog offsets (`INFO+2`, `DEBUG-4`), which match OpenTelemetry's steps, and zap's numbered verbose levels (`Level(-2)`).
 fn of_step(text: &str) -> Option<Severity> {
     if text.starts_with("Level(-") {
         return Some(Severity::DEBUG);
@@ -47,8 +47,7 @@ fn of_step(text: &str) -> Option<Severity> {
     Some(Severity::from_number(number.unsigned_abs()))
 }
 
-/// The severity of the priority of syslog, journald and the kernel, facility included, that a text begins with: `<3>`, `<165>`. Gives what stands
-/// behind it.
+/// Parses a leading syslog, journald or kernel priority, which includes the facility: `<3>`, `<165>`. Also returns the remaining text.
 pub fn priority(text: &[u8]) -> Option<(Severity, &[u8])> {
     let digits = text.strip_prefix(b"<")?;
     let len = digits.iter().take(4).position(|byte| *byte == b'>')?;

@@ -1,17 +1,17 @@
-//! Severities that are numbers. The same number means different things: 3 is an error to syslog, a trace to OpenTelemetry, a warning to .NET.
+//! Numeric severities. The same number has different meanings: 3 is an error in syslog, a trace in OpenTelemetry and a warning in .NET.
 
 use siltstone_core::Severity;
 
-/// A way to number severities.
+/// A severity numbering scheme.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Numbers {
-    /// 1 to 24, upwards. Source: OpenTelemetry log data model, "Field: `SeverityNumber`".
+    /// 1 to 24, ascending. Source: OpenTelemetry log data model, "Field: `SeverityNumber`".
     OpenTelemetry,
     /// 0 (worst) to 7. Source: RFC 5424, section 6.2.1. Also journald and GELF.
     Syslog,
-    /// 10 to 50, with room for own levels between. Source: Python's module `logging`.
+    /// 10 to 50, with room for custom levels in between. Source: Python's `logging` module.
     Python,
-    /// 10 to 60, with room for own levels between. Also bunyan.
+    /// 10 to 60, with room for custom levels in between. Also used by bunyan.
     Pino,
     /// 0 to 5. Source: `Microsoft.Extensions.Logging.LogLevel`; Serilog's are the same.
     DotNet,
@@ -49,45 +49,45 @@ impl Numbers {
     }
 }
 
-/// The largest priority of syslog: 24 facilities of 8 severities.
+/// The largest syslog priority: 24 facilities with 8 severities each.
 pub(super) const PRIORITY_MAX: i64 = 191;
 
-/// The severity of a priority of syslog, or of a severity alone: the facility stands before the lowest three bits.
+/// Returns the severity of a syslog priority or bare severity. The lowest three bits are the severity; the rest is the facility.
 pub(super) fn syslog(priority: i64) -> Option<Severity> {
     Numbers::Syslog.severity(priority & 7)
 }
 
-/// What a key says of its numbers.
+/// What a key name implies about the numbering scheme.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Key {
-    /// Its numbers are of one scale, whatever they are.
+    /// The key always uses this scheme.
     Of(Numbers),
-    /// `level` and its relatives: pino's, GELF's, Monolog's or logback's numbers.
+    /// `level` and similar keys: pino, GELF, Monolog or logback numbers.
     Level,
-    /// `Level`, under which .NET counts upwards and Windows downwards from 1 to 5.
+    /// `Level`, which is ascending in .NET and descending from 1 to 5 in Windows.
     PascalLevel,
-    /// `severity`, and any key that is not known: OpenTelemetry's numbers or others.
+    /// `severity` and any unknown key: OpenTelemetry or other numbers.
     Any,
 }
 
-/// What one number says of the scale of its key.
+/// What a single number implies about the scheme of its key.
 enum Clue {
-    /// Only this scale has it.
+    /// Only this scheme has the number.
     Only(Numbers),
-    /// Several have it; until another number tells which, it is this one's.
+    /// Several schemes have it; assume this one until another number decides.
     Usually(Numbers),
-    /// Several have it, and a guess would make errors of what is none.
+    /// Several schemes have it, and a wrong guess would turn ordinary lines into errors.
     Open,
 }
 
-/// The scale on which the numbers under one key of one source count.
+/// The numbering scheme of severities under one key of one source.
 ///
-/// Most keys tell it: `PRIORITY` is syslog's, `levelno` Python's. Under `severity` and `level` the numbers do. One that only one scale has (9, 30) is
-/// read by it wherever it stands. Others (5, 10, 20) are read by the scale that the *first* telling number of the source had; before it, 10 and 20
-/// under `severity` are not understood: they are information and an error to OpenTelemetry, debugging and information to Python.
+/// Most keys determine the scheme: `PRIORITY` is syslog, `levelno` is Python. For `severity` and `level`, the numbers do. A number unique to one
+/// scheme (9, 30) is always read with it. Ambiguous numbers (5, 10, 20) use the scheme of the *first* unambiguous number in the source. Until
+/// then, 10 and 20 under `severity` are unrecognized: they mean info and error in OpenTelemetry, but debug and info in Python.
 ///
-/// So a severity depends on its own number and on those before it, never on later ones, and not on how a source is cut into batches. Whoever
-/// begins in the middle of a source shows the numbers of its beginning to [`learn`](Self::learn) first.
+/// A severity therefore depends on its own number and earlier ones, never on later numbers or batch boundaries. A caller that starts in the
+/// middle of a source must first pass the numbers from its beginning to [`learn`](Self::learn).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Scale {
     key: Key,
@@ -95,7 +95,7 @@ pub struct Scale {
 }
 
 impl Scale {
-    /// The scale of a key, as the source spells it once nested objects are flattened: `log.syslog.severity.code`. Capitals tell .NET's keys.
+    /// Returns the scale for a flattened key as spelled in the source, such as `log.syslog.severity.code`. Capitalization identifies .NET keys.
     #[must_use]
     pub fn of_key(key: &str) -> Self {
         let last = key.rsplit('.').next().unwrap_or(key);
@@ -108,7 +108,7 @@ impl Scale {
             "levelno" | "levelnumber" => Key::Of(Numbers::Python),
             "no" if key.ends_with("level.no") => Key::Of(Numbers::Python),
             "levelvalue" => Key::Of(Numbers::Logback),
-            // As .NET spells its properties. In other spellings the key is anybody's.
+            // The .NET spellings. With other capitalization, the key could be from any logger.
             _ if matches!(last, "LogLevel" | "logLevel") => Key::Of(Numbers::DotNet),
             _ if last == "Level" => Key::PascalLevel,
             "level" | "lvl" | "l" | "loglevel" => Key::Level,
@@ -117,7 +117,7 @@ impl Scale {
         Self { key, told: None }
     }
 
-    /// Notes what a number tells of the scale.
+    /// Updates the inferred scheme from a number.
     pub fn learn(&mut self, number: i64) {
         if self.told.is_none()
             && let Clue::Only(numbers) = self.clue(number)
@@ -126,7 +126,7 @@ impl Scale {
         }
     }
 
-    /// The severity that a number means, and what it tells of the numbers behind it. `None` when it is not understood.
+    /// Returns the severity for a number, or `None` if it is unrecognized. Also updates the inferred scheme.
     pub fn read(&mut self, number: i64) -> Option<Severity> {
         if self.key == Key::Of(Numbers::Syslog) && (0..=PRIORITY_MAX).contains(&number) {
             return syslog(number);

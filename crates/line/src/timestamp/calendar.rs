@@ -1,23 +1,23 @@
-//! Dates and times of day as numbers, before it is known which moment they are.
+//! Calendar dates and times of day, before they are resolved to an instant.
 
 use super::Stamp;
 use super::zone::Zone;
 
-/// A date of the Gregorian calendar. It may be none, such as the 31st of June.
+/// A Gregorian date. It may be invalid, such as June 31.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Date {
-    /// `None` where a format leaves it out.
+    /// `None` if the format omits the year.
     pub(super) year: Option<i64>,
     pub(super) month: i64,
     pub(super) day: i64,
 }
 
 impl Date {
-    /// A date that cannot be known, because day and month can be swapped.
+    /// An ambiguous date whose day and month could be swapped.
     pub(super) const UNKNOWN: Self = Self { year: Some(0), month: 0, day: 0 };
 }
 
-/// A date and a time of day as they are written.
+/// A date and time of day as written in the source.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Written {
     pub(super) date: Date,
@@ -30,7 +30,7 @@ pub(super) struct Written {
 const YEAR_NS: i64 = 31_556_952 * 1_000_000_000;
 
 impl Written {
-    /// The moment that is meant. Without a year it is the one nearest to `reference_ns`.
+    /// Resolves to an instant. Without a year, picks the one nearest to `reference_ns`.
     #[inline]
     pub(super) fn stamp(&self, reference_ns: Option<i64>) -> Stamp {
         let ns = match (self.date.year, reference_ns) {
@@ -48,7 +48,7 @@ impl Written {
     fn nearest(&self, reference_ns: i64) -> Option<i64> {
         let year = 1970 + reference_ns.div_euclid(YEAR_NS);
         let among = |years: std::ops::RangeInclusive<i64>| years.filter_map(|year| self.ns_in(year)).min_by_key(|ns| ns.abs_diff(reference_ns));
-        // The 29th of February may be eight years away, as from 1896 to 1904.
+        // The nearest February 29 may be eight years away, as from 1896 to 1904.
         among(year - 1..=year + 1).or_else(|| among(year - 8..=year + 8))
     }
 
@@ -60,7 +60,7 @@ impl Written {
     }
 }
 
-/// Days from 1970-01-01 to a date. `None` when there is no such date.
+/// Returns the days since 1970-01-01, or `None` for an invalid date.
 fn days(year: i64, month: i64, day: i64) -> Option<i64> {
     let days_in_month = match month {
         4 | 6 | 9 | 11 => 30,
@@ -72,8 +72,7 @@ fn days(year: i64, month: i64, day: i64) -> Option<i64> {
     if day < 1 || day > days_in_month || (month, day) == (2, 29) && !is_leap() {
         return None;
     }
-    // Years begin in March here, so that the leap day is the last. They are counted from 400 years earlier, which are 146,097 days: numbers without a
-    // sign are divided faster.
+    // Years start in March here, so that the leap day comes last. They are offset by 400 years (146,097 days), because unsigned division is faster.
     let (year, month) = (u32::try_from(year + 400).ok()?, u32::try_from(month).ok()?);
     let (march_year, march_month) = if month <= 2 { (year - 1, month + 9) } else { (year, month - 3) };
     let century = march_year / 100;
@@ -81,7 +80,7 @@ fn days(year: i64, month: i64, day: i64) -> Option<i64> {
     Some(i64::from(days_before) + day - 1 - 719_468 - 146_097)
 }
 
-/// The value of decimal digits; `None` when one of them is none. For few digits.
+/// Parses a short run of decimal digits. Returns `None` if any byte is not a digit.
 #[inline]
 pub(super) fn number(digits: &[u8]) -> Option<i64> {
     digits.iter().try_fold(0, |sum, digit| digit.is_ascii_digit().then(|| sum * 10 + i64::from(digit - b'0')))

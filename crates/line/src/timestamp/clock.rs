@@ -1,9 +1,9 @@
-//! Times of day, and what stands behind them: a fraction, AM or PM, a zone.
+//! Parses times of day and their suffixes: fraction, AM or PM, and zone.
 
 use super::calendar::{Date, Written, number};
 use super::zone::zone;
 
-/// `HH:MM:SS`, as seconds. A leap second is the first second of the next minute.
+/// Parses `HH:MM:SS` as seconds. A leap second becomes the first second of the next minute.
 pub(super) fn time_of_day(text: &[u8]) -> Option<(i64, &[u8])> {
     if text.len() < 8 || text[2] != b':' || text[5] != b':' {
         return None;
@@ -17,24 +17,24 @@ pub(super) fn seconds_of(hour: i64, minute: i64, second: i64) -> Option<i64> {
     (hour <= 23 && minute <= 59 && second <= 60).then_some(hour * 3_600 + minute * 60 + second)
 }
 
-/// Completes a date and a time of day, given as seconds, with what stands behind them.
+/// Completes a date and a time of day (in seconds) by parsing the suffixes that follow.
 #[inline]
 pub(super) fn complete(date: Date, second_of_day: i64, text: &[u8]) -> (Written, &[u8]) {
     let (fraction_ns, text) = fraction(text);
-    // Few write the half of the day.
+    // AM and PM are rare.
     let may_have_half = matches!(text, [b' ' | b'A' | b'P' | b'a' | b'p' | 0xc2 | 0xe2, ..]);
     let (second_of_day, text) = if may_have_half { half_of_day(second_of_day, text) } else { (second_of_day, text) };
     let (zone, rest) = zone(text);
     (Written { date, second_of_day, fraction_ns, zone }, rest)
 }
 
-/// A dot or comma and digits, as nanoseconds. Digits beyond the ninth are dropped. Some write milliseconds behind a colon.
+/// Parses a dot or comma and digits as nanoseconds, dropping digits beyond the ninth. Some formats put milliseconds after a colon.
 fn fraction(text: &[u8]) -> (i64, &[u8]) {
     let (mark, digits) = match text {
         [mark @ (b'.' | b',' | b':'), digits @ ..] => (*mark, digits),
         _ => return (0, text),
     };
-    // Behind the ninth digit the next one stands for nothing.
+    // After the ninth digit, the place value is zero.
     let (mut ns, mut digit_ns, mut len) = (0, 100_000_000, 0);
     while let Some(digit @ b'0'..=b'9') = digits.get(len) {
         ns += u32::from(digit - b'0') * digit_ns;
@@ -47,10 +47,10 @@ fn fraction(text: &[u8]) -> (i64, &[u8]) {
     (ns.into(), &digits[len..])
 }
 
-/// `AM` or `PM` behind a time of day. Some write it behind hours up to 23 as well, where it adds nothing.
+/// Applies an `AM` or `PM` suffix. Some formats also add it to 24-hour times, where it has no effect.
 fn half_of_day(second_of_day: i64, text: &[u8]) -> (i64, &[u8]) {
     const HALF_S: i64 = 43_200;
-    // Java writes a narrow space that does not break since it follows CLDR 42.
+    // Since adopting CLDR 42, Java writes a narrow no-break space.
     let behind = text.strip_prefix(b" ").or_else(|| text.strip_prefix("\u{202f}".as_bytes())).or_else(|| text.strip_prefix("\u{a0}".as_bytes()));
     let (half, rest) = match behind.unwrap_or(text) {
         [half @ (b'A' | b'P' | b'a' | b'p'), b'M' | b'm', rest @ ..] => (half, rest),
@@ -63,7 +63,7 @@ fn half_of_day(second_of_day: i64, text: &[u8]) -> (i64, &[u8]) {
     let is_second_half = half.eq_ignore_ascii_case(&b'P');
     let seconds = match second_of_day {
         0..HALF_S if is_second_half => second_of_day + HALF_S,
-        // Half past twelve AM is half an hour after midnight.
+        // 12:30 AM is half an hour after midnight.
         HALF_S..46_800 if !is_second_half => second_of_day - HALF_S,
         _ => second_of_day,
     };

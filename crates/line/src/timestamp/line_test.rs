@@ -1,4 +1,4 @@
-//! Times at the start of lines.
+//! Timestamps at the start of lines.
 
 use super::*;
 
@@ -8,7 +8,7 @@ const AT_NS: i64 = 1_772_424_141 * SECOND_NS;
 /// Some weeks later.
 const REFERENCE_NS: i64 = AT_NS + 40 * 86_400 * SECOND_NS;
 
-/// The stamp, and what stands behind the time.
+/// Returns the timestamp and the text after it.
 fn read(line: &str) -> Option<(Stamp, &str)> {
     let (stamp, len) = timestamp_at_start(line.as_bytes(), Some(REFERENCE_NS))?;
     Some((stamp, &line[len..]))
@@ -59,7 +59,7 @@ fn the_start_of_a_line_tells_the_time() {
         ("03-02 04:02:21.373  1234  5678 I Zygote  : x", exact, "  1234  5678 I Zygote  : x"),
         ("4711:M 02 Mar 2026 04:02:21.373 * x", exact, " * x"),
         ("[4711] 02 Mar 04:02:21.373 * x", exact, " * x"),
-        // Something before it.
+        // With a prefix.
         ("ERROR 2026-03-02 04:02:21,373 views x", exact, " views x"),
         ("INFO  [2026-03-02 04:02:21,373] org.example.App: x", exact, " org.example.App: x"),
         ("E, [2026-03-02T04:02:21.373000 #7] ERROR -- : x", exact, " #7] ERROR -- : x"),

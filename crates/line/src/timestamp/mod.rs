@@ -1,7 +1,7 @@
-//! Times as people and programs write them, in nanoseconds since the Unix epoch.
+//! Parses timestamps in common formats to nanoseconds since the Unix epoch.
 //!
-//! What is deliberately not here: guesses. A time whose zone, year or day cannot be known is told as such, because it would be wrong by hours or
-//! months.
+//! The parser does not guess. A timestamp whose zone, year or day cannot be determined is reported as such, because a guess could be wrong by
+//! hours or months.
 
 mod calendar;
 mod clock;
@@ -28,7 +28,7 @@ pub enum TimeUnit {
 }
 
 impl TimeUnit {
-    /// How many nanoseconds it has.
+    /// Returns the length of the unit in nanoseconds.
     pub const fn ns(self) -> i64 {
         match self {
             Self::Seconds => 1_000_000_000,
@@ -38,13 +38,13 @@ impl TimeUnit {
         }
     }
 
-    /// The unit that a key's name says.
+    /// Infers the unit from a key's suffix.
     pub fn of_key(key: &str) -> Option<Self> {
         key.rsplit_once('_').and_then(|(_, suffix)| suffix.parse().ok())
     }
 
-    /// The unit that a number's size suggests: a date between 1973 and 5138 in each unit but for the smallest. Below 10¹¹ seconds, below 10¹⁴
-    /// milliseconds, below 10¹⁷ microseconds, else nanoseconds.
+    /// Infers the unit from the magnitude: seconds below 10¹¹, milliseconds below 10¹⁴, microseconds below 10¹⁷, otherwise nanoseconds. In every
+    /// unit but the smallest, this covers the years 1973 to 5138.
     pub const fn of_magnitude(number: u128) -> Self {
         match number {
             0..100_000_000_000 => Self::Seconds,
@@ -78,14 +78,14 @@ impl FromStr for TimeUnit {
 
 pub use number::{timestamp_from_float, timestamp_from_number};
 
-/// What a text tells as a time.
+/// The result of parsing a timestamp.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stamp {
     /// Nanoseconds since the Unix epoch.
     At(i64),
-    /// A time in a zone that is not known, or that several countries call by this name: a guess would be wrong by hours.
+    /// The time zone is unknown or ambiguous. A guess could be wrong by hours.
     UnknownZone,
-    /// No time, or one that cannot be known: it lies outside the years 1677 to 2262, lacks its year, or its day and month can be swapped.
+    /// Not a timestamp, or not resolvable: it is outside the years 1677 to 2262, lacks its year, or has an ambiguous day and month.
     Unreadable,
 }
 
@@ -100,12 +100,12 @@ impl Stamp {
     }
 }
 
-/// Reads a whole text as a time, or as a number of `unit`s. A time without a year is the one nearest to `reference_ns`, and unreadable without that.
-/// A time without a zone is UTC.
+/// Parses a whole text as a timestamp or as a number of `unit`s. A timestamp without a year resolves to the one nearest to `reference_ns`, and is
+/// unreadable without a reference. A timestamp without a zone is UTC.
 #[must_use]
 pub fn timestamp_from_text(text: &str, unit: Option<TimeUnit>, reference_ns: Option<i64>) -> Stamp {
     let text = text.trim();
-    // As .NET long wrote times in JSON.
+    // The legacy .NET JSON date format.
     let text = text.strip_prefix("/Date(").and_then(|text| text.strip_suffix(")/")).unwrap_or(text);
     let plainest = spelled::plainest(text.as_bytes());
     if plainest.is_none()
@@ -118,7 +118,7 @@ pub fn timestamp_from_text(text: &str, unit: Option<TimeUnit>, reference_ns: Opt
     let Some((written, rest)) = written else { return Stamp::Unreadable };
     let is_zone = |word: &[u8]| word.len() <= 5 && word.iter().all(u8::is_ascii_alphabetic);
     match (written.zone, rest.trim_ascii_start()) {
-        // An offset may be explained: +0500 YEKT, GMT+0100 (Central European Standard Time).
+        // An offset may be followed by a zone name: +0500 YEKT, GMT+0100 (Central European Standard Time).
         (_, [] | [b'(', .., b')']) => written.stamp(reference_ns),
         (Zone::East(_), word) if is_zone(word) => written.stamp(reference_ns),
         (Zone::Unsaid, word) if word.len() < rest.len() && is_zone(word) => Stamp::UnknownZone,
@@ -126,16 +126,16 @@ pub fn timestamp_from_text(text: &str, unit: Option<TimeUnit>, reference_ns: Opt
     }
 }
 
-/// Reads a time that a line begins with as most do, `2026-03-02T04:02:21`, with the number of its bytes. `None` for any other line.
+/// Parses a leading timestamp in the common format, `2026-03-02T04:02:21`, and also returns its length. Returns `None` for any other line.
 #[inline]
 pub fn plainest_at_start(line: &[u8], reference_ns: Option<i64>) -> Option<(Stamp, usize)> {
     let (written, rest) = spelled::plainest(line).filter(|(_, rest)| start::ends(rest))?;
     Some((written.stamp(reference_ns), line.len() - rest.len()))
 }
 
-/// Reads the time that a line begins with, perhaps behind a bracket, a level, a process, a syslog priority or a colour; in an access log behind host,
-/// identity and user. Gives it with the number of bytes up to its end, a bracket that closes there included. `None` when the line begins with
-/// something else; a time that cannot be known is one all the same. Whole numbers alone are not taken for times.
+/// Parses the timestamp at the start of a line. It may follow a bracket, level, process id, syslog priority or color code, or the host, identity
+/// and user of an access log. Also returns its end offset, including a closing bracket. Returns `None` if the line starts with something else; an
+/// unresolvable timestamp is still returned. Bare integers are not treated as timestamps.
 #[must_use]
 pub fn timestamp_at_start(line: &[u8], reference_ns: Option<i64>) -> Option<(Stamp, usize)> {
     let plainest = plainest_at_start(line, reference_ns);

@@ -1,16 +1,16 @@
-//! Dates and times in the spellings of programs, told apart by their shape. The plainest, which most lines have, takes a short way.
+//! Textual date and time formats, distinguished by their shape. The most common format has a fast path.
 //!
-//! What is deliberately not here: months in other languages than English, weeks and days of the year, and times with dots between hours and minutes.
+//! Not supported: non-English month names, week dates, ordinal dates, and times with a dot between hours and minutes.
 
 use super::calendar::{Date, Written, number};
 use super::clock::{complete, seconds_of};
 use super::zone::{Zone, zone};
 
-/// Reads RFC 3339 and its relatives, `YYYY-MM-DD HH:MM:SS`, and gives what stands behind it.
+/// Parses RFC 3339 and its variants (`YYYY-MM-DD HH:MM:SS`). Also returns the remaining text.
 #[inline]
 pub(super) fn plainest(text: &[u8]) -> Option<(Written, &[u8])> {
     let (start, rest) = text.split_first_chunk::<19>()?;
-    // Cheap refusal of most texts that begin with something else.
+    // Cheaply rejects most texts that start with something else.
     let [y1, y2, y3, y4, b'-' | b'/', m1, m2, _, d1, d2, b'T' | b't' | b' ' | b'_', h1, h2, b':', n1, n2, b':', s1, s2] = *start else { return None };
     if start[4] != start[7] {
         return None;
@@ -20,7 +20,7 @@ pub(super) fn plainest(text: &[u8]) -> Option<(Written, &[u8])> {
     Some(complete(date, second_of_day, rest))
 }
 
-/// Reads a date and a time of day in any spelling, and gives what stands behind them. `reference_ns` tells apart the orders of `26/03/02`.
+/// Parses a date and time in any supported format, and also returns the remaining text. `reference_ns` disambiguates the order of `26/03/02`.
 pub(super) fn spelled(text: &[u8], reference_ns: Option<i64>) -> Option<(Written, &[u8])> {
     let weekday = name(text, &WEEKDAYS);
     let (date, rest) = date(weekday.map_or(text, |(_, rest)| gap(rest).unwrap_or(rest)), reference_ns)?;
@@ -33,7 +33,7 @@ pub(super) fn spelled(text: &[u8], reference_ns: Option<i64>) -> Option<(Written
         return None;
     }
     let (mut written, rest) = complete(date, second_of_day, rest);
-    // C's ctime, `date` and Apache write the year last, some with the zone behind it.
+    // C's ctime, `date` and Apache write the year last, sometimes followed by the zone.
     if written.date.year.is_none()
         && let Some((year, behind)) = rest.strip_prefix(b" ").and_then(year)
     {
@@ -46,7 +46,7 @@ pub(super) fn spelled(text: &[u8], reference_ns: Option<i64>) -> Option<(Written
     Some((written, rest))
 }
 
-/// Reads `YYYYMMDDHHMMSS`, perhaps with milliseconds. Such a number is no Unix time: in any unit it would lie after the year 2262.
+/// Parses `YYYYMMDDHHMMSS`, optionally with milliseconds. Such a number is not a Unix time: in any unit it would be after the year 2262.
 pub(super) fn digits_alone(text: &[u8]) -> Option<(Written, &[u8])> {
     let len = digits(text);
     if len != 14 && len != 17 {
@@ -64,7 +64,7 @@ pub(super) fn digits_alone(text: &[u8]) -> Option<(Written, &[u8])> {
 const MONTHS: [&str; 12] = ["january", "february", "march", "april", "may", "june", "july", "august", "september", "october", "november", "december"];
 const WEEKDAYS: [&str; 7] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
 
-/// The place of a name, written out or shortened to three letters or more, and what stands behind it.
+/// Returns the 1-based index of a name, in full or abbreviated to at least three letters, and the remaining text.
 fn name<'a>(text: &'a [u8], names: &[&str]) -> Option<(i64, &'a [u8])> {
     let (word, rest) = text.split_at(text.iter().take(10).take_while(|byte| byte.is_ascii_alphabetic()).count());
     let place = (1i64..)
@@ -73,26 +73,26 @@ fn name<'a>(text: &'a [u8], names: &[&str]) -> Option<(i64, &'a [u8])> {
     Some((place?.0, rest.strip_prefix(b".").unwrap_or(rest)))
 }
 
-/// How many digits a text begins with.
+/// Returns the number of leading digits.
 pub(super) fn digits(text: &[u8]) -> usize {
     text.iter().take_while(|byte| byte.is_ascii_digit()).count()
 }
 
-/// What stands between the parts of a date: a mark, spaces, or both. Gives what is behind it.
+/// Skips the separator between the parts of a date: punctuation, spaces, or both.
 fn gap(text: &[u8]) -> Option<&[u8]> {
     let rest = text.strip_prefix(b",").or_else(|| text.strip_prefix(b"-")).or_else(|| text.strip_prefix(b"/")).or_else(|| text.strip_prefix(b"."));
     let rest = rest.unwrap_or(text).trim_ascii_start();
     (rest.len() < text.len()).then_some(rest)
 }
 
-/// What stands between a date and a time: `T`, spaces, a colon in access logs, `@` or "at" before people's times. Gives what is behind it.
+/// Skips the separator between a date and a time: `T`, spaces, a colon in access logs, or `@` or "at" in human-readable formats.
 fn separated(text: &[u8]) -> Option<&[u8]> {
     let rest = &text[text.iter().take_while(|byte| b" \t,@:_-Tt".contains(byte)).count()..];
     let rest = rest.strip_prefix(b"at ").unwrap_or(rest);
     (rest.len() < text.len()).then_some(rest)
 }
 
-/// A date that begins with its year, its month or its day.
+/// Parses a date that starts with its year, month or day.
 fn date(text: &[u8], reference_ns: Option<i64>) -> Option<(Date, &[u8])> {
     let (first, rest) = text.split_at(digits(text));
     match first.len() {
@@ -138,7 +138,7 @@ fn day(text: &[u8]) -> Option<(i64, &[u8])> {
     Some((day, [b"st", b"nd", b"rd", b"th"].into_iter().find_map(|ending| rest.strip_prefix(ending)).unwrap_or(rest)))
 }
 
-/// A year of four digits, or of two where no time of day begins with them.
+/// Parses a four-digit year, or a two-digit year if the digits do not start a time of day.
 fn year(text: &[u8]) -> Option<(i64, &[u8])> {
     let len = digits(text);
     let (year, rest) = (number(text.get(..len.min(4))?)?, &text[len..]);
@@ -153,13 +153,13 @@ fn year_if_any(text: &[u8]) -> (Option<i64>, &[u8]) {
     gap(text).and_then(year).map_or((None, text), |(year, rest)| (Some(year), rest))
 }
 
-/// The year that two digits mean. Source: POSIX, `strptime`, `%y`.
+/// Expands a two-digit year. Source: POSIX, `strptime`, `%y`.
 const fn century(year: i64) -> i64 {
     if year < 69 { 2000 + year } else { 1900 + year }
 }
 
-/// A date of numbers that begins with one or two digits. Between dots the day comes first everywhere. Between other marks the order differs by
-/// country, and the date is known only where no other order gives one.
+/// Parses a numeric date that starts with one or two digits. With dots, the day always comes first. With other separators the order varies by
+/// country, so the date is known only if a single order is valid.
 fn numbers(first: i64, text: &[u8], reference_ns: Option<i64>) -> Option<(Date, &[u8])> {
     let (&mark, rest) = text.split_first().filter(|(mark, _)| b"-/.".contains(mark))?;
     let (second, rest) = small(rest)?;
@@ -182,7 +182,7 @@ fn numbers(first: i64, text: &[u8], reference_ns: Option<i64>) -> Option<(Date, 
     Some((known, rest))
 }
 
-/// The only one of the dates that lies within a year before the reference: a log is seldom older than its file. Spark writes `26/03/02`.
+/// Picks the only candidate within a year before the reference, since entries are rarely much older than their file. Spark writes `26/03/02`.
 fn nearest(dates: [Date; 3], reference_ns: Option<i64>) -> Date {
     const DAY_NS: i64 = 86_400_000_000_000;
     let is_near = |date: &&Date| {
@@ -194,8 +194,8 @@ fn nearest(dates: [Date; 3], reference_ns: Option<i64>) -> Date {
     near.next().filter(|first| near.all(|other| other == *first)).copied().unwrap_or(Date::UNKNOWN)
 }
 
-/// A time of day as seconds, whether it has seconds, and what stands behind it. `HHMM` and `HHMMSS` stand behind a date without marks or behind `T`,
-/// an hour alone behind `T`.
+/// Parses a time of day. Returns it in seconds, whether it included seconds, and the remaining text. `HHMM` and `HHMMSS` are accepted after `T`
+/// or a date without separators; a bare hour only after `T`.
 fn clock_of(text: &[u8], is_basic: bool, has_t: bool) -> Option<(i64, bool, &[u8])> {
     let len = digits(text);
     let (hour, rest) = (number(text.get(..len.min(2))?)?, &text[len..]);

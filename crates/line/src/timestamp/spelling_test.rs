@@ -1,4 +1,4 @@
-//! Every spelling that is read: from a table, and from a formatter of our own and jiff's for any moment.
+//! Every supported timestamp format, from a table and from our own and jiff's formatters for arbitrary instants.
 
 use super::*;
 use jiff::fmt::{rfc2822, strtime};
@@ -108,7 +108,7 @@ fn an_order_of_day_and_month_is_taken_where_only_one_is_possible() {
     ] {
         assert_eq!(read(text), read(expected), "{text}");
     }
-    // Two digits for the year: the reference tells which order is meant, or nothing does.
+    // With a two-digit year, only the reference time can decide the order.
     let near = |text| timestamp_from_text(text, None, Some(AT_NS));
     assert_eq!(near("26/03/02 04:02:21"), Stamp::At(AT_NS));
     assert_eq!(near("25/12/26 04:02:21"), read("2025-12-26T04:02:21Z"));
@@ -116,13 +116,13 @@ fn an_order_of_day_and_month_is_taken_where_only_one_is_possible() {
     assert_eq!(near("02/03/26 04:02:21"), Stamp::Unreadable);
 }
 
-/// ISO 8601 with marks, and without.
+/// ISO 8601 with and without separators.
 const ISO_8601: &str = "20[0-9]{2}(\
     -[01][0-9]-[0-3][0-9][T ][0-2][0-9]:[0-5][0-9](:[0-6][0-9]([.,][0-9]{1,9})?)?|\
     [01][0-9][0-3][0-9]T[0-2][0-9][0-5][0-9]([0-6][0-9]([.,][0-9]{1,9})?)?\
     )(Z|[+-][01][0-9](:?[0-5][0-9])?)";
 
-/// Writes a moment as programs do. `None` past the last spelling.
+/// Formats an instant in the format with this index. Returns `None` past the last format.
 fn spell(form: usize, zoned: &ZonedDateTime) -> Option<String> {
     const FORMS: [&str; 25] = [
         "%Y-%m-%dT%H:%M:%S%:z",
@@ -184,7 +184,7 @@ proptest! {
     #[test]
     fn what_jiff_reads_is_read_alike(text in ISO_8601) {
         if let Ok(moment) = text.parse::<Timestamp>() {
-            // A leap second is the second before for jiff, the one behind it here.
+            // jiff maps a leap second to the preceding second; this parser maps it to the following one.
             let is_leap = text.contains(":60") || text.get(13..).is_some_and(|clock| clock.starts_with("60"));
             if !is_leap {
                 prop_assert_eq!(read(&text).ns().map(i128::from), Some(moment.as_nanosecond()), "{}", text);

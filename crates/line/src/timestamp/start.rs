@@ -1,4 +1,4 @@
-//! Where times stand in lines: at the start, perhaps behind a level or a process; in access logs behind host, identity and user.
+//! Locates the timestamp in a line: at the start, optionally after a level or process id, or after the host, identity and user of an access log.
 
 use super::calendar::{Date, Written, number};
 use super::clock::{complete, time_of_day};
@@ -7,10 +7,10 @@ use super::{Stamp, TimeUnit, timestamp_from_number};
 use crate::severity;
 use siltstone_core::Severity;
 
-/// How many things may stand before the time: `<34>1 `, `[4711] `, `INFO: `.
+/// The maximum number of prefixes before the timestamp: `<34>1 `, `[4711] `, `INFO: `.
 const LEAD_INS_MAX: usize = 3;
 
-/// The time of a line, and what stands behind it.
+/// Returns the timestamp of a line and the text after it.
 pub(super) fn find(line: &[u8], reference_ns: Option<i64>) -> Option<(Stamp, &[u8])> {
     let mut text = line.trim_ascii_start();
     for _ in 0..=LEAD_INS_MAX {
@@ -27,7 +27,7 @@ pub(super) fn find(line: &[u8], reference_ns: Option<i64>) -> Option<(Stamp, &[u
     access_log(line, reference_ns).or_else(|| unix_time(line))
 }
 
-/// 2024-01-02T03:04:05.678garbage is no time.
+/// 2024-01-02T03:04:05.678garbage is not a timestamp.
 pub(super) fn ends(rest: &[u8]) -> bool {
     !rest.first().is_some_and(u8::is_ascii_alphanumeric)
 }
@@ -36,12 +36,12 @@ fn opened(text: &[u8]) -> &[u8] {
     if let [b'[' | b'(' | b'<' | b'"' | b'\'', inner @ ..] = text { inner } else { text }
 }
 
-/// What stands behind the bracket or quote that closes here.
+/// Skips a closing bracket or quote.
 pub(super) fn closed(text: &[u8]) -> &[u8] {
     if let [b']' | b')' | b'>' | b'"' | b'\'', rest @ ..] = text { rest } else { text }
 }
 
-/// What stands behind a priority of syslog, a level, a process or the name of a container, as `docker compose` writes it.
+/// Skips a syslog priority, a level, a process id, or a container name as written by `docker compose`.
 fn lead_in(text: &[u8]) -> Option<&[u8]> {
     if let Some((_, rest)) = severity::priority(text) {
         // RFC 5424 has its version before the time.
@@ -77,13 +77,13 @@ fn klog(text: &[u8]) -> Option<(Written, &[u8])> {
     }
 }
 
-/// A time of day without a date begins an entry, unless the line is indented. Which day it is cannot be known.
+/// A time of day without a date starts an entry, unless the line is indented. The date is unknown.
 fn clock_alone<'a>(text: &'a [u8], line: &[u8]) -> Option<(Written, &'a [u8])> {
     let (second_of_day, rest) = time_of_day(text)?;
     (!line.first()?.is_ascii_whitespace()).then(|| complete(Date::UNKNOWN, second_of_day, rest))
 }
 
-/// How far into a line the bracket of an access log's time may stand.
+/// The maximum offset of the bracket that opens an access log timestamp.
 const ACCESS_LOG_PREFIX_BYTES_MAX: usize = 256;
 
 fn access_log(line: &[u8], reference_ns: Option<i64>) -> Option<(Stamp, &[u8])> {
@@ -93,13 +93,13 @@ fn access_log(line: &[u8], reference_ns: Option<i64>) -> Option<(Stamp, &[u8])> 
     if line.get(bracket + 3) != Some(&b'/') || line.get(bracket + 12) != Some(&b':') {
         return None;
     }
-    // Host, identity and user, perhaps with the server before them: a bracket somewhere in a sentence is not meant.
+    // Require host, identity and user (optionally preceded by the server), to exclude a bracket in an ordinary sentence.
     let words = line[..bracket].split(|&byte| byte == b' ').filter(|word| !word.is_empty()).count();
     let (written, rest) = spelled(&line[bracket + 1..], None)?;
     (matches!(words, 3 | 4) && rest.first() == Some(&b']')).then(|| (written.stamp(reference_ns), closed(rest)))
 }
 
-/// Unix time begins the lines of Squid (with milliseconds), of Nagios (in brackets) and of Linux' audit log. Other numbers are no times.
+/// Parses the leading Unix time of Squid (with milliseconds), Nagios (in brackets) and the Linux audit log. Other numbers are not timestamps.
 fn unix_time(line: &[u8]) -> Option<(Stamp, &[u8])> {
     const AUDIT: &[u8] = b"msg=audit(";
     let (text, is_enclosed) = match line {

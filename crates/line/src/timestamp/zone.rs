@@ -1,27 +1,26 @@
-//! Time zones behind a time: offsets, and names that mean one offset wherever programs write them.
+//! Time zone suffixes: numeric offsets, and abbreviations that always mean the same offset.
 //!
-//! What is deliberately not here: the rules of places. `Europe/Berlin` alone is an unknown zone, because its offset depends on the date and on a
-//! database that changes.
+//! Regional rules are not supported. `Europe/Berlin` alone is an unknown zone, because its offset depends on the date and on a database that changes.
 
-/// What a time says of its zone.
+/// The zone of a timestamp.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Zone {
-    /// Nothing: it is taken for UTC.
+    /// Not specified; treated as UTC.
     Unsaid,
-    /// So many seconds east of Greenwich.
+    /// An offset in seconds east of UTC.
     East(i64),
-    /// A name that is not known, or that several countries use.
+    /// An unknown or ambiguous name.
     Unknown,
 }
 
-/// The widest offset that a place has.
+/// The largest offset in use.
 const HOURS_MAX: i64 = 14;
 
-/// In [`NAMES`]: several countries use it.
+/// Marks an abbreviation in [`NAMES`] that several countries use.
 const SHARED: i16 = i16::MAX;
 
-/// Names and their offsets in minutes, by length, then by letters. Sources: the abbreviations that the tz database gives to places today, and those
-/// that Java writes beside them. `PST` is also Manila's and `CDT` Havana's, which programs seldom write.
+/// Abbreviations and their offsets in minutes, sorted by length and then alphabetically. Sources: the current abbreviations of the tz database,
+/// and the additional ones that Java writes. `PST` is also used for Manila and `CDT` for Havana, but rarely in logs.
 const NAMES: &[(&[u8], i16)] = &[
     (b"UT", 0),
     (b"ADT", -180),
@@ -107,7 +106,7 @@ const NAMES: &[(&[u8], i16)] = &[
     (b"YEKT", 300),
 ];
 
-/// The letters of a name as a number, which is quicker to compare.
+/// Packs a name into an integer for faster comparison.
 const fn letters(name: &[u8]) -> u64 {
     let mut sum = 0;
     let mut at = 0;
@@ -128,7 +127,7 @@ const LETTERS: [u64; NAMES.len()] = {
     all
 };
 
-/// Reads the zone behind a time of day, and gives what stands behind it.
+/// Parses the zone after a time of day. Also returns the remaining text.
 #[inline]
 pub(super) fn zone(text: &[u8]) -> (Zone, &[u8]) {
     match text {
@@ -140,7 +139,7 @@ pub(super) fn zone(text: &[u8]) -> (Zone, &[u8]) {
 
 fn any_zone(text: &[u8]) -> (Zone, &[u8]) {
     let (zone, rest) = offset_or_name(text).unwrap_or((Zone::Unsaid, text));
-    // The name of a place, as RFC 9557 has it: 2026-03-02T05:02:21+01:00[Europe/Berlin].
+    // An RFC 9557 zone name: 2026-03-02T05:02:21+01:00[Europe/Berlin].
     if let [b'[', inner @ ..] = rest
         && let Some(end) = inner.iter().take(40).position(|byte| *byte == b']')
         && let Some(place) = place(&inner[..end])
@@ -179,7 +178,7 @@ fn named(text: &[u8]) -> Option<(Zone, &[u8])> {
     let minutes = NAMES[LETTERS.binary_search(&letters(name.get(..name.len().min(5))?)).ok()?].1;
     if let ([b'+' | b'-', ..], 0) = (rest, minutes) {
         let (offset, behind) = offset(rest)?;
-        // `GMT+0300` and `UTC+3` lie east. `GMT+3` lies east for Java and west where it is POSIX's, as in PostgreSQL's log.
+        // `GMT+0300` and `UTC+3` are east of UTC. `GMT+3` is east in Java but west in POSIX, as in PostgreSQL's log.
         let is_clear = rest.len() - behind.len() > 3 || !name.eq_ignore_ascii_case(b"GMT");
         return Some((if is_clear { Zone::East(offset) } else { Zone::Unknown }, behind));
     }
@@ -187,7 +186,7 @@ fn named(text: &[u8]) -> Option<(Zone, &[u8])> {
     is_end(rest).then_some((zone, rest))
 }
 
-/// What the tz database's name of a place says without that database.
+/// Resolves a tz database name as far as possible without the database.
 fn place(name: &[u8]) -> Option<Zone> {
     const AREAS: [&[u8]; 11] =
         [b"Africa", b"America", b"Antarctica", b"Arctic", b"Asia", b"Atlantic", b"Australia", b"Etc", b"Europe", b"Indian", b"Pacific"];
@@ -217,7 +216,7 @@ fn offset(text: &[u8]) -> Option<(i64, &[u8])> {
     Some((if *sign == b'-' { -seconds } else { seconds }, &digits[len..]))
 }
 
-/// Go says a zone twice, and may add a reading of another clock: `+0100 CET m=+0.000012`, `-0300 -03`.
+/// Skips Go's repeated zone and optional monotonic clock reading: `+0100 CET m=+0.000012`, `-0300 -03`.
 fn repeated(text: &[u8]) -> &[u8] {
     let text = match text {
         [b' ', b'+' | b'-', ..] => offset(&text[1..]).filter(|(_, rest)| is_end(rest)).map_or(text, |(_, rest)| rest),
