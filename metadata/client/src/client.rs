@@ -1,4 +1,4 @@
-//! The trait.
+//! The `MetadataClient` trait.
 
 use crate::ClientError;
 use crate::lease::{LEASE, Renewal};
@@ -11,46 +11,46 @@ use siltstone_format::{
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// The metadata group as other services see it.
+/// The interface of the metadata group for other services.
 ///
-/// To ensure correctness, an implementation
-/// - answers `propose` with `Ok` only once the command is durable in the group and applied, and shows it in `manifest()` from then on;
-/// - answers [`ClientError::Unavailable`] only where the command changed nothing and never will, and [`ClientError::UnknownOutcome`] in every other
-///   case of doubt;
-/// - never shows an older manifest after a newer one, by `manifest` or by `watch`.
+/// An implementation must:
+/// - return `Ok` from `propose` only after the command is committed and applied, and include it in `manifest()` from then on;
+/// - return [`ClientError::Unavailable`] only if the command had no effect and never will, and [`ClientError::UnknownOutcome`] if in doubt;
+/// - never return an older manifest after a newer one, from either `manifest` or `watch`.
 #[async_trait]
 pub trait MetadataClient: Send + Sync + 'static {
-    /// Proposes a command at the implementation's clock, and waits until it is applied. The machine's refusal is an `Ok` with [`Reply::Rejected`].
+    /// Proposes a command, stamped with the implementation's clock, and waits until it is applied. A rejection by the state machine is returned
+    /// as `Ok` with [`Reply::Rejected`].
     async fn propose(&self, body: CommandBody) -> Result<(CommitToken, Reply), ClientError>;
 
-    /// The newest manifest that was applied here. It may be behind the group; see [`MetadataClient::read_index`].
+    /// Returns the latest locally applied manifest. It may lag behind the group; see [`MetadataClient::read_index`].
     fn manifest(&self) -> Manifest;
 
-    /// The manifest as it changes. A slow receiver sees the newest, not each one.
+    /// Subscribes to manifest changes. A slow receiver skips to the latest version.
     fn watch(&self) -> watch::Receiver<Manifest>;
 
-    /// A position of the log that covers every command that was answered before this call: waiting for it makes a read linearizable (LN-1).
+    /// Returns a log index that covers every command acknowledged before this call. Waiting for it makes a read linearizable (LN-1).
     async fn read_index(&self) -> Result<CommitIndex, ClientError>;
 
-    /// Renews the leases of these epochs, which run from now on again. The default is for groups that keep no leases: it tells which epochs are over.
+    /// Renews the leases of these epochs. The default implementation is for groups without leases and only reports which epochs have ended.
     ///
     /// # Errors
-    /// [`ClientError::Unavailable`], and the like: whether the leases were renewed is not known then. Try again.
+    /// After an error such as [`ClientError::Unavailable`], it is unknown whether the leases were renewed. Retry the call.
     async fn renew(&self, epochs: &[Epoch]) -> Result<Renewal, ClientError> {
         Ok(Renewal::of(&self.manifest(), epochs, LEASE))
     }
 
-    /// How long ago the group last said that [`manifest`](Self::manifest) is its newest. The default is for a group in this process.
+    /// Returns the time since the group last confirmed that [`manifest`](Self::manifest) is current. The default is for an in-process group.
     fn manifest_age(&self) -> Duration {
         Duration::ZERO
     }
 
-    /// The life of the group.
+    /// Returns the group's incarnation.
     fn incarnation(&self) -> Incarnation {
         self.manifest().incarnation
     }
 
-    /// Waits until this position is applied here, without a bound: the caller sets one.
+    /// Waits until `index` is applied locally. The caller must apply its own timeout.
     async fn wait_for(&self, index: CommitIndex) -> Result<Manifest, ClientError> {
         let mut manifests = self.watch();
         let manifest = manifests.wait_for(|manifest| manifest.version >= index).await;

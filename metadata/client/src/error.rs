@@ -1,62 +1,62 @@
-//! Why a call to the metadata group failed.
+//! Errors of calls to the metadata group.
 
 use siltstone_core::{CommitIndex, CommitToken, ErrorKind, Incarnation};
 use siltstone_format::command::Rejection;
 
-/// Why a call to the metadata group failed.
+/// An error from a call to the metadata group.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ClientError {
-    /// The command was not taken in: it changed nothing and never will. Try again later.
-    #[error("reach the metadata group: {reason}")]
+    /// The command was not accepted. It had no effect and never will. Retry later.
+    #[error("failed to reach the metadata group: {reason}")]
     Unavailable {
-        /// What is known of the cause.
+        /// The cause, as far as it is known.
         reason: String,
     },
-    /// The log takes no command of that length: it changed nothing and never will, however often it is tried.
-    #[error("give the metadata group a command: {reason}; trying again changes nothing")]
+    /// The command is too large for the log. It had no effect, and retrying will not help.
+    #[error("failed to submit a command to the metadata group: {reason}; retrying will not help")]
     TooLong {
-        /// Which command, its length, and the longest.
+        /// The command, its size and the limit.
         reason: String,
     },
-    /// The member in this process has ended, because it was told to or because its storage failed: it takes nothing in any more.
-    #[error("reach the metadata group: its member in this process has ended: {reason}")]
+    /// The in-process member was shut down or its storage failed. It accepts no more requests.
+    #[error("failed to reach the metadata group: the member in this process has stopped: {reason}")]
     Ended {
-        /// What is known of the cause.
+        /// The cause, as far as it is known.
         reason: String,
     },
-    /// Whether the command is applied is not known, and it may yet be. Repeat the very same command, or fence your epoch.
-    #[error("learn the outcome of a command: {reason}")]
+    /// The command may or may not have been applied, and may still be applied later. Retry the identical command, or fence the epoch.
+    #[error("the outcome of a command is unknown: {reason}")]
     UnknownOutcome {
-        /// What is known of the cause.
+        /// The cause, as far as it is known.
         reason: String,
     },
-    /// The machine refused it: it changed nothing.
+    /// The state machine rejected the command. It had no effect.
     #[error(transparent)]
     Rejected(#[from] Rejection),
-    /// The machine answered something that does not fit the question.
-    #[error("read the answer to {command}: it is of another kind")]
+    /// The reply type does not match the command.
+    #[error("unexpected reply type for command {command}")]
     UnexpectedReply {
         /// The command's name.
         command: &'static str,
     },
-    /// The token is of another life of the group, whose positions mean nothing here.
-    #[error("wait for commit {token}: the group now lives as incarnation {incarnation:x}", incarnation = .incarnation.0)]
+    /// The token belongs to another incarnation of the group, so its log index is meaningless here.
+    #[error("failed to wait for commit {token}: the group is now incarnation {incarnation:x}", incarnation = .incarnation.0)]
     OtherIncarnation {
         /// The token that was waited for.
         token: CommitToken,
-        /// The life that holds.
+        /// The current incarnation.
         incarnation: Incarnation,
     },
-    /// The group has stopped before it came to that position.
-    #[error("wait for log position {index}: the group has stopped")]
+    /// The group stopped before reaching the log index.
+    #[error("failed to wait for log position {index}: the group has stopped")]
     Stopped {
-        /// The position.
+        /// The log index.
         index: CommitIndex,
     },
 }
 
 impl ClientError {
-    /// What the caller should do about it.
+    /// Returns the error category, which determines how the caller should react.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
@@ -69,7 +69,7 @@ impl ClientError {
         }
     }
 
-    /// Whether the group will not come back within this process: trying again is of no use here.
+    /// Returns whether the group is gone for the rest of this process's lifetime, so that retrying is pointless.
     #[must_use]
     pub const fn is_final(&self) -> bool {
         matches!(self, Self::Ended { .. } | Self::Stopped { .. })

@@ -1,7 +1,6 @@
 //! Renews the leases of all epochs that a process holds.
 //!
-//! What is deliberately not here: what a holder does when its epoch is over (it registers anew, when it has work to do), and whose lease has run out
-//! (the group's leader knows).
+//! Not handled here: reacting to an ended epoch (the holder registers again when it has work), and lease expiry (the leader tracks it).
 
 use crate::lease::{LEASE, RENEWALS_A_LEASE};
 use crate::{MetadataClient, Renewal};
@@ -14,13 +13,13 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-/// How long nothing is renewed at first, and how soon it is tried again after a failure: until the group has said how long its lease is, it may be
-/// shorter than usual, and a try that got no answer has taken a third of one.
+/// The delay before the first renewal and after a failure. It is short because the lease may be shorter than the default until the group reports
+/// it, and because an attempt that timed out has already used a third of the lease.
 const SOON: Duration = Duration::from_millis(250);
 
 type Held = Mutex<BTreeMap<Epoch, Arc<AtomicBool>>>;
 
-/// Renews the leases of all epochs that are held, a third of a lease apart. Ends when it is dropped; held epochs run out then.
+/// Renews the leases of all held epochs every third of a lease. Dropping it stops the renewals, and the leases expire.
 pub struct EpochKeeper {
     held: Arc<Held>,
     task: JoinHandle<()>,
@@ -35,7 +34,7 @@ pub struct HeldEpoch {
 }
 
 impl EpochKeeper {
-    /// Begins to renew. Must run within a tokio runtime.
+    /// Starts renewing. Must be called within a tokio runtime.
     #[must_use]
     pub fn start(metadata: Arc<dyn MetadataClient>) -> Self {
         let held = Arc::new(Held::default());
@@ -65,7 +64,7 @@ impl HeldEpoch {
         self.epoch
     }
 
-    /// Whether the group said that it is over. It may be over without that: the group's word on a command is what counts (EP-1).
+    /// Returns whether the group has reported the epoch as ended. It may have ended unreported; only the reply to a command is authoritative (EP-1).
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.is_over.load(Ordering::Acquire)
@@ -97,12 +96,12 @@ async fn renew_all(metadata: Arc<dyn MetadataClient>, held: Arc<Held>) {
                 let held = held.lock();
                 over.iter().filter_map(|epoch| held.get(epoch)).for_each(|is_over| is_over.store(true, Ordering::Release));
                 if !over.is_empty() {
-                    tracing::warn!(?over, "epochs of this process are over: their holders register anew");
+                    tracing::warn!(?over, "epochs of this process have ended; their holders will register again");
                 }
             }
             Ok(Err(error)) if error.is_final() => return,
-            Ok(Err(error)) => tracing::warn!(%error, "renew the leases of epochs"),
-            Err(_) => tracing::warn!(waited_ms = third.as_millis(), "renew the leases of epochs: no answer"),
+            Ok(Err(error)) => tracing::warn!(%error, "failed to renew epoch leases"),
+            Err(_) => tracing::warn!(waited_ms = third.as_millis(), "failed to renew epoch leases: timed out"),
         }
     }
 }

@@ -9,7 +9,7 @@ use siltstone_format::{
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// Notes what is renewed; fails now and then.
+/// Records renewals, and fails on demand.
 struct Group {
     begun: Instant,
     renewed: Mutex<Vec<(Duration, Vec<Epoch>)>>,
@@ -64,7 +64,7 @@ async fn all_epochs_that_are_held_are_renewed_a_third_of_the_lease_apart() {
     let (times, epochs): (Vec<_>, Vec<_>) = renewed.into_iter().unzip();
     let (both, one) = epochs.split_at(6);
     assert!(both.iter().all(|epochs| *epochs == [Epoch(5), Epoch(7)]) && one == [vec![Epoch(5)]], "{epochs:?}");
-    // The first soon, as the group may have a shorter lease than is usual.
+    // The first renewal is early, because the group's lease may be shorter than the default.
     assert!(times[0] <= SOON + Duration::from_millis(1), "{times:?}");
     assert!(times.windows(2).all(|pair| pair[1] - pair[0] <= Duration::from_millis(1_001)), "{times:?}");
 }
@@ -92,7 +92,7 @@ async fn a_renewal_that_gets_no_answer_costs_no_lease() {
     let held = keeper.hold(Epoch(5));
     sleep(Duration::from_secs(10)).await;
     group.fails.store(true, Ordering::Release);
-    // Two renewals are a second apart, so that one begins in this time, and none after it.
+    // Renewals are a second apart, so exactly one starts during this sleep.
     sleep(Duration::from_millis(1_000)).await;
     group.fails.store(false, Ordering::Release);
     sleep(Duration::from_secs(10)).await;

@@ -1,26 +1,26 @@
-//! Leases of epochs, as those see them who hold epochs.
+//! Epoch leases, from the holder's point of view.
 
 use siltstone_core::Epoch;
 use siltstone_format::manifest::Manifest;
 use std::time::Duration;
 
-/// How long an epoch lives without a renewal, where nobody says otherwise.
+/// The default time after which an epoch expires unless it is renewed.
 pub const LEASE: Duration = Duration::from_secs(10);
 
-/// Renewals that fit a lease: two may be refused, or one may get no answer.
+/// Renewal attempts per lease. This tolerates two rejected attempts or one timeout.
 pub(crate) const RENEWALS_A_LEASE: u32 = 3;
 
-/// What became of a renewal.
+/// The result of a renewal.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Renewal {
-    /// Those of the epochs that are over: whoever holds one registers anew. The others live for a lease from the renewal on, at least.
+    /// The epochs that have ended; their holders must register again. The others stay live for at least one lease from this renewal.
     pub over: Vec<Epoch>,
-    /// How long a lease is.
+    /// The lease duration.
     pub lease: Duration,
 }
 
 impl Renewal {
-    /// What a manifest says of these epochs. One that it does not know yet is not over.
+    /// Derives the result from a manifest. An epoch that the manifest does not know yet has not ended.
     #[must_use]
     pub fn of(manifest: &Manifest, epochs: &[Epoch], lease: Duration) -> Self {
         let is_over = |epoch: &&Epoch| epoch.0 < manifest.counters.epoch && !manifest.epochs.contains_key(epoch);

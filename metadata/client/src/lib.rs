@@ -1,7 +1,8 @@
-//! What other services see of the metadata group: propose a command, follow the manifest, wait for a position of the log.
+//! Client interface of the metadata group: propose a command, follow the manifest, wait for a log index.
 //!
-//! [`MetadataClient`] is implemented by the group itself (one process) and by `LocalMetadata`, a machine without Raft for tests; both live in
-//! `siltstone-raft`. What is deliberately not here: retries (only the caller knows whether a command may be repeated) and caching.
+//! [`MetadataClient`] is implemented by the in-process Raft member (`siltstone-raft`), by the remote client (`siltstone-metadata-remote`), and by
+//! `LocalMetadata`, a state machine without Raft for tests. Not handled here: retries (only the caller knows whether a command is safe to repeat)
+//! and caching.
 
 #[cfg(feature = "admin")]
 pub mod admin;

@@ -1,4 +1,4 @@
-//! The machine without Raft, in memory: for tests of whatever stands on a [`MetadataClient`]. Commands and replies can be lost or late.
+//! An in-memory state machine without Raft, for testing users of [`MetadataClient`]. It can drop or delay commands and replies.
 
 use crate::{ClientError, MetadataClient};
 use async_trait::async_trait;
@@ -12,23 +12,23 @@ use siltstone_machine::Machine;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// What goes wrong with a proposal.
+/// A fault to inject into a proposal.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub enum Fault {
-    /// Nothing.
+    /// No fault.
     #[default]
     None,
-    /// It is not taken in, and the proposer knows.
+    /// The command is not accepted, and the proposer gets a definite error.
     Refused,
-    /// It is lost; the proposer does not learn the outcome.
+    /// The command is lost. The proposer sees an unknown outcome.
     RequestLost,
-    /// It is applied; the proposer does not learn the outcome.
+    /// The command is applied. The proposer sees an unknown outcome.
     ReplyLost,
-    /// It is applied just before the next proposal (or at [`LocalMetadata::deliver_late`]); the proposer does not learn the outcome.
+    /// The command is applied just before the next proposal (or at [`LocalMetadata::deliver_late`]). The proposer sees an unknown outcome.
     Late,
 }
 
-/// A machine without Raft.
+/// A state machine without Raft.
 pub struct LocalMetadata {
     clock: Arc<dyn Clock>,
     state: Mutex<State>,
@@ -42,7 +42,7 @@ struct State {
 }
 
 impl LocalMetadata {
-    /// A group that is founded as this incarnation (not 0).
+    /// Creates a group with the given non-zero incarnation.
     #[must_use]
     pub fn new(incarnation: Incarnation, clock: Arc<dyn Clock>) -> Self {
         let mut machine = Machine::new();
@@ -51,24 +51,24 @@ impl LocalMetadata {
         Self::with_machine(machine, clock)
     }
 
-    /// A group that goes on from a machine, as after a restart.
+    /// Creates a group from an existing state machine, as after a restart.
     #[must_use]
     pub fn with_machine(machine: Machine, clock: Arc<dyn Clock>) -> Self {
         let manifests = watch::Sender::new(machine.manifest().clone());
         Self { clock, state: Mutex::new(State { machine, late: Vec::new(), faults: Box::new(|_| Fault::None) }), manifests }
     }
 
-    /// Asks this function about each proposal from now on.
+    /// Sets the function that selects the fault for each later proposal.
     pub fn set_faults(&self, faults: impl FnMut(&CommandBody) -> Fault + Send + 'static) {
         self.state.lock().faults = Box::new(faults);
     }
 
-    /// Applies the late commands now.
+    /// Applies the delayed commands now.
     pub fn deliver_late(&self) {
         self.state.lock().deliver_late(&self.manifests);
     }
 
-    /// The machine as it is: what a restarted group would read from its log.
+    /// Returns the current state machine, which is what a restarted group would rebuild from its log.
     #[must_use]
     pub fn machine(&self) -> Machine {
         self.state.lock().machine.clone()
@@ -94,14 +94,14 @@ impl State {
 impl MetadataClient for LocalMetadata {
     async fn propose(&self, body: CommandBody) -> Result<(CommitToken, Reply), ClientError> {
         let unknown = |reason: &str| ClientError::UnknownOutcome { reason: reason.to_owned() };
-        // Through its stored form, as with a real log.
+        // Round-trip through the encoding, as a real log does.
         let bytes = Command { proposed_at_ms: self.clock.now_ms(), body }.encode();
         let command = bytes.and_then(|bytes| Command::decode(&bytes)).map_err(|error| ClientError::Unavailable { reason: error.to_string() })?;
         let mut state = self.state.lock();
         state.deliver_late(&self.manifests);
         match (state.faults)(&command.body) {
             Fault::None => Ok(state.apply(&command, &self.manifests)),
-            Fault::Refused => Err(ClientError::Unavailable { reason: "injected: the command is refused".to_owned() }),
+            Fault::Refused => Err(ClientError::Unavailable { reason: "injected: the command is rejected".to_owned() }),
             Fault::RequestLost => Err(unknown("injected: the command is lost")),
             Fault::ReplyLost => {
                 state.apply(&command, &self.manifests);

@@ -1,4 +1,4 @@
-//! One typed function a command, on top of any client.
+//! One typed function per command, for any client.
 
 use crate::{ClientError, MetadataClient};
 use async_trait::async_trait;
@@ -8,10 +8,10 @@ use siltstone_format::{
     manifest::Manifest,
 };
 
-/// Proposals whose refusal is an error ([`ClientError::Rejected`]) and whose reply has a type.
+/// Proposals with typed replies. A rejection is returned as an error ([`ClientError::Rejected`]).
 #[async_trait]
 pub trait MetadataClientExt: MetadataClient {
-    /// Proposes a command; a refusal is an error.
+    /// Proposes a command and turns a rejection into an error.
     async fn apply(&self, body: CommandBody) -> Result<(CommitToken, Reply), ClientError> {
         match self.propose(body).await? {
             (_, Reply::Rejected(rejection)) => Err(rejection.into()),
@@ -19,7 +19,7 @@ pub trait MetadataClientExt: MetadataClient {
         }
     }
 
-    /// Begins a new life of a writer. After an unknown outcome, call again: the lost epoch is fenced by the next.
+    /// Starts a new epoch for a writer. After an unknown outcome, call again: the new epoch fences the lost one.
     async fn register_writer(&self, writer: WriterId) -> Result<Epoch, ClientError> {
         match self.apply(CommandBody::RegisterWriter { writer }).await?.1 {
             Reply::Registered { epoch } => Ok(epoch),
@@ -27,7 +27,7 @@ pub trait MetadataClientExt: MetadataClient {
         }
     }
 
-    /// Begins a new life of a job.
+    /// Starts a new epoch for a job.
     async fn register_job(&self, name: &str) -> Result<Epoch, ClientError> {
         match self.apply(CommandBody::RegisterJob { name: name.to_owned() }).await?.1 {
             Reply::Registered { epoch } => Ok(epoch),
@@ -35,7 +35,7 @@ pub trait MetadataClientExt: MetadataClient {
         }
     }
 
-    /// The first of `count` chunk ids for this epoch. After an unknown outcome, call again: the lost ones are never used.
+    /// Allocates `count` chunk ids to this epoch and returns the first. After an unknown outcome, call again: the lost ids are never used.
     async fn allocate_chunk_ids(&self, epoch: Epoch, count: u32) -> Result<ChunkId, ClientError> {
         match self.apply(CommandBody::AllocateChunkIds { epoch, count }).await?.1 {
             Reply::ChunkIds { first, .. } => Ok(first),
@@ -43,7 +43,7 @@ pub trait MetadataClientExt: MetadataClient {
         }
     }
 
-    /// The first of `count` ids for batches, objects, packs, segments and vector sets of this epoch.
+    /// Allocates `count` ids for this epoch's batches, objects, packs, segments and vector sets, and returns the first.
     async fn allocate_ids(&self, epoch: Epoch, count: u32) -> Result<u64, ClientError> {
         match self.apply(CommandBody::AllocateIds { epoch, count }).await?.1 {
             Reply::Ids { first, .. } => Ok(first),
@@ -51,7 +51,7 @@ pub trait MetadataClientExt: MetadataClient {
         }
     }
 
-    /// The namespace of this name, created where there is none.
+    /// Returns the id of the named namespace, creating it if necessary.
     async fn create_namespace(&self, name: &str) -> Result<NamespaceId, ClientError> {
         match self.apply(CommandBody::CreateNamespace { name: name.to_owned() }).await?.1 {
             Reply::Namespace { id, .. } => Ok(id),
@@ -59,7 +59,7 @@ pub trait MetadataClientExt: MetadataClient {
         }
     }
 
-    /// Commits a flush; the outcomes are those of the slices, in their order. After an unknown outcome, repeat the very same command.
+    /// Commits a flush and returns one outcome per slice, in order. After an unknown outcome, retry the identical command.
     async fn commit_batch(&self, commit: CommitBatch) -> Result<(CommitToken, Vec<SliceOutcome>), ClientError> {
         match self.apply(CommandBody::CommitBatch(commit)).await? {
             (token, Reply::BatchCommitted { outcomes }) => Ok((token, outcomes)),
@@ -72,22 +72,22 @@ pub trait MetadataClientExt: MetadataClient {
         Ok(self.apply(CommandBody::CloseChunks { epoch, chunks }).await?.0)
     }
 
-    /// Commits a seal. After an unknown outcome, repeat the very same command.
+    /// Commits a seal. After an unknown outcome, retry the identical command.
     async fn commit_seal(&self, commit: CommitSeal) -> Result<CommitToken, ClientError> {
         Ok(self.apply(CommandBody::CommitSeal(commit)).await?.0)
     }
 
-    /// Commits a merge or repack. After an unknown outcome, repeat the very same command.
+    /// Commits a merge or repack. After an unknown outcome, retry the identical command.
     async fn commit_merge(&self, commit: CommitMerge) -> Result<CommitToken, ClientError> {
         Ok(self.apply(CommandBody::CommitMerge(commit)).await?.0)
     }
 
-    /// Commits pattern vectors. After an unknown outcome, repeat the very same command.
+    /// Commits pattern vectors. After an unknown outcome, retry the identical command.
     async fn commit_vectors(&self, commit: CommitVectors) -> Result<CommitToken, ClientError> {
         Ok(self.apply(CommandBody::CommitVectors(commit)).await?.0)
     }
 
-    /// Makes a field of vectors known in a namespace. The dimension that holds is that of the first declaration.
+    /// Declares a vector field in a namespace. Returns the effective dimension, which the first declaration fixes.
     async fn declare_vector_field(&self, namespace: NamespaceId, field: &str, dimension: u16) -> Result<u16, ClientError> {
         match self.apply(CommandBody::DeclareVectorField { namespace, field: field.to_owned(), dimension }).await?.1 {
             Reply::VectorField { dimension } => Ok(dimension),
@@ -95,13 +95,13 @@ pub trait MetadataClientExt: MetadataClient {
         }
     }
 
-    /// Commits indexes over vectors of entries; after an unknown outcome, repeat the very same command.
+    /// Commits vector indexes. After an unknown outcome, retry the identical command.
     async fn commit_indexes(&self, commit: CommitIndexes) -> Result<CommitToken, ClientError> {
         Ok(self.apply(CommandBody::CommitIndexes(commit)).await?.0)
     }
 
-    /// Gives a setting a value, or removes it. Where a position is expected, the last change must be there (0: there is no such setting). Returns
-    /// the position of this change.
+    /// Sets or removes a setting, and returns the log index of the change. If `expected` is given, it must be the log index of the previous
+    /// change (0 if the setting does not exist).
     async fn put_setting(&self, key: &str, value: Option<Vec<u8>>, expected: Option<CommitIndex>) -> Result<CommitIndex, ClientError> {
         match self.apply(CommandBody::PutSetting { key: key.to_owned(), value, expected }).await?.1 {
             Reply::Setting { changed_at } => Ok(changed_at),
@@ -109,22 +109,22 @@ pub trait MetadataClientExt: MetadataClient {
         }
     }
 
-    /// Makes a model known.
+    /// Registers a model.
     async fn add_model(&self, model: &ModelId, dimension: u16, source: &str) -> Result<CommitToken, ClientError> {
         Ok(self.apply(CommandBody::AddModel { model: model.clone(), dimension, source: source.to_owned() }).await?.0)
     }
 
-    /// Makes a known model the one that queries use.
+    /// Makes a registered model the serving model.
     async fn use_model(&self, model: &ModelId) -> Result<CommitToken, ClientError> {
         Ok(self.apply(CommandBody::UseModel { model: model.clone() }).await?.0)
     }
 
-    /// Forgets a model that does not serve, and its vectors.
+    /// Removes a model that is not serving, along with its vectors.
     async fn remove_model(&self, model: &ModelId) -> Result<CommitToken, ClientError> {
         Ok(self.apply(CommandBody::RemoveModel { model: model.clone() }).await?.0)
     }
 
-    /// Drops the records of retired things that were deleted from the store.
+    /// Drops the records of retired batches and objects that were deleted from the store.
     async fn forget_retired(&self, epoch: Epoch, batches: Vec<BatchId>, objects: Vec<ObjectId>) -> Result<CommitToken, ClientError> {
         Ok(self.apply(CommandBody::ForgetRetired { epoch, batches, objects }).await?.0)
     }
@@ -134,14 +134,14 @@ pub trait MetadataClientExt: MetadataClient {
         Ok(self.apply(CommandBody::FenceEpoch { epoch }).await?.0)
     }
 
-    /// Forgets a namespace and all that it holds.
+    /// Drops a namespace and all of its data.
     async fn drop_namespace(&self, name: &str) -> Result<CommitToken, ClientError> {
         Ok(self.apply(CommandBody::DropNamespace { name: name.to_owned() }).await?.0)
     }
 
-    /// Waits until a commit is covered here: what a query with `min_commit` does. The caller sets the bound.
+    /// Waits until a commit is applied locally, as a query with `min_commit` does. The caller must apply its own timeout.
     async fn wait_for_commit(&self, token: CommitToken) -> Result<Manifest, ClientError> {
-        // Incarnation 0 is a group that has not read its log yet: its life is known once the position is reached.
+        // Incarnation 0 means that the log has not been read yet. The incarnation is known once the index is reached.
         let check = |incarnation: Incarnation| match incarnation == token.incarnation {
             true => Ok(()),
             false => Err(ClientError::OtherIncarnation { token, incarnation }),
@@ -154,7 +154,7 @@ pub trait MetadataClientExt: MetadataClient {
         Ok(manifest)
     }
 
-    /// The manifest, with every command that was answered before this call.
+    /// Returns a manifest that includes every command acknowledged before this call.
     async fn linearizable_manifest(&self) -> Result<Manifest, ClientError> {
         let index = self.read_index().await?;
         self.wait_for(index).await

@@ -1,4 +1,4 @@
-//! The commit of a flush, and the closing of chunks.
+//! Commits flushed batches and closes chunks.
 
 use super::draft::{self, Touched, check_range, invalid};
 use super::retire;
@@ -19,7 +19,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitBatch) -> Result<Reply
     }
     let mut owner = draft::epoch(draft, commit.epoch)?;
     let EpochOwner::Writer(writer) = owner.owner else {
-        return Err(invalid("only a writer commits batches"));
+        return Err(invalid("only a writer can commit batches"));
     };
     check_batch(commit)?;
     if !owner.ids.take(batch.id.0) {
@@ -72,11 +72,11 @@ pub(super) fn close(draft: &mut Manifest, epoch: Epoch, chunks: &[ChunkId]) -> R
     Ok(Reply::Done)
 }
 
-/// Closes an open chunk. One without rows is gone: its offsets were all burned, so there is nothing to seal, and its id was used up when it was
-/// opened (RA-1).
+/// Closes an open chunk. A chunk without rows is removed: all its offsets were burned, so there is nothing to seal, and its id was consumed when
+/// it was opened (RA-1).
 pub(super) fn close_chunk(namespace: &mut NamespaceManifest, chunk: ChunkId) {
-    let record = Arc::make_mut(namespace.chunks.get_mut(&chunk).expect("an epoch's open chunk is its namespace's"));
-    assert_eq!(record.state, ChunkState::Open, "chunk {chunk} is in the list of open ones");
+    let record = Arc::make_mut(namespace.chunks.get_mut(&chunk).expect("an epoch's open chunk exists in its namespace"));
+    assert_eq!(record.state, ChunkState::Open, "chunk {chunk} is listed as open");
     record.state = ChunkState::Closed;
     let has_rows = record.rows != 0;
     namespace.totals.chunks_open -= 1;
@@ -87,11 +87,11 @@ pub(super) fn close_chunk(namespace: &mut NamespaceManifest, chunk: ChunkId) {
     }
 }
 
-/// The answer to a command that was applied before; `None` for a new one.
+/// Returns the reply for a command that was already applied, or `None` for a new one.
 fn repeat(draft: &Manifest, commit: &CommitBatch) -> Option<Result<Reply, Rejection>> {
     let (is_same, duplicates) = match (draft.batches.get(&commit.batch.id), draft.retired_batches.get(commit.batch.id)) {
         (Some(known), _) => (known.record == commit.batch && known.slices as usize == commit.slices.len(), &known.duplicates[..]),
-        // Of a retired batch no more is known than its id, its epoch, its footer's checksum and its duplicates.
+        // A retired batch only retains its id, epoch, footer checksum and duplicates.
         (None, Some(known)) => (known.epoch == commit.batch.epoch && known.footer_crc32c == commit.batch.footer.crc32c, known.duplicates),
         (None, None) => return None,
     };
@@ -106,10 +106,10 @@ fn repeat(draft: &Manifest, commit: &CommitBatch) -> Option<Result<Reply, Reject
 
 fn check_batch(commit: &CommitBatch) -> Result<(), Rejection> {
     if commit.batch.epoch != commit.epoch {
-        return Err(invalid("the batch is of another epoch than its command"));
+        return Err(invalid("the batch and its command have different epochs"));
     }
     if commit.slices.is_empty() || u32::try_from(commit.slices.len()).is_err() {
-        return Err(invalid("a batch has at least one slice"));
+        return Err(invalid("a batch must have at least one slice"));
     }
     check_range(commit.batch.len_bytes, commit.batch.footer.range())
 }
@@ -117,18 +117,18 @@ fn check_batch(commit: &CommitBatch) -> Result<(), Rejection> {
 fn check_slice(commit: &CommitBatch, slice: &SliceCommit) -> Result<(), Rejection> {
     let chunk = slice.chunk;
     if slice.rows == 0 || usize::from(slice.first_offset) + usize::from(slice.rows) > CHUNK_ROWS_MAX || chunk.0 > CHUNK_ID_MAX {
-        return Err(invalid(format!("RA-1: {} rows from offset {} of chunk {chunk} do not fit it", slice.rows, slice.first_offset)));
+        return Err(invalid(format!("RA-1: {} rows at offset {} do not fit in chunk {chunk}", slice.rows, slice.first_offset)));
     }
     if slice.timestamp_min_ns > slice.timestamp_max_ns {
-        return Err(invalid(format!("a slice of chunk {chunk} ends before it begins")));
+        return Err(invalid(format!("a slice of chunk {chunk} has a minimum timestamp after its maximum")));
     }
     if slice.key.as_ref().is_some_and(|key| key.principal.len() > NAME_LEN_MAX || key.producer.len() > NAME_LEN_MAX) {
-        return Err(invalid("a principal's and a producer's name have at most 1,024 bytes"));
+        return Err(invalid("principal and producer names must be at most 1,024 bytes"));
     }
     check_range(commit.batch.len_bytes, slice.range.range())
 }
 
-/// The chunk that a slice goes on, opened if it is new.
+/// Returns the chunk that a slice appends to, opening it if it is new.
 fn chunk_at<'a>(
     namespace: &'a mut NamespaceManifest,
     owner: &mut EpochRecord,
@@ -149,7 +149,7 @@ fn chunk_at<'a>(
         namespace.chunks.insert_mut(id, Arc::new(empty_chunk(writer, epoch, now_ms)));
         namespace.totals.chunks_open += 1;
     }
-    let chunk = namespace.chunks.get_mut(&id).expect("it is there or was just put there");
+    let chunk = namespace.chunks.get_mut(&id).expect("the chunk exists or was just inserted");
     if chunk.epoch != epoch || chunk.state != ChunkState::Open {
         return Err(Rejection::ChunkNotOpen { chunk: id });
     }
@@ -174,7 +174,7 @@ fn empty_chunk(writer: WriterId, epoch: Epoch, now_ms: i64) -> ChunkRecord {
     }
 }
 
-/// AK-2: whether a client batch is new, noting it if so.
+/// AK-2: decides whether a client batch is new, and records it if so.
 fn decide(namespace: &mut NamespaceManifest, key: &ClientKey, now_ms: i64) -> SliceOutcome {
     let producer = ProducerKey { principal: key.principal.clone(), producer: key.producer.clone() };
     match namespace.producers.get_mut(&producer) {
@@ -185,7 +185,7 @@ fn decide(namespace: &mut NamespaceManifest, key: &ClientKey, now_ms: i64) -> Sl
     SliceOutcome::Accepted
 }
 
-/// Adds an accepted slice's rows to its chunk, whose next offset has moved on already.
+/// Adds an accepted slice's rows to its chunk. The chunk's next offset has already been advanced.
 fn append(namespace: &mut NamespaceManifest, commit: &CommitBatch, slice: &SliceCommit) {
     let chunk = Arc::make_mut(namespace.chunks.get_mut(&slice.chunk).expect("the slice's chunk was just looked up"));
     chunk.rows += slice.rows;

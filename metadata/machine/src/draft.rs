@@ -1,4 +1,4 @@
-//! The few ways in which a draft of the manifest is changed, so that what hangs together changes together.
+//! Helpers for changing a draft manifest, which keep related fields consistent.
 
 use siltstone_core::{Epoch, NamespaceId};
 use siltstone_format::{
@@ -12,7 +12,7 @@ pub(super) fn invalid(detail: impl Into<String>) -> Rejection {
     Rejection::Invalid { detail: detail.into() }
 }
 
-/// RA-1: what comes next is another life's to give out.
+/// RA-1: the remaining ids belong to another incarnation.
 pub(super) fn used_up(draft: &Manifest, what: &str) -> Rejection {
     Rejection::LifeUsedUp { what: what.to_owned(), life: draft.lives.number() }
 }
@@ -28,7 +28,7 @@ pub(super) fn check_live(draft: &Manifest, epoch: Epoch) -> Result<(), Rejection
     }
 }
 
-/// A copy of a live epoch's record, to be changed and put back.
+/// Returns a copy of a live epoch's record, to be modified and written back.
 pub(super) fn epoch(draft: &Manifest, epoch: Epoch) -> Result<EpochRecord, Rejection> {
     draft.epochs.get(&epoch).map(|record| EpochRecord::clone(record)).ok_or(Rejection::FencedEpoch { epoch })
 }
@@ -37,7 +37,7 @@ pub(super) fn put_epoch(draft: &mut Manifest, epoch: Epoch, record: EpochRecord)
     draft.epochs.insert_mut(epoch, Arc::new(record));
 }
 
-/// Copies of the namespaces that a command changes, put back all at once.
+/// Copies of the namespaces that a command modifies, written back together.
 #[derive(Default)]
 pub(super) struct Touched(BTreeMap<NamespaceId, NamespaceManifest>);
 
@@ -52,7 +52,7 @@ impl Touched {
         }
     }
 
-    /// Puts the namespaces back, and brings the sums over all namespaces and the set of unsealed ones in line.
+    /// Writes the namespaces back, and updates the global totals and the set of unsealed namespaces.
     pub(super) fn put_back(self, draft: &mut Manifest) {
         for (id, namespace) in self.0 {
             let before = draft.namespaces.get(&id).expect("a namespace is not dropped by the command that changes it");
@@ -68,12 +68,12 @@ impl Touched {
     }
 }
 
-/// A footer lies inside what it is the footer of.
+/// Checks that a footer is within its object, pack or segment.
 pub(super) fn check_footer(within: ByteRange, footer: CheckedRange) -> Result<(), Rejection> {
-    if within.contains(&footer.range()) { Ok(()) } else { Err(invalid("a footer lies outside its object, pack or segment")) }
+    if within.contains(&footer.range()) { Ok(()) } else { Err(invalid("a footer is outside its object, pack or segment")) }
 }
 
-/// A byte range lies inside an object of this length.
+/// Checks that a byte range is non-empty and within an object of this length.
 pub(super) fn check_range(len_bytes: u64, range: ByteRange) -> Result<(), Rejection> {
-    if range.len != 0 && range.end() <= len_bytes { Ok(()) } else { Err(invalid("a byte range is empty or lies outside its object")) }
+    if range.len != 0 && range.end() <= len_bytes { Ok(()) } else { Err(invalid("a byte range is empty or outside its object")) }
 }

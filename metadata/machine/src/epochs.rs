@@ -1,4 +1,4 @@
-//! Lives of writers and jobs, and the ids that they are given.
+//! Epochs of writers and jobs, and id allocation.
 
 use super::{batch::close_chunk, draft};
 use siltstone_core::{ChunkId, Epoch, WriterId};
@@ -19,7 +19,7 @@ pub(super) fn register_writer(draft: &mut Manifest, writer: WriterId) -> Result<
 
 pub(super) fn register_job(draft: &mut Manifest, name: &str) -> Result<Reply, Rejection> {
     if name.is_empty() || name.len() > NAME_LEN_MAX {
-        return Err(draft::invalid("a job's name has 1 to 1,024 bytes"));
+        return Err(draft::invalid("a job name must be 1 to 1,024 bytes"));
     }
     if let Some(&earlier) = draft.jobs.get(name) {
         end(draft, earlier)?;
@@ -47,7 +47,7 @@ pub(super) fn allocate_chunk_ids(draft: &mut Manifest, epoch: Epoch, count: u32)
 }
 
 pub(super) fn allocate_ids(draft: &mut Manifest, epoch: Epoch, count: u32) -> Result<Reply, Rejection> {
-    let first = take(draft, count, "ids of objects", |counters| &mut counters.id)?;
+    let first = take(draft, count, "object ids", |counters| &mut counters.id)?;
     let mut record = draft::epoch(draft, epoch)?;
     record.ids.add(first, u64::from(count));
     draft::put_epoch(draft, epoch, record);
@@ -67,7 +67,7 @@ fn begin(draft: &mut Manifest, owner: EpochOwner) -> Result<Epoch, Rejection> {
     Ok(epoch)
 }
 
-/// Ends a live epoch: its open chunks are closed where they are, the ids that it had left are never used.
+/// Ends a live epoch. Its open chunks are closed at their current length, and its unused ids are never reused.
 pub(super) fn end(draft: &mut Manifest, epoch: Epoch) -> Result<(), Rejection> {
     let record = draft::epoch(draft, epoch)?;
     let mut touched = draft::Touched::default();
@@ -83,10 +83,10 @@ pub(super) fn end(draft: &mut Manifest, epoch: Epoch) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// Takes `count` ids off a counter, none past the end of the life's lane (RA-1).
+/// Takes `count` ids from a counter, without passing the end of the incarnation's lane (RA-1).
 fn take(draft: &mut Manifest, count: u32, what: &str, counter: impl Fn(&mut Counters) -> &mut u64) -> Result<u64, Rejection> {
     if count == 0 || count > ALLOCATION_MAX {
-        return Err(draft::invalid(format!("{count} ids were asked for; 1 to {ALLOCATION_MAX} are given at once")));
+        return Err(draft::invalid(format!("{count} ids were requested; the count must be 1 to {ALLOCATION_MAX}")));
     }
     let last = *counter(&mut draft.lives.lane().last());
     let next = counter(&mut draft.counters);

@@ -1,9 +1,8 @@
-//! Packs that are older than their namespace's retention go, with all that was built over their chunks. A compare-and-swap, also against a change of
-//! the retention (RT-1).
+//! Removes packs that are older than their namespace's retention, along with everything built over their chunks. This is a compare-and-swap,
+//! which also guards against a concurrent retention change (RT-1).
 //!
-//! The retention is compared by the position of its last change, and not read: what a setting's value means is its readers' matter, and programs of
-//! two versions must come to the same state. What is deliberately not here: how old is too old, and how packs come to be old as a whole
-//! (`siltstone-indexer`, `expire`).
+//! The retention setting is compared by the log index of its last change and is never parsed, because binaries of different versions must reach
+//! the same state. Not handled here: computing the cutoff, and splitting packs so that they expire as a whole (`siltstone-indexer`, `expire`).
 
 use super::draft::{Touched, invalid};
 use super::retire;
@@ -22,7 +21,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitExpiry) -> Result<Repl
     let mut seen = BTreeSet::new();
     for part in &commit.parts {
         if !seen.insert(part.namespace) {
-            return Err(invalid(format!("namespace {} is named twice", part.namespace)));
+            return Err(invalid(format!("namespace {} is listed twice", part.namespace)));
         }
         let namespace = touched.namespace(draft, part.namespace)?;
         check_age(draft, namespace, part)?;
@@ -38,7 +37,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitExpiry) -> Result<Repl
     Ok(Reply::Done)
 }
 
-/// RT-1: who lengthened the retention a moment ago loses nothing by a command that was on its way, and nobody loses what just came.
+/// RT-1: an in-flight command must not remove entries after the retention was extended, and recent entries are never removed.
 fn check_age(draft: &Manifest, namespace: &NamespaceManifest, part: &ExpiryPart) -> Result<(), Rejection> {
     for (of, expected) in [(Some(&*namespace.name), part.own_retention), (None, part.common_retention)] {
         let key = retention_key(of);
@@ -48,24 +47,24 @@ fn check_age(draft: &Manifest, namespace: &NamespaceManifest, part: &ExpiryPart)
         }
     }
     let latest_ns = draft.state_time_ms.saturating_sub(EXPIRY_AGE_MS_MIN).saturating_mul(NS_PER_MS);
-    if part.before_ns <= latest_ns { Ok(()) } else { Err(invalid("RT-1: entries of the last hour are never removed")) }
+    if part.before_ns <= latest_ns { Ok(()) } else { Err(invalid("RT-1: entries from the last hour are never removed")) }
 }
 
-/// The chunks that are gone with their packs.
+/// Removes the packs and returns the ids of their chunks.
 fn remove_packs(namespace: &mut NamespaceManifest, part: &ExpiryPart, released: &mut Vec<ObjectId>) -> Result<BTreeSet<ChunkId>, Rejection> {
     let mut removed = BTreeSet::new();
     for &id in &part.packs {
         let pack = namespace.packs.get(&id).cloned().ok_or(Rejection::PackConflict { pack: id })?;
         // A chunk without rows has no timestamp, and nothing to lose.
         if let Some(young) = pack.chunks.iter().find(|chunk| chunk.timestamp_max_ns >= part.before_ns) {
-            return Err(invalid(format!("RT-1: chunk {} of pack {id} has an entry that is not too old", young.chunk)));
+            return Err(invalid(format!("RT-1: chunk {} of pack {id} has an entry that has not expired", young.chunk)));
         }
         removed.extend(pack.chunks.iter().map(|chunk| chunk.chunk));
         namespace.packs.remove_mut(&id);
         namespace.totals.subtract(&Totals::of_pack(&pack));
         released.push(pack.object);
     }
-    if removed.is_empty() { Err(invalid("a removal names at least one pack")) } else { Ok(removed) }
+    if removed.is_empty() { Err(invalid("an expiry must list at least one pack")) } else { Ok(removed) }
 }
 
 fn remove_segments(
@@ -77,7 +76,7 @@ fn remove_segments(
     for &id in &part.segments {
         let segment = namespace.segments.get(&id).cloned().ok_or(Rejection::SegmentConflict { segment: id })?;
         if let Some(chunk) = segment.chunks.iter().find(|chunk| !removed.contains(chunk)) {
-            return Err(invalid(format!("segment {id} goes, and its chunk {chunk} stays")));
+            return Err(invalid(format!("segment {id} is removed, but its chunk {chunk} is not")));
         }
         namespace.segments.remove_mut(&id);
         namespace.totals.subtract(&Totals::of_segment(&segment));
@@ -100,7 +99,7 @@ fn remove_indexes(
     check_none_stays(namespace.vector_indexes.values().flat_map(|index| index.chunks.iter()), removed)
 }
 
-/// What was built over a chunk meanwhile wins: the proposer looks again.
+/// A structure that was built over a chunk concurrently wins. The proposer must plan again.
 fn check_none_stays(mut staying: impl Iterator<Item = ChunkId>, removed: &BTreeSet<ChunkId>) -> Result<(), Rejection> {
     match staying.find(|chunk| removed.contains(chunk)) {
         Some(chunk) => Err(Rejection::CoverConflict { chunk }),
@@ -108,7 +107,7 @@ fn check_none_stays(mut staying: impl Iterator<Item = ChunkId>, removed: &BTreeS
     }
 }
 
-/// A namespace without rows has no patterns. As long as it has some, the vectors of patterns stay: they are small, and most patterns come again.
+/// A namespace without rows has no patterns. Until then, pattern vectors are retained: they are small, and most patterns recur.
 fn remove_vectors(namespace: &mut NamespaceManifest, released: &mut Vec<ObjectId>) {
     for set in std::mem::take(&mut namespace.vectors).values() {
         namespace.totals.subtract(&Totals::of_vectors(set));

@@ -1,5 +1,5 @@
-//! Vector fields are declared, and indexes over them come and are joined. A compare-and-swap; a chunk has one index of a field at most, and none is
-//! lost in a join.
+//! Declares vector fields, and adds and merges vector indexes by compare-and-swap. A chunk has at most one index per field, and a merge never
+//! loses a chunk.
 
 use super::draft::{Touched, invalid};
 use super::parts;
@@ -12,7 +12,7 @@ use siltstone_format::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The first declaration holds; the reply says what it is.
+/// The first declaration wins. The reply contains the effective dimension.
 pub(super) fn declare(draft: &mut Manifest, namespace: NamespaceId, field: &str, dimension: u16) -> Result<Reply, Rejection> {
     let mut touched = Touched::default();
     let manifest = touched.namespace(draft, namespace)?;
@@ -20,13 +20,13 @@ pub(super) fn declare(draft: &mut Manifest, namespace: NamespaceId, field: &str,
         return Ok(Reply::VectorField { dimension: known.dimension });
     }
     if field.is_empty() || field.len() > VECTOR_FIELD_LEN_MAX {
-        return Err(invalid(format!("a vector field's name has 1 to {VECTOR_FIELD_LEN_MAX} bytes")));
+        return Err(invalid(format!("a vector field name must be 1 to {VECTOR_FIELD_LEN_MAX} bytes")));
     }
     if dimension == 0 || usize::from(dimension) > DIMENSION_MAX {
-        return Err(invalid(format!("a vector has 1 to {DIMENSION_MAX} numbers, not {dimension}")));
+        return Err(invalid(format!("a vector must have 1 to {DIMENSION_MAX} dimensions, got {dimension}")));
     }
     if manifest.vector_fields.size() >= VECTOR_FIELDS_MAX {
-        return Err(invalid(format!("namespace {namespace} has {VECTOR_FIELDS_MAX} vector fields already")));
+        return Err(invalid(format!("namespace {namespace} already has {VECTOR_FIELDS_MAX} vector fields")));
     }
     manifest.vector_fields.insert_mut(field.into(), Arc::new(VectorFieldRecord { name: field.to_owned(), dimension }));
     touched.put_back(draft);
@@ -65,14 +65,14 @@ fn replace(namespace: &mut NamespaceManifest, part: &IndexPart, released: &mut V
         covered.extend(index.chunks.iter().map(|chunk| (index.field.as_str(), chunk)));
     }
     let mut after = part.indexes_out.iter().flat_map(|index| index.chunks.iter().map(|chunk| (index.field.clone(), chunk)));
-    // A plain join, whose chunks were checked when the indexes that go came, need not look at the packs.
+    // A plain merge skips the packs: its chunks were checked when the input indexes were committed.
     let sealed: BTreeSet<ChunkId> = match after.all(|chunk| before.contains(&chunk)) {
         true => BTreeSet::new(),
         false => namespace.sealed_chunks().map(|(_, chunk)| chunk.chunk).collect(),
     };
     for index in &part.indexes_out {
         if namespace.vector_fields.get(index.field.as_str()).is_none_or(|field| field.dimension != index.dimension) {
-            return Err(invalid(format!("index {} is of a field that is not declared so", index.id)));
+            return Err(invalid(format!("index {} is for a field that is undeclared or has another dimension", index.id)));
         }
         for chunk in index.chunks.iter() {
             let is_known = before.remove(&(index.field.clone(), chunk));
@@ -83,7 +83,7 @@ fn replace(namespace: &mut NamespaceManifest, part: &IndexPart, released: &mut V
         vectors.entry(index.field.clone()).and_modify(|left| *left = left.saturating_sub(u64::from(index.vectors)));
     }
     if !before.is_empty() || vectors.values().any(|left| *left != 0) {
-        return Err(invalid("the indexes that come cover every chunk and vector of those that go"));
+        return Err(invalid("the new indexes must cover every chunk and vector of the replaced ones"));
     }
     for index in &part.indexes_out {
         namespace.vector_indexes.insert_mut(index.id, Arc::new(index.clone()));

@@ -1,8 +1,8 @@
-//! The state machine of the metadata group: command + state → state + reply, and nothing else. No clock, no I/O, no randomness.
+//! The state machine of the metadata group, a pure function: command + state → state + reply. No clock, no I/O, no randomness.
 //!
-//! A command is applied to a draft, which is a clone of the manifest (a dozen reference counts); a refusal throws the draft away. So a refused
-//! command changes nothing (EP-1) whatever it had done to the draft before. What is deliberately not here: leases (the leader's memory), Raft, and
-//! when to seal, merge or collect.
+//! A command is applied to a draft, which is a clone of the manifest (a dozen reference counts). A rejection discards the draft, so a rejected
+//! command changes nothing (EP-1). Not handled here: leases (held in the leader's memory), Raft, and scheduling of seals, merges and garbage
+//! collection.
 
 mod batch;
 mod draft;
@@ -28,40 +28,40 @@ use siltstone_format::{
     snapshot::{self, SnapshotError},
 };
 
-/// How far one command moves state time at most: an hour. A proposer whose clock runs wild thus cannot age everything at once (retired objects are
-/// deleted after 24 h of state time, so two dozen commands of a wrong clock would be needed), and a group that was down for days catches up within
-/// as many commands as it was hours away.
+/// The most that one command can advance state time: one hour. A proposer with a wrong clock therefore cannot age everything in one step (retired
+/// objects are deleted after 24 h of state time, which takes two dozen such commands). A group that was down for days catches up at one hour per
+/// command.
 pub const STATE_TIME_JUMP_MS_MAX: i64 = 3_600_000;
 
-/// The machine: the manifest at a position of the log.
+/// The state machine: the manifest at a log index.
 #[derive(Clone, Debug, Default)]
 pub struct Machine {
     manifest: Manifest,
 }
 
 impl Machine {
-    /// The machine before the first command.
+    /// Creates the initial state.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The machine at the state of a manifest.
+    /// Creates a state machine from a manifest.
     #[must_use]
     pub const fn of(manifest: Manifest) -> Self {
         Self { manifest }
     }
 
-    /// The state. Cloning it is cheap, and the clone keeps its version.
+    /// Returns the state. Cloning it is cheap, and the clone is unaffected by later commands.
     #[must_use]
     pub const fn manifest(&self) -> &Manifest {
         &self.manifest
     }
 
-    /// Applies the command at a position of the log.
+    /// Applies the command at a log index.
     ///
     /// # Panics
-    /// When positions do not rise, which is a bug of the log: replicas would diverge. Never for the command's content.
+    /// If `index` does not increase. That is a bug in the log and would make replicas diverge. A command's content never causes a panic.
     pub fn apply(&mut self, index: CommitIndex, command: &Command) -> Reply {
         self.skip(index);
         let mut draft = self.manifest.clone();
@@ -75,27 +75,27 @@ impl Machine {
         }
     }
 
-    /// Passes over a position of the log that holds no command (a membership change, a new leader's blank entry).
+    /// Skips a log entry that has no command (a membership change, or a new leader's no-op entry).
     ///
     /// # Panics
-    /// As [`Machine::apply`].
+    /// See [`Machine::apply`].
     pub fn skip(&mut self, index: CommitIndex) {
-        assert!(index > self.manifest.version, "log position {index} was applied before: the machine is at {}", self.manifest.version);
+        assert!(index > self.manifest.version, "log position {index} was already applied: the state machine is at {}", self.manifest.version);
         self.manifest.version = index;
     }
 
-    /// The state in one piece, for another replica.
+    /// Encodes the state as a single blob, for another replica.
     ///
     /// # Errors
-    /// [`SnapshotError`] where a part is past 4 GiB.
+    /// [`SnapshotError`] if a part exceeds 4 GiB.
     pub fn snapshot(&self) -> Result<Vec<u8>, SnapshotError> {
         snapshot::encode_blob(&self.manifest)
     }
 
-    /// The machine of a snapshot in one piece.
+    /// Restores a state machine from a snapshot blob.
     ///
     /// # Errors
-    /// [`SnapshotError`] for any bytes that are not one whole snapshot.
+    /// [`SnapshotError`] unless the bytes are exactly one complete snapshot.
     pub fn restore(bytes: &[u8]) -> Result<Self, SnapshotError> {
         Ok(Self::of(snapshot::decode_blob(bytes)?))
     }
@@ -103,7 +103,7 @@ impl Machine {
 
 fn state_time_ms(manifest: &Manifest, proposed_at_ms: i64) -> i64 {
     let now = manifest.state_time_ms;
-    // The founder's clock is the first that there is: nothing is known to bound it by.
+    // The first command sets the initial time, so there is nothing to bound it by.
     let latest = if manifest.incarnation == Incarnation(0) { i64::MAX } else { now.saturating_add(STATE_TIME_JUMP_MS_MAX) };
     proposed_at_ms.clamp(now, latest)
 }
@@ -135,7 +135,7 @@ fn apply(draft: &mut Manifest, body: &CommandBody) -> Result<Reply, Rejection> {
         CommandBody::DeclareVectorField { namespace, field, dimension } => indexes::declare(draft, *namespace, field, *dimension),
         CommandBody::CommitIndexes(commit) => indexes::commit(draft, commit),
         CommandBody::PutSetting { key, value, expected } => settings::put(draft, key, value.as_deref(), *expected),
-        // What the log may hold is Raft's affair.
+        // The Raft layer enforces which command versions the log may contain.
         CommandBody::RaiseVersion { .. } => Ok(Reply::Done),
         CommandBody::CommitExpiry(commit) => expiry::commit(draft, commit),
         CommandBody::ForgetRetired { batches, objects, .. } => retire::forget(draft, batches, objects),
@@ -144,7 +144,7 @@ fn apply(draft: &mut Manifest, body: &CommandBody) -> Result<Reply, Rejection> {
 
 fn found(draft: &mut Manifest, incarnation: Incarnation) -> Result<Reply, Rejection> {
     if incarnation == Incarnation(0) {
-        return Err(draft::invalid("incarnation 0 stands for a group that is not founded"));
+        return Err(draft::invalid("incarnation 0 is reserved for an uninitialized group"));
     }
     if draft.incarnation == Incarnation(0) {
         draft.incarnation = incarnation;

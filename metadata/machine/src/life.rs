@@ -1,43 +1,43 @@
-//! A new life of the group, from the state in which its predecessor was backed up or survived.
+//! Starts a new incarnation of the group from its predecessor's backup or surviving state.
 //!
-//! What is deliberately not here: who may begin one (the owner object on the object store), and where the state comes from.
+//! Not handled here: who may start one (decided by the owner record in the object store), and where the state comes from.
 
 use crate::{Machine, epochs};
 use siltstone_core::{CommitIndex, Epoch, ErrorKind, Incarnation};
 use siltstone_format::manifest::LIVES_MAX;
 
-/// Why a new life does not begin. Nothing was changed.
+/// An error starting a new incarnation. The state is unchanged.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum LifeError {
-    /// There is nothing to go on with.
-    #[error("begin a new life of the metadata group: the group was never founded")]
+    /// There is no state to continue from.
+    #[error("failed to start a new incarnation of the metadata group: the group was never initialized")]
     NotFounded,
-    /// Its number would let it give out ids that another life may have given (RA-1).
+    /// The incarnation could allocate ids that another incarnation may already have allocated (RA-1).
     #[error(
-        "begin life {life} of the metadata group as incarnation {incarnation:x}: it lives as life {present} and incarnation {present_incarnation:x}, \
-         and numbers and incarnations rise; was the object store copied without its v1/owner/ objects?",
+        "failed to start incarnation number {life} (id {incarnation:x}) of the metadata group: the current number is {present} \
+         (id {present_incarnation:x}), and both must increase; was the object store copied without its v1/owner/ objects?",
         incarnation = .incarnation.0, present_incarnation = .present_incarnation.0
     )]
     NotLater {
-        /// The number that was claimed.
+        /// The claimed incarnation number.
         life: u32,
-        /// The incarnation that was claimed.
+        /// The claimed incarnation id.
         incarnation: Incarnation,
-        /// The number of the life in the state.
+        /// The incarnation number in the state.
         present: u32,
-        /// Its incarnation.
+        /// The incarnation id in the state.
         present_incarnation: Incarnation,
     },
     /// No lane of ids is left.
-    #[error("begin life {life} of the metadata group: a group has at most {LIVES_MAX} lives")]
+    #[error("failed to start incarnation number {life} of the metadata group: a group can have at most {LIVES_MAX} incarnations")]
     TooMany {
-        /// The number that was claimed.
+        /// The claimed incarnation number.
         life: u32,
     },
 }
 
 impl LifeError {
-    /// What the caller should do about it.
+    /// Returns the error category, which determines how the caller should react.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
@@ -49,14 +49,14 @@ impl LifeError {
 }
 
 impl Machine {
-    /// Begins a new life, given its incarnation and its number: how many lives the group's store saw before it. It takes one position of the log.
+    /// Starts a new incarnation. `life` is its number: the count of earlier incarnations in the group's store. Consumes one log index.
     ///
-    /// All that was committed stays. Every epoch ends (EP-1): open chunks are closed at their committed length, ids that were allocated and not used
-    /// never will be. From here on ids come from the life's own lane, so that none is one that the predecessor gave out after this state (RA-1). What
-    /// is known of producers stays: a batch that was accepted before is a duplicate (AK-2).
+    /// All committed state is retained. Every epoch ends (EP-1): open chunks are closed at their committed length, and unused ids are never used.
+    /// New ids come from the incarnation's own lane, so they cannot collide with ids that the predecessor allocated after this state (RA-1).
+    /// Producer state is retained, so a previously accepted batch is still a duplicate (AK-2).
     ///
     /// # Errors
-    /// [`LifeError`]; nothing is changed then.
+    /// On [`LifeError`], the state is unchanged.
     pub fn begin_life(&mut self, incarnation: Incarnation, life: u32) -> Result<(), LifeError> {
         let manifest = &self.manifest;
         if manifest.incarnation == Incarnation(0) {
@@ -71,7 +71,7 @@ impl Machine {
         let mut draft = manifest.clone();
         let live: Vec<Epoch> = draft.epochs.keys().copied().collect();
         for epoch in live {
-            epochs::end(&mut draft, epoch).expect("EP-1: an epoch in the list of live ones can be ended");
+            epochs::end(&mut draft, epoch).expect("EP-1: a live epoch can be ended");
         }
         draft.counters = lives.lane().first();
         (draft.incarnation, draft.lives) = (incarnation, lives);

@@ -1,4 +1,4 @@
-//! Merging and repacking: other structures and other places for the same chunks. A compare-and-swap; no address changes (RA-1).
+//! Merging and repacking replace the structures and locations of chunks by compare-and-swap. Row addresses never change (RA-1).
 
 use super::draft::invalid;
 use super::parts;
@@ -45,7 +45,7 @@ fn replace_packs(namespace: &mut NamespaceManifest, part: &MergePart, released: 
     let before = sorted(&mut gone.iter().flat_map(|pack| pack.chunks.iter()));
     let after = sorted(&mut part.packs_out.iter().flat_map(|pack| pack.chunks.iter()));
     if before != after {
-        return Err(invalid("AK-1, AK-2: the packs that come hold exactly the chunks of those that go"));
+        return Err(invalid("AK-1, AK-2: the new packs must contain exactly the chunks of the replaced ones"));
     }
     for pack in gone {
         namespace.totals.subtract(&Totals::of_pack(&pack));
@@ -76,19 +76,19 @@ fn replace_segments(namespace: &mut NamespaceManifest, part: &MergePart, release
     Ok(())
 }
 
-/// Checks that no chunk loses its cover, that none is covered twice, and that each segment's row count is that of its chunks. `namespace` is without
-/// the segments that go, and has its packs after the merge.
+/// Checks that every covered chunk stays covered, that none is covered twice, and that each segment's row count matches its chunks. `namespace`
+/// already has the input segments removed and the packs replaced.
 fn check_cover(namespace: &NamespaceManifest, part: &MergePart, gone: &[Arc<SegmentRecord>]) -> Result<(), Rejection> {
     if gone.is_empty() && part.segments_out.is_empty() {
         return Ok(());
     }
     let Some(version) = part.segments_out.first().map(|segment| segment.definition_version) else {
-        return Err(invalid("segments that go are replaced by at least one"));
+        return Err(invalid("removed segments must be replaced by at least one segment"));
     };
     if part.segments_out.iter().any(|segment| segment.definition_version != version)
         || gone.iter().any(|segment| segment.definition_version > version)
     {
-        return Err(invalid("the segments of one merge have one definition version, no older than those that they replace"));
+        return Err(invalid("the new segments must share one definition version, no older than that of the replaced ones"));
     }
     let mut after = BTreeSet::new();
     for chunk in part.segments_out.iter().flat_map(|segment| segment.chunks.iter()) {
@@ -98,15 +98,15 @@ fn check_cover(namespace: &NamespaceManifest, part: &MergePart, gone: &[Arc<Segm
     }
     let before: BTreeSet<ChunkId> = gone.iter().flat_map(|segment| segment.chunks.iter()).collect();
     if !before.is_subset(&after) {
-        return Err(invalid("the segments that come cover every chunk of those that go"));
+        return Err(invalid("the new segments must cover every chunk of the replaced ones"));
     }
-    // A plain merge, whose chunks have been checked when the segments that go came, need not look at anything else of the namespace.
+    // A plain merge skips the rest of the namespace: its chunks were checked when the input segments were committed.
     let is_plain = before.len() == after.len() && gone.iter().all(|segment| segment.definition_version == version);
     if is_plain {
         let rows = |segments: &mut dyn Iterator<Item = u64>| segments.fold(0_u64, u64::wrapping_add);
         let rows_before = rows(&mut gone.iter().map(|segment| segment.rows));
         let rows_after = rows(&mut part.segments_out.iter().map(|segment| segment.rows));
-        return if rows_before == rows_after { Ok(()) } else { Err(invalid("a merge keeps the number of rows")) };
+        return if rows_before == rows_after { Ok(()) } else { Err(invalid("a merge must preserve the number of rows")) };
     }
     check_new_cover(namespace, part, version, &after)
 }
@@ -123,7 +123,7 @@ fn check_new_cover(namespace: &NamespaceManifest, part: &MergePart, version: u32
             rows += sealed.get(&chunk).ok_or(Rejection::CoverConflict { chunk })?;
         }
         if rows != segment.rows {
-            return Err(invalid(format!("segment {} says {} rows, its chunks have {rows}", segment.id, segment.rows)));
+            return Err(invalid(format!("segment {} declares {} rows, but its chunks have {rows}", segment.id, segment.rows)));
         }
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! Models come, serve and go. At most one serves; its vectors are never dropped.
+//! Adds, activates and removes models. At most one model is serving, and its vectors are never dropped.
 
 use super::draft::{Touched, invalid};
 use super::retire;
@@ -10,9 +10,9 @@ use siltstone_format::{
 };
 use std::sync::Arc;
 
-/// Models that a group knows at once: each is embedded for, pattern by pattern.
+/// The maximum number of registered models. Every pattern is embedded once per model.
 const MODELS_MAX: usize = 16;
-/// Bytes of a place of a model's files.
+/// The maximum length of a model's source location, in bytes.
 const SOURCE_LEN_MAX: usize = 4_096;
 
 pub(super) fn add(draft: &mut Manifest, model: &ModelId, dimension: u16, source: &str) -> Result<Reply, Rejection> {
@@ -21,17 +21,17 @@ pub(super) fn add(draft: &mut Manifest, model: &ModelId, dimension: u16, source:
         return if is_same {
             Ok(Reply::Done)
         } else {
-            Err(invalid(format!("model {model} is known with another dimension or source; remove it first")))
+            Err(invalid(format!("model {model} is already registered with a different dimension or source; remove it first")))
         };
     }
     if dimension == 0 || usize::from(dimension) > DIMENSION_MAX {
-        return Err(invalid(format!("model {model} has dimension {dimension}; vectors have 1 to {DIMENSION_MAX} numbers")));
+        return Err(invalid(format!("model {model} has dimension {dimension}; the dimension must be 1 to {DIMENSION_MAX}")));
     }
     if source.len() > SOURCE_LEN_MAX {
-        return Err(invalid(format!("the source of model {model} has more than {SOURCE_LEN_MAX} bytes")));
+        return Err(invalid(format!("the source of model {model} is longer than {SOURCE_LEN_MAX} bytes")));
     }
     if draft.models.size() >= MODELS_MAX {
-        return Err(invalid(format!("{MODELS_MAX} models are known already; remove one first")));
+        return Err(invalid(format!("{MODELS_MAX} models are already registered; remove one first")));
     }
     let record =
         ModelRecord { id: model.clone(), dimension, source: source.to_owned(), state: ModelState::Filling, added_at_ms: draft.state_time_ms };
@@ -57,7 +57,7 @@ pub(super) fn remove(draft: &mut Manifest, model: &ModelId) -> Result<Reply, Rej
     match draft.models.get(model) {
         None => return Ok(Reply::Done),
         Some(known) if known.state == ModelState::Serving => {
-            return Err(invalid(format!("model {model} serves; use another one first")));
+            return Err(invalid(format!("model {model} is serving; switch to another model first")));
         }
         Some(_) => {}
     }

@@ -1,4 +1,4 @@
-//! Namespaces come and go; an id never comes twice.
+//! Creates and drops namespaces. Namespace ids are never reused.
 
 use super::{draft, retire};
 use siltstone_core::NamespaceId;
@@ -8,7 +8,7 @@ use siltstone_format::{
 };
 use std::sync::Arc;
 
-/// Bytes of a refused name that the refusal repeats.
+/// How many bytes of an invalid name the rejection echoes.
 const NAME_ECHO_LEN_MAX: usize = 256;
 
 pub(super) fn create(draft: &mut Manifest, name: &str) -> Result<Reply, Rejection> {
@@ -20,7 +20,7 @@ pub(super) fn create(draft: &mut Manifest, name: &str) -> Result<Reply, Rejectio
         return Err(Rejection::NamespaceName { name: name[..cut].to_owned() });
     }
     let id = NamespaceId(draft.counters.namespace);
-    // The very last lane ends one earlier: its counter could not say that it is used up.
+    // The last lane has one id fewer, because the counter would otherwise overflow.
     let next = id.0.checked_add(1).filter(|_| id.0 <= draft.lives.lane().last().namespace);
     draft.counters.namespace = next.ok_or_else(|| draft::used_up(draft, "namespace ids"))?;
     let name: Arc<str> = name.into();
@@ -31,7 +31,7 @@ pub(super) fn create(draft: &mut Manifest, name: &str) -> Result<Reply, Rejectio
 
 pub(super) fn drop(draft: &mut Manifest, name: &str) -> Result<Reply, Rejection> {
     let Some(&id) = draft.names.get(name) else { return Ok(Reply::Done) };
-    let namespace = draft.namespaces.get(&id).expect("a name is that of a namespace").clone();
+    let namespace = draft.namespaces.get(&id).expect("every name maps to a namespace").clone();
     for (chunk, record) in &namespace.chunks {
         record.slices.iter().for_each(|slice| retire::release_batch(draft, slice.batch));
         if record.state == ChunkState::Open {

@@ -1,4 +1,4 @@
-//! Batches and objects that nothing names any more (MF-1).
+//! Retires batches and objects that are no longer referenced (MF-1).
 
 use siltstone_core::{BatchId, ObjectId};
 use siltstone_format::{
@@ -7,10 +7,10 @@ use siltstone_format::{
 };
 use std::sync::Arc;
 
-/// One slice less is named in a batch; with the last it retires.
+/// Releases one slice's reference to a batch. Releasing the last one retires the batch.
 pub(super) fn release_batch(draft: &mut Manifest, id: BatchId) {
-    let batch = Arc::make_mut(draft.batches.get_mut(&id).expect("MF-1: a slice names a batch that exists"));
-    batch.live_slices = batch.live_slices.checked_sub(1).expect("MF-1: a batch has no fewer slices than are named");
+    let batch = Arc::make_mut(draft.batches.get_mut(&id).expect("MF-1: a slice references an existing batch"));
+    batch.live_slices = batch.live_slices.checked_sub(1).expect("MF-1: a batch's slice count covers all references to it");
     if batch.live_slices == 0 {
         let batch = batch.clone();
         draft.batches.remove_mut(&id);
@@ -18,25 +18,25 @@ pub(super) fn release_batch(draft: &mut Manifest, id: BatchId) {
     }
 }
 
-/// A batch that no slice names is kept by its id alone.
+/// Replaces an unreferenced batch with a minimal retired record.
 pub(super) fn retire_batch(draft: &mut Manifest, batch: &BatchState) {
     let BatchRecord { id, epoch, footer, .. } = batch.record;
     let retired = RetiredBatch { id, epoch, at_ms: draft.state_time_ms, footer_crc32c: footer.crc32c, duplicates: &batch.duplicates };
     draft.retired_batches.insert(retired);
 }
 
-/// One pack, segment or vector set less lives in an object; with the last it retires.
+/// Releases one pack's, segment's or vector set's reference to an object. Releasing the last one retires the object.
 pub(super) fn release_object(draft: &mut Manifest, id: ObjectId) {
     let now_ms = draft.state_time_ms;
-    let object = draft.objects.get_mut(&id).expect("MF-1: a pack, segment or vector set names an object that exists");
-    object.parts = object.parts.checked_sub(1).expect("MF-1: an object has no fewer parts than are named");
+    let object = draft.objects.get_mut(&id).expect("MF-1: a pack, segment or vector set references an existing object");
+    object.parts = object.parts.checked_sub(1).expect("MF-1: an object's part count covers all references to it");
     if object.parts == 0 {
         object.retired_at_ms = Some(now_ms);
         draft.retired_objects.insert_mut(id);
     }
 }
 
-/// What a backup pins is as good as named.
+/// Drops the records of retired batches and objects. Anything that a backup pins counts as referenced.
 pub(super) fn forget(draft: &mut Manifest, batches: &[BatchId], objects: &[ObjectId]) -> Result<Reply, Rejection> {
     let pins = draft.pins();
     for id in batches {

@@ -1,4 +1,4 @@
-//! Sealing: closed chunks leave the batches for packs and segments. A compare-and-swap.
+//! Sealing moves closed chunks from batches into packs and segments, by compare-and-swap.
 
 use super::draft::invalid;
 use super::parts;
@@ -26,7 +26,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitSeal) -> Result<Reply,
             }
             let sealed = check(namespace, part)?;
             for chunk in sealed.keys() {
-                let record = namespace.chunks.get(chunk).expect("it was just checked").clone();
+                let record = namespace.chunks.get(chunk).expect("the chunk was just checked").clone();
                 released.batches.extend(record.slices.iter().map(|slice| slice.batch));
                 namespace.totals.subtract(&Totals::of_chunk(&record));
                 namespace.chunks.remove_mut(chunk);
@@ -48,7 +48,7 @@ fn put_parts(namespace: &mut NamespaceManifest, part: &SealPart) {
     }
 }
 
-/// Checks that the inputs are as named, and that packs and segments hold them: all of them, once, and nothing else (NS-1, AK-2).
+/// Checks that the inputs match the manifest, and that the packs and segments contain each input exactly once and nothing else (NS-1, AK-2).
 fn check(namespace: &NamespaceManifest, part: &SealPart) -> Result<BTreeMap<ChunkId, PackChunk>, Rejection> {
     let mut inputs = BTreeMap::new();
     for input in &part.inputs {
@@ -62,14 +62,14 @@ fn check(namespace: &NamespaceManifest, part: &SealPart) -> Result<BTreeMap<Chun
     let mut packed = BTreeSet::new();
     for chunk in part.packs.iter().flat_map(|pack| pack.chunks.iter()) {
         if inputs.get(&chunk.chunk) != Some(&chunk) {
-            return Err(invalid(format!("chunk {} is packed with other rows, times or bytes than it has, or is no input", chunk.chunk)));
+            return Err(invalid(format!("chunk {} is not an input, or is packed with different rows, timestamps or bytes", chunk.chunk)));
         }
         if !packed.insert(chunk.chunk) {
             return Err(invalid(format!("chunk {} is packed twice", chunk.chunk)));
         }
     }
     if packed.is_empty() || packed.len() != inputs.len() {
-        return Err(invalid("AK-1: every chunk that is sealed is packed, and there is at least one"));
+        return Err(invalid("AK-1: a seal needs at least one chunk, and every sealed chunk must be packed"));
     }
     let mut covered = BTreeSet::new();
     for segment in &part.segments {
@@ -81,7 +81,7 @@ fn check(namespace: &NamespaceManifest, part: &SealPart) -> Result<BTreeMap<Chun
             }
         }
         if rows != segment.rows {
-            return Err(invalid(format!("segment {} says {} rows, its chunks have {rows}", segment.id, segment.rows)));
+            return Err(invalid(format!("segment {} declares {} rows, but its chunks have {rows}", segment.id, segment.rows)));
         }
     }
     Ok(inputs)

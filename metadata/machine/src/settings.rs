@@ -1,4 +1,4 @@
-//! Settings: values by key, changed by compare-and-swap.
+//! Key-value settings, updated by compare-and-swap.
 
 use super::draft::invalid;
 use siltstone_core::CommitIndex;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 pub(super) fn put(draft: &mut Manifest, key: &str, value: Option<&[u8]>, expected: Option<CommitIndex>) -> Result<Reply, Rejection> {
     if !(1..=SETTING_KEY_LEN_MAX).contains(&key.len()) {
-        return Err(invalid(format!("a setting's key has 1 to {SETTING_KEY_LEN_MAX} bytes, not {}", key.len())));
+        return Err(invalid(format!("a setting key must be 1 to {SETTING_KEY_LEN_MAX} bytes, got {}", key.len())));
     }
     let known = draft.settings.get(key);
     let changed_at = known.map_or(CommitIndex(0), |setting| setting.changed_at);
@@ -22,10 +22,10 @@ pub(super) fn put(draft: &mut Manifest, key: &str, value: Option<&[u8]>, expecte
         return Ok(Reply::Setting { changed_at: CommitIndex(0) });
     };
     if value.len() > SETTING_VALUE_LEN_MAX {
-        return Err(invalid(format!("setting {key:?} has a value of {} bytes; at most {SETTING_VALUE_LEN_MAX} are kept", value.len())));
+        return Err(invalid(format!("setting {key:?} has a value of {} bytes; the limit is {SETTING_VALUE_LEN_MAX}", value.len())));
     }
     if known.is_none() && draft.settings.size() >= SETTINGS_MAX {
-        return Err(invalid(format!("{SETTINGS_MAX} settings are kept already; remove one first")));
+        return Err(invalid(format!("{SETTINGS_MAX} settings already exist; remove one first")));
     }
     let changed_at = draft.version;
     let record = SettingRecord { key: key.to_owned(), value: value.to_vec(), changed_at };

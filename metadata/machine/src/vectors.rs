@@ -1,4 +1,4 @@
-//! Pattern vectors come, and are joined. A compare-and-swap; a set is of one model, and none is lost in a join.
+//! Adds and merges vector sets by compare-and-swap. Each set belongs to one model, and a merge never loses a vector.
 
 use super::draft::invalid;
 use super::parts;
@@ -29,17 +29,17 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitVectors) -> Result<Rep
     )
 }
 
-/// VE-1: a set is of one model that is known, and as wide as it.
+/// VE-1: a set belongs to one registered model and has that model's dimension.
 fn check_model(models: &Map<ModelId, Arc<ModelRecord>>, set: &VectorSetRecord) -> Result<(), Rejection> {
     match models.get(&set.model) {
         None => Err(Rejection::UnknownModel { model: set.model.clone() }),
         Some(model) if model.dimension == set.dimension => Ok(()),
-        Some(model) => Err(invalid(format!("vector set {} has dimension {}, its model {} has {}", set.id, set.dimension, model.id, model.dimension))),
+        Some(model) => Err(invalid(format!("vector set {} has dimension {}, but model {} has {}", set.id, set.dimension, model.id, model.dimension))),
     }
 }
 
 fn replace(namespace: &mut NamespaceManifest, part: &VectorPart, released: &mut Vec<ObjectId>) -> Result<(), Rejection> {
-    // A join may drop what stands twice; it never has fewer patterns than the largest of its inputs.
+    // A merge may drop duplicates, but never has fewer patterns than its largest input.
     let mut largest = BTreeMap::<ModelId, u32>::new();
     for &id in &part.sets_in {
         let set = namespace.vectors.get(&id).cloned().ok_or(Rejection::VectorConflict { set: id })?;
@@ -51,7 +51,7 @@ fn replace(namespace: &mut NamespaceManifest, part: &VectorPart, released: &mut 
     }
     for (model, patterns) in largest {
         if !part.sets_out.iter().any(|set| set.model == model && set.patterns >= patterns) {
-            return Err(invalid(format!("a join of vectors of model {model} would lose some")));
+            return Err(invalid(format!("merging the vector sets of model {model} would lose vectors")));
         }
     }
     for set in &part.sets_out {

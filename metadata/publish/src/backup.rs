@@ -1,4 +1,4 @@
-//! Backups of a group that lives: asked for, listed and removed by settings. The publisher does the rest.
+//! Requests, lists and removes backups of a running group, through settings. The publisher does the actual work.
 
 use crate::load::BackupInfo;
 use siltstone_core::CommitIndex;
@@ -7,34 +7,34 @@ use siltstone_format::command::Rejection;
 use siltstone_format::manifest::{BACKUP_NAME_LEN_MAX, BackupRecord, Manifest, backup_key, is_backup_name};
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 
-/// Why a backup is not taken or removed.
+/// An error creating or removing a backup.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum BackupError {
-    /// It can't have this name.
-    #[error("take backup {name:?}: a name has 1 to {BACKUP_NAME_LEN_MAX} of A-Z a-z 0-9 . _ -")]
+    /// The name is invalid.
+    #[error("failed to create backup {name:?}: a name must be 1 to {BACKUP_NAME_LEN_MAX} characters from A-Z a-z 0-9 . _ -")]
     Name {
         /// The name.
         name: String,
     },
-    /// There is one of this name.
-    #[error("take backup {name:?}: there is one of this name; choose another, or remove it first")]
+    /// A backup with this name already exists.
+    #[error("failed to create backup {name:?}: it already exists; choose another name, or remove it first")]
     Exists {
         /// The name.
         name: String,
     },
-    /// There is none of this name.
-    #[error("find backup {name:?}: the group has none of this name")]
+    /// No backup has this name.
+    #[error("backup {name:?} not found in the metadata group")]
     Missing {
         /// The name.
         name: String,
     },
-    /// The group does not answer.
+    /// The call to the metadata group failed.
     #[error(transparent)]
     Metadata(#[from] ClientError),
 }
 
 impl BackupError {
-    /// What the caller should do about it.
+    /// Returns the error category, which determines how the caller should react.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
@@ -46,7 +46,7 @@ impl BackupError {
     }
 }
 
-/// Asks for a backup: from here on nothing is deleted that it may name. The publisher makes its root; [`backups_of`] tells when.
+/// Requests a backup. From now on, nothing that it may reference is deleted. The publisher writes its root; [`backups_of`] shows when.
 pub async fn ask_backup(client: &dyn MetadataClient, name: &str) -> Result<CommitIndex, BackupError> {
     if !is_backup_name(name) {
         return Err(BackupError::Name { name: name.to_owned() });
@@ -59,7 +59,7 @@ pub async fn ask_backup(client: &dyn MetadataClient, name: &str) -> Result<Commi
     }
 }
 
-/// Removes a backup: what it alone kept is deleted from now on.
+/// Removes a backup. Objects that only this backup retained become eligible for deletion.
 pub async fn remove_backup(client: &dyn MetadataClient, name: &str) -> Result<(), BackupError> {
     let manifest = client.linearizable_manifest().await?;
     let found = manifest.backups().find(|(other, ..)| *other == name).map(|(_, changed_at, _)| changed_at);
@@ -68,7 +68,7 @@ pub async fn remove_backup(client: &dyn MetadataClient, name: &str) -> Result<()
     Ok(())
 }
 
-/// The backups that a manifest knows, by name: with `None` where the root is still to be made, or the record is not understood.
+/// Lists a manifest's backups by name. The value is `None` if the root is still pending or the record cannot be decoded.
 #[must_use]
 pub fn backups_of(manifest: &Manifest) -> Vec<(String, Option<BackupInfo>)> {
     let backups = manifest.backups().map(|(name, _, record)| {

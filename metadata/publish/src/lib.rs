@@ -1,11 +1,11 @@
-//! What the metadata group keeps on the object store: who owns it, snapshots of the manifest, and backups.
+//! The metadata group's data in the object store: owner records, manifest snapshots and backups.
 //!
-//! - `owner`: one life of a group at a time owns a store ([`claim_first`], [`claim_after`], [`check_owner`]).
-//! - `publisher`: puts roots and shards, and collects those that nobody needs ([`Publisher`]).
-//! - `load`: from a published root to a manifest, whole ([`load_backup`]) or in part ([`PublishedSnapshot`]).
-//! - `backup`: backups of a group that lives ([`ask_backup`]); a store tells of them by itself ([`list_backups`]).
+//! - `owner`: one incarnation of a group owns a store at a time ([`claim_first`], [`claim_after`], [`check_owner`]).
+//! - `publisher`: uploads roots and shards, and garbage-collects unneeded ones ([`Publisher`]).
+//! - `load`: loads a manifest from a published root, fully ([`load_backup`]) or partially ([`PublishedSnapshot`]).
+//! - `backup`: backups of a running group ([`ask_backup`]). They can also be listed from the store alone ([`list_backups`]).
 //!
-//! What is deliberately not here: Raft, and what a manifest means.
+//! Not handled here: Raft, and the meaning of a manifest.
 
 #![deny(missing_docs)]
 

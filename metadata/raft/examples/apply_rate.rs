@@ -1,5 +1,5 @@
-//! Prints how many commits of 50 slices the machine applies in a second, with every version published to a reader:
-//! `cargo run --release -p siltstone-raft --example apply_rate`. The design's load is 40 a second.
+//! Prints how many commits of 50 slices the state machine applies per second, with every version published to a reader:
+//! `cargo run --release -p siltstone-raft --example apply_rate`. The design load is 40 per second.
 
 use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, NamespaceId, WriterId};
 use siltstone_format::command::{ClientKey, Command, CommandBody, CommitBatch, Reply, SliceCommit};
@@ -32,7 +32,7 @@ fn main() {
     let commits: Vec<CommandBody> = (0..COMMITS)
         .map(|commit| {
             let slices = (0..SLICES).map(|slice| {
-                // Each namespace has its turn every 20 commits, and one chunk.
+                // Each namespace has one chunk and appears in every 20th commit.
                 let namespace = (commit as u32 * SLICES + slice) % NAMESPACES;
                 let turn = commit * u64::from(SLICES) / u64::from(NAMESPACES);
                 SliceCommit {
@@ -60,7 +60,7 @@ fn main() {
     }
     let seconds = started.elapsed().as_secs_f64();
     println!(
-        "{COMMITS} commits of {SLICES} slices in {seconds:.2} s: {:.0} commits/s, {:.1} µs a slice",
+        "{COMMITS} commits of {SLICES} slices in {seconds:.2} s: {:.0} commits/s, {:.1} µs per slice",
         COMMITS as f64 / seconds,
         seconds * 1e6 / COMMITS as f64 / f64::from(SLICES)
     );

@@ -1,4 +1,4 @@
-//! Where work that blocks on a disk is done: on threads, or at once in a simulation.
+//! Runs blocking disk I/O on threads, or inline in a simulation.
 
 use siltstone_wal::{Recovery, Stepper, Wal, WalError, WalParts};
 use std::io;
@@ -6,30 +6,30 @@ use std::sync::Arc;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-/// Where work that blocks on a disk is done.
+/// Where blocking disk I/O runs.
 #[derive(Clone, Default)]
 pub enum Blocking {
-    /// On threads: one for the log, and those of the runtime that are there for it.
+    /// On threads: a dedicated one for the log, and the runtime's blocking pool.
     #[default]
     Threads,
-    /// At once, on the task that asks for it, and the log in steps: for simulations, where disks take no real time and nothing runs side by side.
+    /// Inline on the calling task, with a stepped log. For simulations, where disks take no real time and nothing runs in parallel.
     Inline(SteppedLog),
 }
 
-/// Who drives the log of a simulated member.
+/// Callbacks that drive the log of a simulated member.
 #[derive(Clone)]
 pub struct SteppedLog {
-    /// Told when the log is open.
+    /// Called when the log is open.
     pub on_open: Arc<dyn Fn(Stepper) + Send + Sync>,
-    /// Told when there is something to write; see [`Wal::open_stepped`].
+    /// Called when there is something to write; see [`Wal::open_stepped`].
     pub on_work: Arc<dyn Fn() + Send + Sync>,
 }
 
 impl Blocking {
-    /// Does the work and waits for it.
+    /// Runs `work` and waits for it.
     ///
     /// # Errors
-    /// When the work panics or the runtime ends.
+    /// If `work` panics or the runtime shuts down.
     pub(crate) async fn run<F, T>(&self, work: F) -> io::Result<T>
     where
         F: FnOnce() -> T + Send + 'static,
@@ -41,7 +41,7 @@ impl Blocking {
         }
     }
 
-    /// Opens the log with what drives it.
+    /// Opens the log with its writer thread or stepper.
     pub(crate) fn open_log(&self, mut parts: WalParts) -> Result<(Wal, Recovery), WalError> {
         let Self::Inline(log) = self else { return Wal::open_with(parts) };
         let (origin, on_work) = (Instant::now(), log.on_work.clone());

@@ -1,4 +1,4 @@
-//! The settings of a member, and the parts that it is built from.
+//! A member's configuration and dependencies.
 
 use crate::blocking::Blocking;
 use crate::error::{FatalError, StartError};
@@ -14,54 +14,54 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Settings of a member.
+/// A member's configuration.
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
-    /// This member's number in the group.
+    /// This member's id in the group.
     pub node_id: u64,
-    /// All members of a new group and their addresses, this one included. An existing group keeps the members that its log names. Empty for a
-    /// member that joins a group later.
+    /// The initial members of a new group and their addresses, including this one. An existing group uses the membership in its log. Empty for a
+    /// member that joins later.
     pub members: BTreeMap<u64, String>,
-    /// How often a leader tells that it lives.
+    /// The leader's heartbeat interval.
     pub heartbeat_ms: u64,
-    /// The shortest silence after which a member stands for election: at least 10 × a typical append, and over twice the heartbeat.
+    /// The minimum election timeout. It should be at least 10 × a typical append, and more than twice the heartbeat interval.
     pub election_ms_min: u64,
-    /// The longest such silence; each election draws from the range.
+    /// The maximum election timeout. Each election draws a random timeout from the range.
     pub election_ms_max: u64,
-    /// A snapshot is taken when this many entries were applied since the last.
+    /// Take a snapshot after this many entries were applied since the last one.
     pub snapshot_entries: u64,
-    /// A snapshot is taken when the log's entries take this much memory.
+    /// Take a snapshot when the log entries use this much memory.
     pub snapshot_log_bytes: usize,
-    /// Entries before a snapshot that stay in the log, so that a follower that lags a little needs no snapshot.
+    /// Entries retained in the log before a snapshot, so that a slightly lagging follower needs no snapshot.
     pub log_entries_kept: u64,
-    /// Applied places of the log that are kept in memory for whoever follows this member; who is further behind gets the whole state.
+    /// Applied entries retained in memory for watchers. A watcher that is further behind gets the full state.
     pub feed_entries_max: usize,
-    /// Bytes that those places take at most.
+    /// The maximum size of those entries in bytes.
     pub feed_bytes_max: usize,
-    /// How long a proposal waits for its outcome before it is reported unknown.
+    /// How long a proposal waits before its outcome is reported as unknown.
     pub propose_ms_max: u64,
-    /// A stall of the disk after which the member gives up leadership and does not campaign: half the shortest election timeout.
+    /// After a disk stall of this length, the member gives up leadership and does not campaign. Half the minimum election timeout.
     pub stall_ms_yield: u64,
-    /// A stall of the disk after which the process ends.
+    /// After a disk stall of this length, the process exits.
     pub stall_ms_fatal: u64,
-    /// How long an epoch of a writer or job lives without a renewal: over three times the longest election timeout.
+    /// How long a writer's or job's epoch stays live without a renewal. More than three times the maximum election timeout.
     pub lease_ms: u64,
-    /// The newest version of commands that this member reads: the program's own. Below it, the member acts as an older program would, for tests of
-    /// groups of several versions.
+    /// The newest command version that this member supports, normally the binary's own. A lower value simulates an older binary in mixed-version
+    /// tests.
     pub command_version_max: u16,
-    /// Bounds of the log.
+    /// Limits of the write-ahead log.
     pub wal: WalConfig,
 }
 
 impl NodeConfig {
-    /// The only member of a group.
+    /// The configuration of a single-member group.
     #[must_use]
     pub fn single() -> Self {
-        // No follower will ever ask for the entries before a snapshot.
+        // There are no followers that could need entries before a snapshot.
         Self { log_entries_kept: 0, ..Self::member(1, BTreeMap::from([(1, String::new())])) }
     }
 
-    /// One of several members, with the defaults of a group in one region.
+    /// The configuration of one of several members, with defaults for a group within one region.
     #[must_use]
     pub fn member(node_id: u64, members: BTreeMap<u64, String>) -> Self {
         Self {
@@ -73,7 +73,7 @@ impl NodeConfig {
             snapshot_entries: 5_000,
             snapshot_log_bytes: 64 << 20,
             log_entries_kept: 1_000,
-            // Some minutes of 20 writers that flush twice a second.
+            // A few minutes of 20 writers that flush twice a second.
             feed_entries_max: 16_384,
             feed_bytes_max: 32 << 20,
             propose_ms_max: 10_000,
@@ -85,30 +85,30 @@ impl NodeConfig {
         }
     }
 
-    /// Whether the times stand in the relations that make a group stable.
+    /// Checks that the timeouts satisfy the constraints of a stable group.
     ///
     /// # Errors
-    /// [`StartError::Config`] names the first relation that does not hold.
+    /// [`StartError::Config`] with the first violated constraint.
     pub fn check(&self) -> Result<(), StartError> {
         let relations = [
-            (self.heartbeat_ms > 0, "the heartbeat must be at least 1 ms"),
+            (self.heartbeat_ms > 0, "the heartbeat interval must be at least 1 ms"),
             (
                 self.election_ms_min > 2 * self.heartbeat_ms,
-                "the shortest election timeout must be more than two heartbeats, or one lost message starts an election",
+                "the minimum election timeout must be more than two heartbeats, or one lost message starts an election",
             ),
             (
                 self.election_ms_max > self.election_ms_min,
-                "the longest election timeout must be above the shortest, or members stand against each other again and again",
+                "the maximum election timeout must be greater than the minimum, or split votes repeat",
             ),
-            (self.stall_ms_yield > self.heartbeat_ms, "a stall that costs the lead must be longer than a heartbeat"),
-            (self.stall_ms_yield <= self.election_ms_min, "a leader whose disk stalls must fall silent before the others stop waiting for it"),
-            (self.stall_ms_fatal > self.election_ms_max, "a stall that ends the process must be longer than an election"),
-            (self.propose_ms_max > self.election_ms_max, "a proposal must be able to outlive an election"),
+            (self.stall_ms_yield > self.heartbeat_ms, "the disk stall limit for leadership must be longer than a heartbeat"),
+            (self.stall_ms_yield <= self.election_ms_min, "the disk stall limit for leadership must not exceed the minimum election timeout"),
+            (self.stall_ms_fatal > self.election_ms_max, "the fatal disk stall limit must be longer than the maximum election timeout"),
+            (self.propose_ms_max > self.election_ms_max, "the proposal timeout must be longer than the maximum election timeout"),
             (
                 self.lease_ms > 3 * self.election_ms_max,
-                "a third of a lease must be longer than an election, so that renewals find the next leader in time",
+                "a third of a lease must be longer than the maximum election timeout, so that renewals reach the next leader in time",
             ),
-            ((1..=COMMAND_VERSION).contains(&self.command_version_max), "the version of commands must be one that this program reads"),
+            ((1..=COMMAND_VERSION).contains(&self.command_version_max), "the command version must be one that this binary supports"),
             (self.members.is_empty() || self.members.contains_key(&self.node_id), "the members of a new group must include this one"),
         ];
         relations.iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, relation)| Err(StartError::Config { relation }))
@@ -118,8 +118,8 @@ impl NodeConfig {
         FeedBounds { entries_max: self.feed_entries_max, bytes_max: self.feed_bytes_max }
     }
 
-    /// The longest entry. It must cross to a follower within a heartbeat, or nothing else does, and the others elect: 4 MB take some 40 ms at a
-    /// gigabit a second.
+    /// The maximum entry size. An entry must reach a follower within one heartbeat, because it blocks all other messages and could trigger an
+    /// election. 4 MB take about 40 ms at 1 Gbit/s.
     pub(crate) fn command_bytes_max(&self) -> usize {
         READ_BYTES_MAX.min(self.wal.payload_bytes_max as usize)
     }
@@ -136,42 +136,42 @@ impl NodeConfig {
         Duration::from_millis(self.election_ms_max)
     }
 
-    /// After so long a follower answers to a part of the entries that it was sent, if its disk has one. Raft waits a heartbeat for an answer; this is
-    /// its half, and leaves the leader time for the same.
+    /// After this time, a follower acknowledges the prefix of the received entries that is already durable. openraft waits one heartbeat for a
+    /// response; using half of that leaves the leader time to do the same.
     pub(crate) const fn part_timeout_follower(&self) -> Duration {
         Duration::from_millis(self.heartbeat_ms / 2)
     }
 
-    /// After so long since it sent them a leader counts a part of the entries, if its own disk has one.
+    /// This long after sending entries, a leader counts the prefix that is already durable on its own disk.
     pub(crate) const fn part_timeout_leader(&self) -> Duration {
         Duration::from_millis(self.heartbeat_ms * 3 / 4)
     }
 
-    /// How long answers to a plea for votes to come are waited for.
+    /// How long to wait for pre-vote responses.
     pub(crate) const fn pre_vote_timeout(&self) -> Duration {
         Duration::from_millis(self.election_ms_min / 2)
     }
 }
 
-/// Told once when the process must end. It must not block: it may run on the log's thread.
+/// Called once when the process must exit. It must not block, because it may run on the log's thread.
 pub type OnFatal = Arc<dyn Fn(&FatalError) + Send + Sync>;
 
-/// What a member is built from.
+/// The dependencies of a member.
 pub struct NodeParts {
-    /// Where its log and snapshots lie.
+    /// The disk for its log and snapshots.
     pub disk: Arc<dyn Disk>,
-    /// Its directory there. Nobody else may use it: see `siltstone_disk::lock_dir`.
+    /// Its data directory. It needs exclusive access; see `siltstone_disk::lock_dir`.
     pub dir: PathBuf,
-    /// The clock that proposals carry.
+    /// The clock used to timestamp proposals.
     pub clock: Arc<dyn Clock>,
-    /// The way to the other members.
+    /// The transport to the other members.
     pub transport: Arc<dyn Transport>,
-    /// The life that a new group begins: a fresh random number, not 0. Ignored by a group that lives already.
+    /// The incarnation of a new group: a fresh, non-zero random number. An existing group ignores it.
     pub incarnation: Incarnation,
-    /// Where its chance comes from: the lengths of its election timeouts. Members of a group need different seeds.
+    /// The seed for randomized election timeouts. Members of a group need different seeds.
     pub seed: u64,
-    /// Where it waits for its disk.
+    /// Where blocking disk I/O runs.
     pub blocking: Blocking,
-    /// Ends the process.
+    /// Terminates the process.
     pub on_fatal: OnFatal,
 }

@@ -1,4 +1,4 @@
-//! Why a member does not start, or must end.
+//! Startup errors and fatal errors of a member.
 
 use siltstone_core::ErrorKind;
 use siltstone_format::{envelope::EnvelopeError, snapshot::SnapshotError};
@@ -8,61 +8,61 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Why a member does not start.
+/// An error starting a member.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The log does not open.
-    #[error("open the log of the metadata group")]
+    /// The log could not be opened.
+    #[error("failed to open the log of the metadata group")]
     Log(#[from] WalError),
     /// A file operation failed.
-    #[error("{verb} {}", path.display())]
+    #[error("failed to {verb} {}", path.display())]
     Io {
-        /// What was tried.
+        /// The operation.
         verb: &'static str,
         /// The file or directory.
         path: PathBuf,
-        /// What the disk said.
+        /// The I/O error.
         source: Arc<io::Error>,
     },
-    /// A stored record is damaged.
-    #[error("read {}", path.display())]
+    /// A stored record is corrupt.
+    #[error("failed to read {}", path.display())]
     Record {
         /// The file, or the directory of the log.
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         source: EnvelopeError,
     },
-    /// The machine's part of a snapshot file is damaged.
-    #[error("read the machine of snapshot file {}", path.display())]
+    /// The state machine data in a snapshot file is corrupt.
+    #[error("failed to read the state machine in snapshot file {}", path.display())]
     Machine {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         source: SnapshotError,
     },
-    /// Stored parts contradict each other: something was lost, and starting would forget what was acknowledged.
-    #[error("start the metadata member from {}: {what}", path.display())]
+    /// The stored data is inconsistent. Something was lost, and starting would forget acknowledged writes.
+    #[error("failed to start the metadata member from {}: {what}", path.display())]
     Lost {
-        /// The file or directory that something is missing from.
+        /// The affected file or directory.
         path: PathBuf,
-        /// What is missing.
+        /// A description of the missing data.
         what: &'static str,
     },
-    /// A newer program wrote there.
+    /// The directory was written by a newer binary.
     #[error(
-        "start the metadata member: {place} holds commands of version {version}, and this program reads up to version {version_max}: the group was \
-         upgraded; start the newer program again"
+        "failed to start the metadata member: {place} contains commands of version {version}, but this binary supports up to version \
+         {version_max}: the group was upgraded; start the newer binary again"
     )]
     Newer {
-        /// The version of commands.
+        /// The command version found.
         version: u16,
-        /// The newest that this program reads.
+        /// The newest version that this binary supports.
         version_max: u16,
         /// Where it was found.
         place: String,
     },
-    /// The directory is another member's.
-    #[error("start metadata member {wanted} in {}: it is the directory of member {found}; give the member its own, or an empty one", path.display())]
+    /// The directory belongs to another member.
+    #[error("failed to start metadata member {wanted} in {}: the directory belongs to member {found}; use this member's own or an empty one", path.display())]
     WrongMember {
         /// The member's directory.
         path: PathBuf,
@@ -71,43 +71,43 @@ pub enum StartError {
         /// The member that the directory belongs to.
         found: u64,
     },
-    /// Whoever made the directory did not finish.
+    /// The restore or recovery that created the directory did not finish.
     #[error(
-        "start the metadata member in {}: the restore or recovery that made this directory did not finish; run the same command again",
+        "failed to start the metadata member in {}: the restore or recovery that created this directory did not finish; run the same command again",
         path.display()
     )]
     Unfinished {
         /// The member's directory.
         path: PathBuf,
     },
-    /// The settings contradict each other.
-    #[error("check the settings of the metadata member: {relation}")]
+    /// The configuration is inconsistent.
+    #[error("invalid metadata member configuration: {relation}")]
     Config {
-        /// The relation that does not hold.
+        /// The violated constraint.
         relation: &'static str,
     },
-    /// Raft refused.
-    #[error("start the metadata member: {reason}")]
+    /// openraft returned an error.
+    #[error("failed to start the metadata member: {reason}")]
     Raft {
-        /// What it said.
+        /// The error text.
         reason: String,
     },
     /// The group was not ready in time.
-    #[error("wait for the metadata group: after {} ms it is not ready: {reason}", waited.as_millis())]
+    #[error("the metadata group is not ready after {} ms: {reason}", waited.as_millis())]
     NotReady {
-        /// How long it was waited for.
+        /// The time spent waiting.
         waited: Duration,
-        /// What was missing last.
+        /// The last unmet condition.
         reason: String,
     },
 }
 
-const REPLACE: &str = "this member has lost what it promised to keep: remove it from its group, and add one with a new number on an empty directory. \
-                       Where no quorum of the group is left, restore the group from a backup";
-const OWN: &str = "give the directory and all that is in it to the user that this process runs as (chown -R)";
+const REPLACE: &str = "this member has lost durable data: remove it from the group, and add a member with a new id and an empty directory. \
+                       If the group has no quorum left, restore it from a backup";
+const OWN: &str = "make the user of this process the owner of the directory and its contents (chown -R)";
 
 impl StartError {
-    /// What to do about it, where the text does not say so.
+    /// Returns a hint, if the message does not already contain one.
     #[must_use]
     pub fn help(&self) -> Option<&'static str> {
         let is_log = |kind: ErrorKind| matches!(self, Self::Log(error) if error.kind() == kind);
@@ -128,7 +128,7 @@ impl StartError {
         move |source| Self::Record { path: path.to_owned(), source }
     }
 
-    /// What the caller should do about it.
+    /// Returns the error category, which determines how the caller should react.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -149,70 +149,70 @@ impl StartError {
     }
 }
 
-/// Why a running member must end its process. What it promised is on disk; it must promise nothing more.
+/// An error that forces a running member to exit. Everything it acknowledged is on disk, and it must acknowledge nothing more.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum FatalError {
     /// The log failed.
-    #[error("keep the log of the metadata group")]
+    #[error("failed to write the log of the metadata group")]
     Log(#[from] WalError),
     /// A file operation of the log hangs.
-    #[error("keep the log of the metadata group: the disk has not answered for {} ms", stall.as_millis())]
+    #[error("failed to write the log of the metadata group: the disk has not responded for {} ms", stall.as_millis())]
     Stalled {
-        /// For how long so far.
+        /// The duration of the stall so far.
         stall: Duration,
     },
-    /// Its directory is empty, and its group is not new.
+    /// The directory is empty, but the group already exists.
     #[error(
-        "begin as metadata member {node_id}: its directory is empty, but the group that it names lives already, so the directory was emptied or \
-         replaced; remove the member from the group, and add this one under a new number (siltstone metadata serve --join)"
+        "failed to bootstrap metadata member {node_id}: its directory is empty but the group already exists, so the directory was emptied or \
+         replaced; remove the member from the group, and add this one with a new id (siltstone metadata serve --join)"
     )]
     Emptied {
-        /// Its number.
+        /// The member id.
         node_id: u64,
     },
-    /// It runs on a copy of a member's directory.
+    /// The process runs on a copy of a member's directory.
     #[error(
-        "run as metadata member {node_id}: another process answers as this member at {address}, where the group reaches it, on the same directory or a \
-         copy of it; only that one takes part; stop this one and remove its directory, or give it a number of its own and an empty directory \
-         (siltstone metadata serve --join)"
+        "cannot run as metadata member {node_id}: another process is running as this member at its registered address {address}, on the same \
+         directory or a copy of it, and only that process participates; stop this one and remove its directory, or give it its own id and an \
+         empty directory (siltstone metadata serve --join)"
     )]
     Copied {
-        /// Its number.
+        /// The member id.
         node_id: u64,
-        /// Where the member is that the group means.
+        /// The member's registered address.
         address: String,
     },
-    /// It was removed from its group.
+    /// The member was removed from its group.
     #[error(
-        "run as metadata member {node_id}: it was removed from its group, and its number is never used again; its directory is of no use any more; \
-         to have a member here again, start one with a new number on an empty directory (siltstone metadata serve --join)"
+        "cannot run as metadata member {node_id}: it was removed from its group, and ids are never reused; its directory is no longer needed; \
+         to run a member here again, start one with a new id and an empty directory (siltstone metadata serve --join)"
     )]
     Removed {
-        /// Its number.
+        /// The member id.
         node_id: u64,
     },
-    /// The group has come to use what this program does not know.
-    #[error("take in what another metadata member sent: {reason}; the group was upgraded: start this member with the newer program")]
+    /// The group uses a version that this binary does not support.
+    #[error("failed to process a message from another metadata member: {reason}; the group was upgraded: start this member with the newer binary")]
     Newer {
-        /// What was sent.
+        /// A description of the unsupported message.
         reason: String,
     },
-    /// The directory does not take the member's id.
-    #[error("write the id of the metadata member's directory: {reason}")]
+    /// The directory id could not be written.
+    #[error("failed to write the id of the metadata member's directory: {reason}")]
     Directory {
-        /// What the disk said.
+        /// The I/O error text.
         reason: String,
     },
-    /// Raft stopped by itself.
-    #[error("run the metadata member: {reason}")]
+    /// openraft stopped on its own.
+    #[error("the metadata member stopped unexpectedly: {reason}")]
     Raft {
-        /// What it said.
+        /// The error text.
         reason: String,
     },
 }
 
 impl FatalError {
-    /// Whether the member goes on where its process is started again once the cause is mended. Others say what to do instead.
+    /// Returns whether a restart resumes the member once the cause is fixed. The other errors explain what to do instead.
     #[must_use]
     pub const fn may_start_again(&self) -> bool {
         match self {

@@ -1,6 +1,6 @@
-//! openraft's errors as texts for people. Its own texts show the insides of its types, and are about its parts instead of the group.
+//! User-facing messages for openraft's errors. Its own messages expose internal types and describe its components instead of the group.
 //!
-//! What is deliberately not here: what a caller does about an error.
+//! Not handled here: how callers react to an error.
 
 use crate::storage::DurableError;
 use crate::types::StorageError;
@@ -28,15 +28,14 @@ impl ErrorText for Fatal<u64> {
     fn error_text(&self) -> String {
         match self {
             Self::StorageError(error) => error.error_text(),
-            Self::Panicked => "a task of this member has panicked, which is a bug; its log says where".to_owned(),
+            Self::Panicked => "a task of this member panicked; this is a bug, see the member's log output for the location".to_owned(),
             Self::Stopped => "this member has stopped".to_owned(),
         }
     }
 }
 
 impl ErrorText for StorageError {
-    /// What was tried and what came of it are told by our own errors, which openraft keeps as texts, each with the name of its type before it and its
-    /// causes behind it.
+    /// The operation and its cause come from our own errors. openraft stores each as text, prefixed with its type name and followed by its causes.
     fn error_text(&self) -> String {
         let mut texts = Vec::new();
         let mut next = self.source();
@@ -66,7 +65,7 @@ impl ErrorText for DurableError {
 
 impl ErrorText for ForwardToLeader<u64, BasicNode> {
     fn error_text(&self) -> String {
-        self.leader_id.map_or_else(|| "the group has no leader".to_owned(), |id| format!("member {id} leads the group"))
+        self.leader_id.map_or_else(|| "the group has no leader".to_owned(), |id| format!("member {id} is the leader"))
     }
 }
 
@@ -74,7 +73,7 @@ impl ErrorText for CheckIsLeaderError<u64, BasicNode> {
     fn error_text(&self) -> String {
         match self {
             Self::ForwardToLeader(error) => error.error_text(),
-            Self::QuorumNotEnough(_) => "no quorum of the group answers its leader".to_owned(),
+            Self::QuorumNotEnough(_) => "the leader cannot reach a quorum".to_owned(),
         }
     }
 }
@@ -82,8 +81,8 @@ impl ErrorText for CheckIsLeaderError<u64, BasicNode> {
 impl ErrorText for ClientWriteError<u64, BasicNode> {
     fn error_text(&self) -> String {
         match self {
-            Self::ForwardToLeader(error) => format!("the lead was lost meanwhile: {}", error.error_text()),
-            Self::ChangeMembershipError(_) => "a change of the members is in the way".to_owned(),
+            Self::ForwardToLeader(error) => format!("leadership was lost: {}", error.error_text()),
+            Self::ChangeMembershipError(_) => "a conflicting membership change is in progress".to_owned(),
         }
     }
 }
@@ -91,8 +90,8 @@ impl ErrorText for ClientWriteError<u64, BasicNode> {
 impl ErrorText for InitializeError<u64, BasicNode> {
     fn error_text(&self) -> String {
         match self {
-            Self::NotAllowed(_) => "the group lives already".to_owned(),
-            Self::NotInMembers(error) => format!("member {} is not among its members", error.node_id),
+            Self::NotAllowed(_) => "the group is already initialized".to_owned(),
+            Self::NotInMembers(error) => format!("member {} is not one of the initial members", error.node_id),
         }
     }
 }

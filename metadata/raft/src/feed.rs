@@ -1,10 +1,10 @@
-//! A feed of the newest applied entries of the log, kept in memory for whoever follows this member.
+//! An in-memory feed of the most recently applied log entries, for watchers of this member.
 //!
-//! The state machine puts each place in as it applies it, on leaders and followers alike; watchers take them out at their own pace, each from its own
-//! position. Commands are those bytes that came with the log, shared by all: a watcher costs a position. What is kept is bounded in places and bytes,
-//! whatever watchers do: one that falls behind the oldest place is told so, and takes the whole state instead. A slow watcher holds up nobody.
+//! The state machine appends each entry as it applies it, on leaders and followers alike. Watchers read at their own pace. They share the encoded
+//! commands from the log, so a watcher only costs a cursor. The feed is bounded in entries and bytes. A watcher that falls behind the oldest
+//! entry gets an error and must load the full state, so a slow watcher blocks nothing.
 //!
-//! What is deliberately not here: the whole state and its encoding (who serves followers keeps that), and bytes on a wire.
+//! Not handled here: encoding and caching the full state (done by the server), and the wire format.
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -13,53 +13,53 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Bytes that a place is counted with beside its command.
+/// Bytes accounted per entry in addition to its command.
 const PLACE_OVERHEAD_BYTES: usize = size_of::<Delta>();
 
-/// One applied place of the log.
+/// One applied log entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Delta {
-    /// The place.
+    /// Its log index.
     pub index: CommitIndex,
-    /// Its command in its stored form, shared by all watchers; none where the place holds none (a membership change, a new leader's blank entry).
+    /// Its encoded command, shared by all watchers. `None` for a membership change or a new leader's no-op entry.
     pub command: Option<Bytes>,
 }
 
-/// Why there are no deltas.
+/// An error reading the feed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum FeedError {
-    /// Places that would follow are not kept any more. Take the current manifest first, then the deltas from its version.
-    #[error("follow the log from position {position}: it is kept from position {kept_after} on only")]
+    /// The next entries are no longer retained. Load the current manifest, then follow the deltas from its version.
+    #[error("failed to follow the log from position {position}: only entries after position {kept_after} are retained")]
     TooFarBehind {
         /// The watcher's position.
         position: CommitIndex,
-        /// The position from which on places are kept.
+        /// Entries after this index are retained.
         kept_after: CommitIndex,
     },
-    /// The member has ended.
-    #[error("follow the log from position {position}: the member has ended")]
+    /// The member has stopped.
+    #[error("failed to follow the log from position {position}: the member has stopped")]
     Ended {
         /// The watcher's position.
         position: CommitIndex,
     },
 }
 
-/// How much is kept for watchers.
+/// Size limits of the feed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FeedBounds {
     pub(crate) entries_max: usize,
     pub(crate) bytes_max: usize,
 }
 
-/// What is kept, for readers. Clones share it.
+/// The read side of the feed. Clones share the same entries.
 #[derive(Clone)]
 pub(crate) struct Feed {
     ring: Arc<Mutex<Ring>>,
-    /// The last applied place. Closed when the member ends.
+    /// The last applied index. Closed when the member stops.
     end: watch::Receiver<CommitIndex>,
 }
 
-/// The state machine's side.
+/// The write side of the feed, used by the state machine.
 pub(crate) struct FeedWriter {
     ring: Arc<Mutex<Ring>>,
     end: watch::Sender<CommitIndex>,
@@ -67,21 +67,21 @@ pub(crate) struct FeedWriter {
 }
 
 struct Ring {
-    /// Without gaps.
+    /// Consecutive entries.
     places: VecDeque<Delta>,
-    /// The position before the first of `places`.
+    /// The index before the first of `places`.
     kept_after: CommitIndex,
     bytes: usize,
 }
 
-/// A watcher: a position in the log, and what follows it.
+/// A watcher's cursor into the feed.
 pub struct Deltas {
     feed: Feed,
     position: CommitIndex,
 }
 
 impl FeedWriter {
-    /// A feed of a machine that stands at this position.
+    /// Creates a feed for a state machine at this index.
     pub(crate) fn new(position: CommitIndex, bounds: FeedBounds) -> Self {
         let ring = Arc::new(Mutex::new(Ring { places: VecDeque::new(), kept_after: position, bytes: 0 }));
         Self { ring, end: watch::Sender::new(position), bounds }
@@ -91,8 +91,8 @@ impl FeedWriter {
         Feed { ring: self.ring.clone(), end: self.end.subscribe() }
     }
 
-    /// Puts in places that were just applied, in order and without gaps. Before the manifest with them is shown, so that whoever sees a manifest can
-    /// follow from its version.
+    /// Appends newly applied entries, in order and without gaps. Call it before publishing the resulting manifest, so that any reader of a
+    /// manifest can follow from its version.
     pub(crate) fn push<I>(&mut self, places: I)
     where
         I: IntoIterator<Item = Delta>,
@@ -100,7 +100,7 @@ impl FeedWriter {
         let mut ring = self.ring.lock();
         for place in places {
             if place.index.0 != ring.end().0 + 1 {
-                // Raft's own places have no gaps. Were there one, watchers before it would need the whole state.
+                // The Raft log has no gaps. If there were one, watchers before it would need the full state.
                 *ring = Ring { places: VecDeque::new(), kept_after: CommitIndex(place.index.0.saturating_sub(1)), bytes: 0 };
             }
             ring.bytes += weight(&place);
@@ -116,7 +116,7 @@ impl FeedWriter {
         self.end.send_if_modified(|known| std::mem::replace(known, end) != end);
     }
 
-    /// The machine was replaced by another at this position: nothing of what was kept leads there.
+    /// Discards all entries, because the state machine was replaced by a snapshot at this index.
     pub(crate) fn reset(&mut self, position: CommitIndex) {
         let mut ring = self.ring.lock();
         *ring = Ring { places: VecDeque::new(), kept_after: position, bytes: 0 };
@@ -126,7 +126,7 @@ impl FeedWriter {
 }
 
 impl Feed {
-    /// A watcher that stands at this position. One that is ahead of this member waits until the member has caught up.
+    /// Returns a cursor at this index. A cursor that is ahead of this member waits until the member catches up.
     pub(crate) fn deltas_from(&self, position: CommitIndex) -> Result<Deltas, FeedError> {
         let kept_after = self.ring.lock().kept_after;
         if position < kept_after {
@@ -137,32 +137,32 @@ impl Feed {
 }
 
 impl Deltas {
-    /// The place up to which this watcher has everything.
+    /// Returns the last index that this watcher has received.
     #[must_use]
     pub const fn position(&self) -> CommitIndex {
         self.position
     }
 
-    /// Waits until the member has applied the watcher's position: from then on the watcher lags behind the member, not the other way round.
+    /// Waits until the member has applied the watcher's index, so that the watcher is no longer ahead of it.
     pub async fn reached(&mut self) -> Result<(), FeedError> {
         let position = self.position;
         self.feed.end.wait_for(|end| *end >= position).await.map(drop).map_err(|_| FeedError::Ended { position })
     }
 
-    /// What the member has applied.
+    /// Returns the member's last applied index.
     #[must_use]
     pub fn end(&self) -> CommitIndex {
         *self.feed.end.borrow()
     }
 
-    /// The places that follow, as many as are there and fit `bytes_max` (at least one), once there are any. Dropping the future loses nothing.
+    /// Waits for new entries and returns as many as fit in `bytes_max`, but at least one. Cancel-safe.
     ///
     /// # Errors
-    /// [`FeedError`]; the position stays.
+    /// On [`FeedError`], the position is unchanged.
     pub async fn next(&mut self, bytes_max: usize) -> Result<Vec<Delta>, FeedError> {
         let position = self.position;
         loop {
-            // Marked as seen before the look, so that what comes after the look wakes.
+            // Mark as seen before reading, so that any later append wakes this task.
             self.feed.end.borrow_and_update();
             let taken = self.feed.ring.lock().after(position, bytes_max)?;
             if let Some(last) = taken.last() {

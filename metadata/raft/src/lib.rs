@@ -1,13 +1,12 @@
-//! The members of the metadata group: the pure machine of `siltstone-machine` behind openraft.
+//! A member of the metadata group: the pure state machine of `siltstone-machine`, replicated with openraft.
 //!
 //! ```text
 //! propose ─► openraft ─► storage: log, state machine, snapshots ─► applied entries, manifests
 //!              ▲  ▲
 //!   network ◄──┘  └── election, membership, leases
 //! ```
-//! What is deliberately not here: what commands do (`siltstone-machine`), the log's files (`siltstone-wal`), the stored form of commands, manifests
-//! and snapshots (`siltstone-format`), the trait that other services see (`siltstone-metadata-client`), gRPC between processes
-//! (`siltstone-metadata-serve`).
+//! Not handled here: command semantics (`siltstone-machine`), log files (`siltstone-wal`), the encoding of commands, manifests and snapshots
+//! (`siltstone-format`), the client trait (`siltstone-metadata-client`), and gRPC between processes (`siltstone-metadata-serve`).
 
 mod blocking;
 mod config;

@@ -1,10 +1,10 @@
-//! Counters of a member, beside those of its log. Reading them takes no lock.
+//! A member's counters; the log has its own. Reads are lock-free.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Upper bounds of the proposal latency buckets, in milliseconds: from a commit on a fast disk to the time after which an outcome is unknown.
+/// Upper bounds of the proposal latency buckets in milliseconds, from a commit on a fast disk to the proposal timeout.
 pub const PROPOSAL_BUCKETS_MS: [u64; 12] = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 3_000, 10_000];
 
 /// Live counters.
@@ -22,29 +22,28 @@ pub struct NodeMetrics {
     states_encoded: AtomicU64,
 }
 
-/// The counters at one moment.
+/// A point-in-time copy of the counters.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct NodeMetricsSnapshot {
-    /// Proposals that were committed and applied, by latency: one count for each bound of [`PROPOSAL_BUCKETS_MS`] (not cumulated), and one for longer
-    /// ones.
+    /// Committed and applied proposals by latency: one non-cumulative count per bound of [`PROPOSAL_BUCKETS_MS`], plus an overflow bucket.
     pub latency_buckets: [u64; PROPOSAL_BUCKETS_MS.len() + 1],
     /// The sum of their latencies in microseconds.
     pub latency_micros: u64,
-    /// Proposals that wait for their outcome.
+    /// Proposals waiting for their outcome.
     pub in_flight: u64,
-    /// Proposals that were not taken in.
+    /// Proposals that were not accepted.
     pub unavailable: u64,
-    /// Proposals of which the outcome is unknown, those included whose proposer gave up waiting.
+    /// Proposals with an unknown outcome, including those that the proposer cancelled.
     pub unknown: u64,
-    /// How often this member saw another leader than before.
+    /// Leader changes seen by this member.
     pub leader_changes: u64,
-    /// How often it stood for election.
+    /// Elections started by this member.
     pub candidacies: u64,
-    /// How often it fell silent as a leader, for its disk or for want of a quorum.
+    /// Times that this member stopped sending heartbeats as leader, for example after a disk stall or loss of quorum.
     pub silences: u64,
-    /// Who follows this member now.
+    /// Current watchers of this member.
     pub watchers: u64,
-    /// How often the whole state was encoded for whoever follows this member.
+    /// Times that the full state was encoded for watchers.
     pub states_encoded: u64,
 }
 
@@ -55,7 +54,7 @@ pub(crate) enum Outcome {
     Unknown,
 }
 
-/// A proposal that waits for its outcome. Nobody learns it where the proposer gives up, so dropping this counts as unknown.
+/// A proposal waiting for its outcome. Dropping it early counts as an unknown outcome.
 pub(crate) struct InFlight<'m> {
     metrics: &'m NodeMetrics,
     begun: Instant,
@@ -79,7 +78,7 @@ impl Drop for InFlight<'_> {
 }
 
 impl NodeMetrics {
-    /// The counters at this moment. They are read one after the other.
+    /// Returns the current counters. They are not read atomically as a set.
     #[must_use]
     pub fn snapshot(&self) -> NodeMetricsSnapshot {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
@@ -114,17 +113,17 @@ impl NodeMetrics {
         }
     }
 
-    /// Somebody begins to follow this member.
+    /// Counts a new watcher.
     pub fn count_watcher(&self) {
         self.watchers.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Somebody who followed this member does no longer.
+    /// Counts a disconnected watcher.
     pub fn count_watcher_gone(&self) {
         self.watchers.fetch_sub(1, Ordering::Relaxed);
     }
 
-    /// The whole state was encoded for those who follow.
+    /// Counts one encoding of the full state.
     pub fn count_state_encoded(&self) {
         self.states_encoded.fetch_add(1, Ordering::Relaxed);
     }

@@ -1,18 +1,17 @@
-//! Faults of the group itself, put in on purpose, so that the simulation can show that it would find them.
+//! Deliberate bugs, injected to prove that the simulation detects them.
 //!
-//! They exist only under `--cfg siltstone_sabotage`, which nothing that is shipped is built with; elsewhere every question is answered no at
-//! compile time.
+//! They exist only under `--cfg siltstone_sabotage`, which release builds never set. Otherwise every check is `false` at compile time.
 
-/// What is wrong on purpose.
+/// A deliberate bug.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Sabotage {
-    /// A leader that crashed leads on in the same term (against LD-1).
+    /// A crashed leader resumes leadership in the same term (violates LD-1).
     ResumeLeadership,
-    /// Votes are given before the disk has them (against WA-1).
+    /// Votes are granted before they are durable (violates WA-1).
     ForgetVote,
-    /// A leader that no quorum answers does not fall silent (against LV-1).
+    /// A leader without a quorum keeps sending heartbeats (violates LV-1).
     StubbornLeader,
-    /// A member that is a quorum alone counts entries before its disk has them (against WA-1).
+    /// A member that is a quorum by itself commits entries before they are durable (violates WA-1).
     CountEarly,
 }
 
@@ -22,11 +21,11 @@ mod switch {
     use std::cell::Cell;
 
     thread_local! {
-        /// Each simulated group has a thread to itself.
+        /// Each simulated group runs on its own thread.
         static SWITCH: Cell<Option<Sabotage>> = const { Cell::new(None) };
     }
 
-    /// What is wrong from now on with all members of this thread.
+    /// Sets the injected bug for all members on this thread.
     pub fn sabotage(kind: Option<Sabotage>) {
         SWITCH.set(kind);
     }

@@ -1,4 +1,4 @@
-//! The types that the group's Raft is made of.
+//! The type configuration for openraft.
 
 use bytes::Bytes;
 use siltstone_format::{
@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 openraft::declare_raft_types!(
-    /// The group's Raft.
+    /// The group's openraft type configuration.
     pub RaftTypes:
         D = Proposal,
         R = Applied,
@@ -24,7 +24,7 @@ pub(crate) type Raft = openraft::Raft<RaftTypes>;
 pub(crate) type SnapshotMeta = openraft::SnapshotMeta<u64, openraft::BasicNode>;
 pub(crate) type StorageError = openraft::StorageError<u64>;
 
-/// A command on its way into the log, beside its stored forms, so that each is made once. Clones share all of it.
+/// A proposed command with its cached encodings, so that each is computed once. Clones share the data.
 #[derive(Clone, Debug)]
 pub struct Proposal(Arc<ProposalParts>);
 
@@ -32,27 +32,27 @@ pub struct Proposal(Arc<ProposalParts>);
 struct ProposalParts {
     command: Command,
     encoded: Bytes,
-    /// The whole log entry in its stored form, and its place.
+    /// The log id and encoding of the whole log entry.
     entry: OnceLock<(LogId, Bytes)>,
 }
 
 impl Proposal {
-    /// A command as a log entry.
+    /// Creates a proposal from a command.
     ///
     /// # Errors
-    /// [`EnvelopeError::TooLong`] past 4 GiB.
+    /// [`EnvelopeError::TooLong`] if the encoding exceeds 4 GiB.
     pub fn new(command: Command) -> Result<Self, EnvelopeError> {
         let encoded = command.encode()?.into();
         Ok(Self(Arc::new(ProposalParts { command, encoded, entry: OnceLock::new() })))
     }
 
-    /// The version of commands that brought it: who reads no newer ones must not be given it.
+    /// Returns the version that introduced the command. It must not be sent to a member that only supports older ones.
     pub(crate) fn version(&self) -> u16 {
-        // What this program made or read has one.
+        // Any command that this binary encoded or decoded has a version.
         Command::version_of(self.encoded()).unwrap_or(COMMAND_VERSION)
     }
 
-    /// A log entry's command from its stored form.
+    /// Decodes the command of a log entry.
     pub(crate) fn decode(encoded: Bytes) -> Result<Self, EnvelopeError> {
         let command = Command::decode(&encoded)?;
         Ok(Self(Arc::new(ProposalParts { command, encoded, entry: OnceLock::new() })))
@@ -62,33 +62,33 @@ impl Proposal {
         &self.0.command
     }
 
-    /// The command in its stored form.
+    /// Returns the encoded command.
     pub(crate) fn encoded(&self) -> &Bytes {
         &self.0.encoded
     }
 
-    /// The stored form of the log entry at this place, where it is known.
+    /// Returns the cached encoding of the log entry, if it was cached for this log id.
     pub(crate) fn entry_at(&self, place: LogId) -> Option<Bytes> {
         self.0.entry.get().filter(|(known, _)| *known == place).map(|(_, bytes)| bytes.clone())
     }
 
-    /// The stored form of the log entry at this place became known. Only the first place counts: a command has one in all that matters.
+    /// Caches the encoding of the log entry. Only the first log id is cached; in practice a command has just one.
     pub(crate) fn note_entry(&self, place: LogId, bytes: &Bytes) {
         let _ = self.0.entry.set((place, bytes.clone()));
     }
 }
 
-/// What applying a log entry gave: a reply, unless the entry was Raft's own.
+/// The result of applying a log entry: a reply, or `None` for Raft's internal entries.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Applied(pub(crate) Option<Reply>);
 
-/// What a snapshot holds beside what Raft knows of it. Clones are cheap.
+/// A snapshot's payload, without Raft's metadata. Clones are cheap.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct SnapshotBytes {
-    /// The machine in one piece.
+    /// The encoded state machine.
     pub machine: Bytes,
-    /// The newest version of commands that the log before it holds; 0 where it holds none.
+    /// The newest command version in the log that the snapshot covers, or 0 if it has no commands.
     pub command_version: u16,
-    /// The numbers of members that were removed: they are never used again.
+    /// The ids of removed members, which are never reused.
     pub removed: Arc<BTreeSet<u64>>,
 }

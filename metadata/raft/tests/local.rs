@@ -1,4 +1,4 @@
-//! The group without Raft, as a client sees it: what is lost, late and repeated.
+//! Client-visible behavior of the group without Raft: lost, delayed and repeated commands.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 

@@ -1,4 +1,4 @@
-//! The GPU pool's budget, read and changed by compare-and-swap (BG-1).
+//! Reads and updates the GPU pool budget with compare-and-swap (BG-1).
 
 use crate::admin::error::AdminError;
 use crate::admin::group::Group;
@@ -8,14 +8,14 @@ use siltstone_format::command::{CommandBody, Rejection, Reply};
 use siltstone_proto::metadata::v1 as pb;
 use tonic::Status;
 
-/// Each lost attempt is another's success, and others write seldom.
+/// An attempt only fails when another client's write succeeds, and writes are rare.
 const ATTEMPTS: usize = 20;
 
 impl Group {
-    /// Applies a function to the budget and writes the outcome, if it is another. Where somebody else has written meanwhile, it is applied anew.
+    /// Applies `change` to the budget and writes the result if it differs. Retries `change` on a concurrent update.
     ///
     /// # Errors
-    /// [`AdminError`]. The change may have been made all the same, or twice: blocks that nobody knows of are lost, which never passes a cap.
+    /// On [`AdminError`], the change may still have been applied, even twice. That can leak reserved blocks, but never exceeds a cap.
     pub async fn update_budget<T>(&self, change: impl Fn(&mut Budget) -> T) -> Result<(Budget, T), AdminError> {
         for _ in 0..ATTEMPTS {
             let (known, changed_at) = self.budget().await?;
@@ -25,13 +25,13 @@ impl Group {
                 return Ok((budget, outcome));
             }
             let body = CommandBody::PutSetting { key: BUDGET_KEY.to_owned(), value: Some(budget.encode()), expected: Some(changed_at) };
-            match self.propose("change the GPU budget", &body).await? {
+            match self.propose("update the GPU budget", &body).await? {
                 Reply::Rejected(Rejection::SettingConflict { .. }) => {}
-                Reply::Rejected(rejection) => return Err(AdminError::Form { call: "change the GPU budget", reason: rejection.to_string() }),
+                Reply::Rejected(rejection) => return Err(AdminError::Form { call: "update the GPU budget", reason: rejection.to_string() }),
                 _ => return Ok((budget, outcome)),
             }
         }
-        Err(Status::aborted("change the GPU budget: others keep changing it, or the leader is of an older version; try again").into())
+        Err(Status::aborted("failed to update the GPU budget: too many concurrent updates, or the leader runs an older version; try again").into())
     }
 
     async fn budget(&self) -> Result<(Budget, CommitIndex), AdminError> {
@@ -39,7 +39,7 @@ impl Group {
         let answer = self.leader(|mut client| async move { client.list_settings(request()).await }).await?;
         let Some(setting) = answer.settings.iter().find(|setting| setting.key == BUDGET_KEY) else { return Ok(Default::default()) };
         let budget =
-            Budget::decode(&setting.value).map_err(|error| AdminError::Form { call: "ask the metadata group", reason: error.to_string() })?;
+            Budget::decode(&setting.value).map_err(|error| AdminError::Form { call: "read the GPU budget", reason: error.to_string() })?;
         Ok((budget, CommitIndex(setting.changed_at)))
     }
 }

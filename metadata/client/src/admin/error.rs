@@ -1,35 +1,35 @@
-//! Why nothing came of a call.
+//! Errors of admin calls.
 
 use siltstone_core::{ErrorKind, text_with_causes};
 use std::error::Error;
 use std::fmt;
 use tonic::{Code, Status};
 
-/// Why nothing came of a call.
+/// An error from an admin call.
 #[derive(Debug, thiserror::Error)]
 pub enum AdminError {
-    /// No member was reached.
-    #[error("reach the metadata group: {}", away(.0))]
+    /// No member was reachable.
+    #[error("failed to reach the metadata group: {}", away(.0))]
     Unreachable(Vec<Away>),
-    /// A member refused.
+    /// A member rejected the call.
     #[error("{}", text_with_causes(.0.message().to_owned(), Error::source(.0)))]
     Refused(Box<Status>),
-    /// What is to be sent has no form on the wire, or what came back is not understood.
-    #[error("{call}: {reason}")]
+    /// The request could not be encoded, or the response was undecodable or unexpected.
+    #[error("failed to {call}: {reason}")]
     Form {
-        /// The call.
+        /// The operation, as a verb phrase.
         call: &'static str,
-        /// What is wrong.
+        /// The cause.
         reason: String,
     },
 }
 
-/// A member that was not reached.
+/// A member that could not be reached.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Away {
-    /// Where it was looked for.
+    /// The address that was tried.
     pub address: String,
-    /// What is known of the cause.
+    /// The cause, as far as it is known.
     pub reason: String,
 }
 
@@ -40,7 +40,7 @@ impl fmt::Display for Away {
 }
 
 fn away(members: &[Away]) -> String {
-    if members.is_empty() { "nobody said where it is".to_owned() } else { members.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ") }
+    if members.is_empty() { "no member address is configured".to_owned() } else { members.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ") }
 }
 
 impl From<Status> for AdminError {
@@ -50,7 +50,7 @@ impl From<Status> for AdminError {
 }
 
 impl AdminError {
-    /// What the caller should do about it.
+    /// Returns the error category, which determines how the caller should react.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {

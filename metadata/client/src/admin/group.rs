@@ -1,4 +1,4 @@
-//! The way to a member, and to the leader.
+//! Connects to members and finds the leader.
 
 use crate::admin::error::{AdminError, Away};
 use crate::admin::said::Said;
@@ -13,22 +13,22 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Response, Status};
 
-/// Long enough for a loaded machine, short enough that a member that is gone is passed over.
+/// Long enough for a loaded machine, short enough to skip a dead member quickly.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// A change of the members waits for two commits.
+/// A membership change waits for two commits.
 const CALL_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What a member says of itself takes no longer, unless its process is stopped or its host hangs: then it is passed over.
+/// A status request only takes longer if the member's process is stopped or its host hangs. Such a member is skipped.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A few elections may be needed until a group has a leader.
+/// Electing a leader may take several rounds.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const ELECTION_POLL: Duration = Duration::from_millis(100);
 
-/// Calls to one member.
+/// A gRPC client for one member.
 pub type Client = GroupClient<Channel>;
 
-/// A metadata group, as somebody outside of it reaches it.
+/// An admin client for a metadata group.
 #[derive(Clone, Debug)]
 pub struct Group {
     members: Vec<String>,
@@ -37,20 +37,20 @@ pub struct Group {
 }
 
 impl Group {
-    /// The group with these members: HOST:PORT. Any that lives will do.
+    /// Creates a client from member addresses (HOST:PORT). Any reachable member is sufficient.
     #[must_use]
     pub const fn new(members: Vec<String>, tls: Option<ClientTls>) -> Self {
         Self { members, tls, reached_at: BTreeMap::new() }
     }
 
-    /// Members call their leader by the address that they know. Who can't reach it there says where it does.
+    /// Maps advertised member addresses to addresses that are reachable from here. Used when following a redirect to the leader.
     #[must_use]
     pub fn reached_at(mut self, by_own_address: BTreeMap<String, String>) -> Self {
         self.reached_at = by_own_address;
         self
     }
 
-    /// A member that may be called.
+    /// Connects to a member.
     async fn connect(&self, address: &str) -> Result<Client, AdminError> {
         let unreachable = |reason: String| unreachable(address, reason);
         let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(|error| unreachable(error.to_string()))?;
@@ -62,26 +62,26 @@ impl Group {
         Ok(GroupClient::new(channel.map_err(|error| unreachable(with_causes(&error)))?))
     }
 
-    /// What a member says of itself, and the way to it.
+    /// Returns a client for the member at `address`, and that member's status.
     pub async fn ask(&self, address: &str) -> Result<(Client, pb::StatusResponse), AdminError> {
         let mut client = self.connect(address).await?;
         match timeout(ANSWER_TIMEOUT, client.status(pb::StatusRequest {})).await {
             Ok(Ok(answer)) => Ok((client, answer.into_inner())),
-            // A status with a cause was not sent by the member: it was not reached.
+            // A status with a source is a transport error, not a response from the member.
             Ok(Err(status)) if status.source().is_some() => Err(unreachable(address, text_with_causes(status.message().to_owned(), status.source()))),
             Ok(Err(status)) => Err(status.into()),
             Err(_) => {
                 let waited_s = ANSWER_TIMEOUT.as_secs();
-                let reason = format!("it takes connections and does not answer within {waited_s} s; its process is stopped, or its host hangs");
+                let reason = format!("connected, but no response within {waited_s} s; the process is stopped or its host hangs");
                 Err(unreachable(address, reason))
             }
         }
     }
 
-    /// Calls the leader: whoever does not lead says who does. While the group elects one, it is waited for.
+    /// Calls the leader, following redirects from followers. Waits if an election is in progress.
     ///
     /// # Errors
-    /// [`AdminError`]: of several members' reasons, that of the one that knows most.
+    /// If several members fail, returns the most informative [`AdminError`].
     pub async fn leader<T, F, Fut>(&self, call: F) -> Result<T, AdminError>
     where
         F: Fn(Client) -> Fut,

@@ -1,8 +1,7 @@
-//! Calls to the metadata group by those who administer it: people's commands and the operator. What one member says of itself ([`Group::ask`]), and
-//! what the leader alone does ([`Group::leader`], and a function for each call).
+//! Admin client for the metadata group, used by the CLI and the operator. It reads a member's status ([`Group::ask`]) and calls the leader
+//! ([`Group::leader`], plus one function per call).
 //!
-//! What is deliberately not here: following the group's state (`siltstone-metadata-remote`), files of certificates, and what to tell people of an
-//! error.
+//! Not handled here: following the group's state (`siltstone-metadata-remote`), loading certificates, and presenting errors to users.
 
 mod budget;
 mod error;

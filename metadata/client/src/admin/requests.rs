@@ -1,4 +1,4 @@
-//! A function for each call that the leader takes.
+//! One function per leader RPC.
 
 use crate::admin::error::AdminError;
 use crate::admin::group::Group;
@@ -15,7 +15,7 @@ pub struct Setting {
 }
 
 impl Group {
-    /// Adds a member that learns and has no vote yet.
+    /// Adds a learner (a non-voting member).
     pub async fn add_learner(&self, id: u64, address: &str) -> Result<pb::MembershipResponse, AdminError> {
         let request = pb::AddLearnerRequest { id, address: address.to_owned() };
         self.leader(|mut client| {
@@ -25,7 +25,7 @@ impl Group {
         .await
     }
 
-    /// Makes exactly these members the voters.
+    /// Sets the voters to exactly these members.
     pub async fn change_voters(&self, voters: &[u64]) -> Result<pb::MembershipResponse, AdminError> {
         let request = pb::ChangeVotersRequest { voters: voters.to_vec() };
         self.leader(|mut client| {
@@ -35,7 +35,7 @@ impl Group {
         .await
     }
 
-    /// Says where a member is reached from now on.
+    /// Changes a member's address.
     pub async fn move_member(&self, id: u64, address: &str) -> Result<pb::MembershipResponse, AdminError> {
         let request = pb::MoveMemberRequest { id, address: address.to_owned() };
         self.leader(|mut client| {
@@ -45,14 +45,14 @@ impl Group {
         .await
     }
 
-    /// Removes a member for good.
+    /// Removes a member permanently.
     pub async fn remove_member(&self, id: u64) -> Result<pb::MembershipResponse, AdminError> {
         self.leader(|mut client| async move { client.remove_member(pb::RemoveMemberRequest { id }).await }).await
     }
 
-    /// Hands the lead over, and says who leads then.
+    /// Transfers leadership and returns the new leader's id.
     pub async fn transfer_lead(&self) -> Result<u64, AdminError> {
-        // A member that does not lead has nothing to hand over, so the leader is asked for first.
+        // A follower has no leadership to transfer, so find the leader first with a read index request.
         let answer = self.leader(|mut client| async move {
             client.read_index(pb::ReadIndexRequest {}).await?;
             client.transfer_lead(pb::TransferLeadRequest {}).await
@@ -60,7 +60,7 @@ impl Group {
         Ok(answer.await?.leader)
     }
 
-    /// Makes the leader take a snapshot; answers with the position of the one before.
+    /// Triggers a snapshot on the leader. Returns the log index of the previous snapshot.
     pub async fn take_snapshot(&self) -> Result<u64, AdminError> {
         let answer = self.leader(|mut client| async move {
             client.read_index(pb::ReadIndexRequest {}).await?;
@@ -69,7 +69,7 @@ impl Group {
         Ok(answer.await?.index)
     }
 
-    /// Asks for a backup. [`Group::backups`] tells when it is made.
+    /// Requests a backup. Poll [`Group::backups`] to see when it is complete.
     pub async fn take_backup(&self, name: &str) -> Result<(), AdminError> {
         let request = pb::TakeBackupRequest { name: name.to_owned() };
         self.leader(|mut client| {
@@ -80,12 +80,12 @@ impl Group {
         Ok(())
     }
 
-    /// The backups that the group knows, by name.
+    /// Lists the backups, sorted by name.
     pub async fn backups(&self) -> Result<Vec<pb::Backup>, AdminError> {
         Ok(self.leader(|mut client| async move { client.list_backups(pb::ListBackupsRequest {}).await }).await?.backups)
     }
 
-    /// Removes a backup: what it alone kept is deleted from now on.
+    /// Removes a backup. Objects that only this backup retained become eligible for deletion.
     pub async fn remove_backup(&self, name: &str) -> Result<(), AdminError> {
         let request = pb::RemoveBackupRequest { name: name.to_owned() };
         self.leader(|mut client| {
@@ -96,10 +96,10 @@ impl Group {
         Ok(())
     }
 
-    /// Settings whose keys begin with this, by key.
+    /// Lists the settings whose keys start with `prefix`, sorted by key.
     ///
     /// # Errors
-    /// [`AdminError`]: of the kind `Unsupported` where the leader is too old to tell.
+    /// Returns an [`AdminError`] of kind `Unsupported` if the leader is too old to list settings.
     pub async fn settings(&self, prefix: &str) -> Result<Vec<Setting>, AdminError> {
         let request = pb::ListSettingsRequest { prefix: prefix.to_owned() };
         let answer = self
@@ -111,14 +111,14 @@ impl Group {
         Ok(answer.settings.into_iter().map(|pb::Setting { key, value, .. }| Setting { key, value }).collect())
     }
 
-    /// Gives a setting a value, or removes it.
+    /// Sets or removes a setting.
     ///
     /// # Errors
-    /// [`AdminError`]. After one of the kind `Unavailable` the setting may have been changed all the same; repeat the call.
+    /// After an [`AdminError`] of kind `Unavailable`, the setting may still have been changed. Retry the call.
     pub async fn put_setting(&self, key: &str, value: Option<Vec<u8>>) -> Result<(), AdminError> {
         let body = CommandBody::PutSetting { key: key.to_owned(), value, expected: None };
-        match self.propose("put a setting", &body).await? {
-            Reply::Rejected(rejection) => Err(AdminError::Form { call: "put a setting", reason: rejection.to_string() }),
+        match self.propose("update a setting", &body).await? {
+            Reply::Rejected(rejection) => Err(AdminError::Form { call: "update a setting", reason: rejection.to_string() }),
             _ => Ok(()),
         }
     }

@@ -1,23 +1,23 @@
-//! Who said why nothing came of a call, and who of several is listened to.
+//! Selects the most informative error when a call fails on several members.
 
 use crate::admin::error::AdminError;
 use siltstone_proto::metadata::v1 as pb;
 use tonic::{Code, Status};
 
-/// Who knows more is listened to, whoever speaks last.
+/// The source of an error, ordered from least to most informative.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Speaker {
-    /// Nobody: a member was not reached.
+    /// The member was unreachable.
     Nobody,
-    /// One that does not lead.
+    /// A member that is not the leader.
     Follower,
     /// The leader.
     Leader,
-    /// One that takes in nothing more for good, as where its group was superseded.
+    /// A member that permanently rejects requests, for example because its group was superseded.
     Refusing,
 }
 
-/// Why nothing came of a call.
+/// A failed call and the source of its error.
 #[derive(Debug)]
 pub(crate) struct Said {
     by: Speaker,
@@ -25,7 +25,7 @@ pub(crate) struct Said {
 }
 
 impl Said {
-    /// What a member says of itself is known from just before the call.
+    /// `member` is the status fetched just before the call.
     pub(crate) fn by_member(member: &pb::StatusResponse, status: Status) -> Self {
         let by = match member.role.as_str() {
             _ if !member.refusal.is_empty() => Speaker::Refusing,
@@ -39,13 +39,13 @@ impl Said {
         Self { by: Speaker::Nobody, error }
     }
 
-    /// Whether it may be otherwise in a moment, as when the group elects a leader.
+    /// Returns whether the failure may be transient, for example during an election.
     pub(crate) fn may_change(&self) -> bool {
         let is_unavailable = matches!(&self.error, AdminError::Refused(status) if status.code() == Code::Unavailable);
         is_unavailable && self.by != Speaker::Refusing
     }
 
-    /// What is told in the end: of two that know as much, the later one, unless neither was reached.
+    /// Picks the error to report. On a tie the later one wins, unless both members were unreachable.
     pub(crate) fn or(self, later: Self) -> Self {
         if later.by > self.by || (later.by == self.by && later.by != Speaker::Nobody) { later } else { self }
     }

@@ -1,10 +1,10 @@
-//! What a backup pins is not forgotten.
+//! Objects pinned by a backup are retained.
 
 use super::*;
 use siltstone_format::manifest::{BackupRecord, BackupRoot, backup_key};
 
 impl Group {
-    /// A backup of the state as it is.
+    /// Backs up the current state.
     pub(super) fn back_up(&mut self, name: &str) {
         let manifest = self.machine.manifest();
         let root = BackupRoot {

@@ -1,4 +1,4 @@
-//! Commits of batches.
+//! Batch commits.
 
 use super::*;
 
@@ -55,7 +55,7 @@ fn a_client_batch_is_accepted_once_and_a_duplicate_burns_its_offsets() {
     assert_eq!((record.rows, record.next_offset), (8, 11));
     assert_eq!(record.slices.iter().map(|slice| slice.first_offset).collect::<Vec<_>>(), [0, 6]);
 
-    // The very same command again: the same answer, and nothing twice.
+    // Repeating the command returns the same reply and applies nothing twice.
     let before = group.machine.manifest().clone();
     let repeat = CommitBatch {
         epoch: writer,

@@ -1,4 +1,4 @@
-//! What is older than the retention goes, with all that was built over it, and nothing else does (RT-1).
+//! Expiry removes data older than the retention, everything built over it, and nothing else (RT-1).
 
 use super::*;
 use siltstone_format::command::{CommitExpiry, EXPIRY_AGE_MS_MIN, ExpiryPart};
@@ -6,7 +6,7 @@ use siltstone_format::manifest::{Retention, Totals, retention_key};
 
 const HOUR_MS: i64 = 3_600_000;
 
-/// Two chunks that were sealed hours ago, of 5 and 7 rows, each in a pack and a segment of its own; one index over both, and vectors of patterns.
+/// Two chunks of 5 and 7 rows, sealed hours ago, each with its own pack and segment. One vector index covers both; there are pattern vectors too.
 struct Sealed {
     group: Group,
     shop: NamespaceId,
@@ -41,14 +41,14 @@ impl Sealed {
         let vectors = group.vectors(job, &[(shop, "ours", 3)]);
         assert_eq!(group.apply(CommandBody::CommitVectors(vectors)), Reply::Done);
         for _ in 0..3 {
-            // State time moves by an hour a command at most.
+            // One command advances state time by at most an hour.
             group.now_ms += HOUR_MS;
             group.namespace("shop");
         }
         Self { group, shop, job, seals, index }
     }
 
-    /// Removes what these seals brought.
+    /// Builds a command that expires the output of these seals.
     fn removal(&self, seals: &[CommitSeal]) -> CommitExpiry {
         let part = ExpiryPart {
             namespace: self.shop,

@@ -1,11 +1,11 @@
-//! Lives of the group: what a restored one keeps, and that no two give out the same.
+//! Incarnations: the state that a restored group retains, and that no two incarnations allocate the same id.
 
 use super::*;
 use siltstone_format::manifest::{LIVES_MAX, Lane};
 use std::collections::BTreeSet;
 
 impl Group {
-    /// The group as a new life of it, from its present state. The old one may go on.
+    /// Starts a new incarnation from the current state. The old one may keep running.
     fn restored(&self, incarnation: u64, life: u32) -> Self {
         let mut machine = Machine::restore(&self.machine.snapshot().unwrap()).unwrap();
         machine.begin_life(Incarnation(incarnation), life).unwrap();
@@ -53,7 +53,7 @@ fn a_new_life_closes_what_was_open_and_fences_every_epoch_before_it() {
         "EP-1: the former life may have given it since"
     );
 
-    // It goes on: the chunk is sealed, and what a producer sends again is a duplicate.
+    // The new incarnation works: the chunk is sealed, and a producer's retry is a duplicate.
     let (job, writer) = (new.job("seal"), new.writer(1));
     let seal = new.seal(job, shop, &[open]);
     assert_eq!(new.apply(CommandBody::CommitSeal(seal)), Reply::Done);
@@ -120,7 +120,7 @@ fn a_life_that_has_given_out_all_its_ids_says_so_and_takes_none_of_the_next() {
     let mut next = group.restored(10, 1);
     assert_eq!((next.writer(1), next.namespace("more")), (Epoch(1 << 32), NamespaceId(1 << 22)));
 
-    // The very last lane has no number after its last namespace.
+    // In the last lane, no id follows the last namespace id.
     let mut end = group.restored(10, LIVES_MAX - 1);
     end.machine.manifest.counters.namespace = u32::MAX - 1;
     assert_eq!(end.namespace("end"), NamespaceId(u32::MAX - 1));
@@ -128,7 +128,7 @@ fn a_life_that_has_given_out_all_its_ids_says_so_and_takes_none_of_the_next() {
     assert_eq!(refused, Reply::Rejected(Rejection::LifeUsedUp { what: "namespace ids".into(), life: LIVES_MAX - 1 }));
 }
 
-/// All that a life gave out.
+/// All ids that an incarnation allocated.
 #[derive(Default)]
 struct Given {
     epochs: BTreeSet<u64>,
@@ -157,12 +157,12 @@ impl Given {
     }
 }
 
-/// A life with its own random choices.
+/// An incarnation with its own random number generator.
 struct Life {
     group: Group,
     given: Given,
     random: u64,
-    /// Epochs of all kinds, fenced ones too.
+    /// All epochs, including fenced ones.
     epochs: Vec<Epoch>,
     accepted: usize,
 }
@@ -206,7 +206,7 @@ impl Life {
         }
     }
 
-    /// A writer's flush of one slice into a chunk of its own, all ids freshly given.
+    /// Flushes one slice into a new chunk, with freshly allocated ids.
     fn write(&mut self, writer: WriterId, name: &str) {
         let manifest = self.group.manifest();
         let Some(&epoch) = manifest.writers.get(&writer) else { return };
@@ -225,7 +225,7 @@ impl Life {
         (0..steps).for_each(|_| self.step());
     }
 
-    /// The next life from the present state of this one, which goes on.
+    /// Starts the next incarnation from the current state. This one keeps running.
     fn begin(&mut self, incarnation: u64, number: u32) -> Self {
         let random = self.draw(1 << 30);
         let group = self.group.restored(incarnation, number);
@@ -242,7 +242,7 @@ fn no_two_lives_give_out_the_same_whatever_the_older_did_after_the_backup() {
         let group = Group::new();
         let mut first = Life { group, given: Given::default(), random: seed * 77 + 1, epochs: vec![Epoch(1)], accepted: 0 };
         first.run(150);
-        // Two lives from one backup, and one from a backup of the second; the older ones go on all the while.
+        // Two incarnations from one backup, and one from a backup of the second. The older ones keep running.
         let mut second = first.begin(10, 1);
         let mut third = first.begin(11, 2);
         first.run(150);

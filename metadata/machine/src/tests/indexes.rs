@@ -1,4 +1,4 @@
-//! Vector fields are declared; indexes over them come and are joined.
+//! Declaring vector fields, and adding and merging vector indexes.
 
 use super::*;
 
@@ -22,7 +22,7 @@ impl Group {
         self.apply(CommandBody::DeclareVectorField { namespace, field: field.to_owned(), dimension })
     }
 
-    /// A commit of an index over these chunks in place of others.
+    /// Builds a commit that replaces the indexes in `gone` with one index over `chunks`.
     fn indexes(&mut self, epoch: Epoch, namespace: NamespaceId, gone: &[VectorIndexId], chunks: &[ChunkId], vectors: u32) -> CommitIndexes {
         let object = self.object(epoch);
         let index = VectorIndexRecord {

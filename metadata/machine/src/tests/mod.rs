@@ -1,4 +1,4 @@
-//! The machine by example. Random histories are in `tests/model`.
+//! Example-based tests of the state machine. Randomized histories are in `tests/model`.
 
 mod backups;
 mod batches;
@@ -126,7 +126,7 @@ impl Group {
         }
     }
 
-    /// A chunk of this many rows, closed.
+    /// Creates a closed chunk with this many rows.
     fn closed(&mut self, epoch: Epoch, namespace: NamespaceId, rows: u16) -> ChunkId {
         let chunk = self.chunk(epoch);
         let commit = CommitBatch { close: vec![chunk], ..self.batch(epoch, vec![slice(namespace, chunk, 0, rows)]) };
@@ -143,12 +143,12 @@ impl Group {
         CommitSeal { epoch, object, parts: vec![SealPart { namespace, inputs, packs: vec![pack], segments: vec![segment] }] }
     }
 
-    /// Models in these tests have dimension 8, where nothing else is said.
+    /// Models in these tests have dimension 8 unless stated otherwise.
     fn add_model(&mut self, name: &str, dimension: u16) -> Reply {
         self.apply(CommandBody::AddModel { model: model(name), dimension, source: String::new() })
     }
 
-    /// A commit of a set of each (namespace, model, number of patterns); a namespace at most once.
+    /// Builds a commit with one set per (namespace, model, pattern count). Each namespace may appear once.
     fn vectors(&mut self, epoch: Epoch, sets: &[(NamespaceId, &str, u32)]) -> CommitVectors {
         let object = self.object(epoch);
         let mut parts = Vec::new();
@@ -165,7 +165,7 @@ fn model(id: &str) -> ModelId {
     ModelId::new(id).unwrap()
 }
 
-/// The refusal of what cannot be.
+/// Asserts that the command was rejected as invalid.
 #[track_caller]
 fn is_invalid(reply: Reply, what: &str) {
     assert!(matches!(reply, Reply::Rejected(Rejection::Invalid { .. })), "{what}: {reply:?}");

@@ -1,4 +1,4 @@
-//! Models come, serve and go.
+//! Adding, activating and removing models.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Seals, merges and what retires.
+//! Seals, merges and retirement.
 
 use super::*;
 

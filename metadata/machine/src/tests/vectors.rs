@@ -1,4 +1,4 @@
-//! Pattern vectors come and are joined.
+//! Adding and merging vector sets.
 
 use super::*;
 
@@ -11,7 +11,7 @@ fn group() -> (Group, [NamespaceId; 2], Epoch) {
     (group, namespaces, job)
 }
 
-/// A commit that puts one set of `patterns` patterns in place of these.
+/// Builds a commit that replaces these sets with one set of `patterns` patterns.
 fn join(group: &mut Group, job: Epoch, namespace: NamespaceId, of: &[&CommitVectors], name: &str, patterns: u32) -> CommitVectors {
     let mut commit = group.vectors(job, &[(namespace, name, patterns)]);
     commit.parts[0].sets_in = of.iter().flat_map(|commit| &commit.parts[0].sets_out).map(|set| set.id).collect();

@@ -1,4 +1,4 @@
-//! Which backups a store holds, by what the newest roots say. A root that was asked for as a backup says so in its own settings.
+//! Lists the backups in a store from its newest roots. A backup's root contains the backup request in its own settings.
 
 use super::roots::{read_root, roots, shard_path};
 use super::{LoadError, RootKey, read_checked};
@@ -8,36 +8,36 @@ use siltstone_format::snapshot::ShardContent;
 use siltstone_store::ObjectStore;
 use std::collections::BTreeSet;
 
-/// A backup that the store holds.
+/// A backup in the store.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BackupInfo {
     /// Its name.
     pub name: String,
-    /// The life of the group that made it.
+    /// The incarnation that created it.
     pub incarnation: Incarnation,
-    /// The epoch of the publisher that made it.
+    /// The epoch of the publisher that created it.
     pub epoch: Epoch,
-    /// The position of the log that it covers.
+    /// The log index that it covers.
     pub version: CommitIndex,
-    /// State time at that position.
+    /// State time at that index.
     pub at_ms: i64,
-    /// What it names; `None` where no later root tells.
+    /// Its size, or `None` if no later root records it.
     pub size: Option<BackupSize>,
 }
 
-/// How much a backup names.
+/// The size of a backup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BackupSize {
-    /// Bytes of the snapshot: root and shards.
+    /// Size of the snapshot (root and shards) in bytes.
     pub snapshot_bytes: u64,
-    /// Batches and objects.
+    /// Number of referenced batches and objects.
     pub objects: u64,
-    /// Their bytes.
+    /// Their total size in bytes.
     pub object_bytes: u64,
 }
 
 impl BackupInfo {
-    /// A backup of a manifest.
+    /// Creates the description from a backup's root record.
     #[must_use]
     pub fn new(name: &str, incarnation: Incarnation, root: &BackupRoot) -> Self {
         let BackupRoot { epoch, version, at_ms, snapshot_bytes, objects, object_bytes, .. } = *root;
@@ -50,11 +50,10 @@ impl BackupInfo {
     }
 }
 
-/// All backups that the store holds, of every life, by rising life and position. Those that were removed since the newest root was published are
-/// still among them.
+/// Lists the backups of all incarnations, sorted by incarnation and log index. Backups removed since the newest root was published are still listed.
 ///
 /// # Errors
-/// [`LoadError`]; not for a damaged root where an older one tells of its backups.
+/// [`LoadError`]. A damaged root is not an error if an older root of the same incarnation is readable.
 pub async fn list_backups(store: &dyn ObjectStore) -> Result<Vec<BackupInfo>, LoadError> {
     let roots = roots(store).await?;
     let lives: BTreeSet<Incarnation> = roots.iter().map(|root| root.incarnation).collect();
@@ -62,21 +61,21 @@ pub async fn list_backups(store: &dyn ObjectStore) -> Result<Vec<BackupInfo>, Lo
     for life in lives {
         let newest_first: Vec<&RootKey> = roots.iter().rev().filter(|root| root.incarnation == life).collect();
         let told = readable(store, &newest_first).await?;
-        // A restored group knows the backups that its predecessor had at the restored position, and the predecessor's own root tells of all.
+        // A restored group only knows its predecessor's backups up to the restore point. The predecessor's own root lists them all.
         backups.extend(told.into_iter().filter(|backup| backup.incarnation == life));
     }
     backups.sort_by_key(BackupInfo::root);
     Ok(backups)
 }
 
-/// The root of a backup: of several with this name, as lives may have, that of the latest life.
+/// Returns a backup's root. If several incarnations have a backup with this name, the latest incarnation wins.
 pub(super) async fn find(store: &dyn ObjectStore, name: &str) -> Result<RootKey, LoadError> {
     let backups = list_backups(store).await?;
     let found = backups.iter().rev().find(|backup| backup.name == name);
     found.map(BackupInfo::root).ok_or_else(|| LoadError::NoBackup { place: store.place(), name: name.to_owned() })
 }
 
-/// What the first of these roots that can be read tells.
+/// Returns the backups listed by the first readable root.
 async fn readable(store: &dyn ObjectStore, newest_first: &[&RootKey]) -> Result<Vec<BackupInfo>, LoadError> {
     let mut first = None;
     for &root in newest_first {
@@ -104,7 +103,7 @@ async fn read_settings(store: &dyn ObjectStore, key: &RootKey) -> Result<Manifes
 async fn told_by(store: &dyn ObjectStore, key: &RootKey) -> Result<Vec<BackupInfo>, LoadError> {
     let settings = read_settings(store, key).await?;
     let backups = settings.backups().filter_map(|(name, _, record)| {
-        // A record that is not understood pins, but names no root.
+        // An undecodable record pins objects but identifies no root.
         let record = record.ok()?;
         match record.root {
             Some(root) => Some(BackupInfo::new(name, record.incarnation, &root)),

@@ -1,35 +1,35 @@
-//! Why a published snapshot is not loaded.
+//! Errors loading a published snapshot.
 
 use crate::owner::OwnerError;
 use siltstone_core::ErrorKind;
 use siltstone_format::snapshot::SnapshotError;
 use siltstone_store::StoreError;
 
-/// Why a published snapshot is not loaded.
+/// An error loading a published snapshot.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum LoadError {
-    /// The store does not answer, or an object is not there.
-    #[error("load a published snapshot: {0}")]
+    /// The store is unavailable, or an object is missing.
+    #[error("failed to load a published snapshot: {0}")]
     Store(#[from] StoreError),
-    /// An object is damaged.
-    #[error("load a published snapshot: {key}: {source}")]
+    /// An object is corrupt.
+    #[error("failed to load a published snapshot: {key}: {source}")]
     Damaged {
-        /// The object.
+        /// The object key.
         key: String,
-        /// What is wrong with it.
+        /// The cause.
         source: SnapshotError,
     },
-    /// It can't be learnt which lives of the group there are.
-    #[error("load a published snapshot: {0}")]
+    /// The group's incarnations could not be listed.
+    #[error("failed to load a published snapshot: {0}")]
     Owner(#[from] OwnerError),
     /// There is no root.
-    #[error("load a published snapshot: {place} holds none")]
+    #[error("failed to load a published snapshot: none found in {place}")]
     NothingPublished {
         /// The store.
         place: String,
     },
-    /// There is no backup of this name.
-    #[error("load backup {name:?}: {place} holds none of this name")]
+    /// No backup has this name.
+    #[error("failed to load backup {name:?}: not found in {place}")]
     NoBackup {
         /// The store.
         place: String,
@@ -39,7 +39,7 @@ pub enum LoadError {
 }
 
 impl LoadError {
-    /// What the caller should do about it.
+    /// Returns the error category, which determines how the caller should react.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -50,7 +50,7 @@ impl LoadError {
         }
     }
 
-    /// Whether an object is not there: it was lost, or collected since a newer root took this one's place long ago.
+    /// Returns whether an object is missing: either lost, or garbage-collected because its root was replaced long ago.
     #[must_use]
     pub const fn is_gone(&self) -> bool {
         matches!(self, Self::Store(error) if error.is_not_found())

@@ -1,10 +1,10 @@
-//! From published roots to manifests, whole or in part.
+//! Loads manifests from published roots, fully or partially.
 //!
-//! Loading takes a while, and the group may publish and collect meanwhile. A root is kept long after another took its place (see `publisher`), so a
-//! loader meets a shard that is gone only where it was very slow: where it asked for the newest root, it takes the one that is newest then.
+//! The group may publish and garbage-collect during a load. A replaced root is retained for a long time (see `publisher`), so only a very slow
+//! loader finds a shard missing. If it was loading the newest root, it retries with the root that is newest by then.
 //!
-//! Every object is checked against its checksum or hash, and an error names the key. What is deliberately not here: keeping a manifest up to date,
-//! and choosing another root by itself where one is damaged, which may be what an operator must not miss.
+//! Every object is verified against its checksum or hash, and errors include the key. Not handled here: keeping a manifest up to date, and
+//! falling back to another root when one is corrupt, which could hide the corruption from the operator.
 
 mod backups;
 mod error;
@@ -23,16 +23,16 @@ use siltstone_format::manifest::Manifest;
 use siltstone_format::snapshot::{PublishedRoot, SnapshotError, assemble};
 use siltstone_store::{ObjectKey, ObjectStore};
 
-/// Requests in flight while shards are read: enough to hide the store's latency, few enough to go unnoticed.
+/// Concurrent shard reads: enough to hide the store's latency without adding noticeable load.
 pub(crate) const READS_IN_FLIGHT: usize = 16;
 
-/// A loader that meets a newer root each time that a shard was gone is not slow but wrong.
+/// Limits retries with a newer root. Needing more indicates a bug, not a slow loader.
 const NEWEST_TRIES: usize = 4;
 
-/// The manifest of a backup by its name, or where none is given, of the newest root that was published.
+/// Loads the manifest of the named backup, or of the newest published root if `name` is `None`.
 ///
 /// # Errors
-/// [`LoadError`]; of damage and of what is missing it names the key.
+/// [`LoadError`], with the key of any corrupt or missing object.
 pub async fn load_backup(store: &dyn ObjectStore, name: Option<&str>) -> Result<Manifest, LoadError> {
     if let Some(name) = name {
         let root = backups::find(store, name).await?;
@@ -54,20 +54,20 @@ pub async fn load_backup(store: &dyn ObjectStore, name: Option<&str>) -> Result<
     }
 }
 
-/// The newest root that was published, of the latest life that published any.
+/// Returns the newest root of the latest incarnation that published one.
 pub(crate) async fn newest(store: &dyn ObjectStore) -> Result<RootKey, LoadError> {
     roots(store).await?.pop().ok_or_else(|| LoadError::NothingPublished { place: store.place() })
 }
 
-/// The manifest of a root.
+/// Loads the manifest of a root.
 pub(crate) async fn load_root(store: &dyn ObjectStore, key: &RootKey) -> Result<Manifest, LoadError> {
     let published = read_root(store, key).await?;
     let shards = read_shards(store, key, &published).await?;
-    // Each shard is checked before: what is wrong now is wrong between them.
+    // Each shard was already verified, so an error here is an inconsistency between shards.
     assemble(published.root(), shards.iter().map(AsRef::as_ref)).map_err(|source| LoadError::Damaged { key: key.to_string(), source })
 }
 
-/// All shards of a root, in its order.
+/// Reads all shards of a root, in order.
 async fn read_shards(store: &dyn ObjectStore, key: &RootKey, published: &PublishedRoot) -> Result<Vec<Bytes>, LoadError> {
     let reads = published.shards().map(|(shard, maker)| {
         let path = shard_path(key.incarnation, shard, maker).key();

@@ -1,4 +1,4 @@
-//! Which roots a store holds.
+//! Lists and reads the roots in a store.
 
 use super::LoadError;
 use crate::owner::lives;
@@ -8,15 +8,14 @@ use siltstone_store::paths::{ObjectPath, PathKind, kind_prefix};
 use siltstone_store::{ObjectStore, StoreError, list_all};
 use std::fmt;
 
-/// What names a published root. Of two, the one of the later life is the newer; in one life, that of the later publisher: what a publisher that was
-/// fenced put late never is the newest.
+/// Identifies a published root. Roots are ordered by incarnation, then publisher epoch, so a late upload from a fenced publisher is never the newest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct RootKey {
-    /// The life of the group.
+    /// The group's incarnation.
     pub incarnation: Incarnation,
     /// The publisher's epoch.
     pub epoch: Epoch,
-    /// The position of the log that it covers.
+    /// The log index that it covers.
     pub version: CommitIndex,
 }
 
@@ -32,12 +31,12 @@ impl fmt::Display for RootKey {
     }
 }
 
-/// Where a shard of a life's root lies.
+/// Returns the object path of a shard.
 pub(crate) const fn shard_path(incarnation: Incarnation, shard: &ShardRef, maker: ShardMaker) -> ObjectPath {
     ObjectPath::SnapshotShard { incarnation, epoch: maker.epoch, index: maker.index, hash: shard.hash }
 }
 
-/// All roots of all lives, the newest last.
+/// Lists the roots of all incarnations, newest last.
 pub(super) async fn roots(store: &dyn ObjectStore) -> Result<Vec<RootKey>, LoadError> {
     let mut roots = Vec::new();
     for incarnation in lives(store).await? {
@@ -47,12 +46,12 @@ pub(super) async fn roots(store: &dyn ObjectStore) -> Result<Vec<RootKey>, LoadE
     Ok(roots)
 }
 
-/// The roots of one life, the newest last.
+/// Lists the roots of one incarnation, newest last.
 pub(crate) async fn roots_of(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<Vec<RootKey>, StoreError> {
     let objects = list_all(store, &kind_prefix(PathKind::SnapshotRoot, incarnation)).await?;
     let root = |key| match ObjectPath::parse(key) {
         Ok(ObjectPath::SnapshotRoot { incarnation, epoch, index }) => Some(RootKey { incarnation, epoch, version: index }),
-        // Not ours to judge.
+        // Ignore unrecognized keys.
         _ => None,
     };
     let mut roots: Vec<RootKey> = objects.iter().filter_map(|object| root(&object.key)).collect();
@@ -60,16 +59,15 @@ pub(crate) async fn roots_of(store: &dyn ObjectStore, incarnation: Incarnation) 
     Ok(roots)
 }
 
-/// The newest root of one life.
+/// Returns the newest root of one incarnation.
 pub(crate) async fn newest_of(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<Option<RootKey>, StoreError> {
     Ok(roots_of(store, incarnation).await?.pop())
 }
 
-/// The newest change of a life's state that the store knows of: the position and the time of its newest root; `None` where it published none that
-/// can be read.
+/// Returns the log index and state time of an incarnation's newest readable root, or `None` if it has none.
 ///
 /// # Errors
-/// [`LoadError`] where the store does not answer.
+/// [`LoadError`] if the store is unavailable.
 pub async fn newest_change(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<Option<(CommitIndex, i64)>, LoadError> {
     for key in roots_of(store, incarnation).await?.iter().rev() {
         match read_root(store, key).await {
@@ -82,7 +80,7 @@ pub async fn newest_change(store: &dyn ObjectStore, incarnation: Incarnation) ->
     Ok(None)
 }
 
-/// A root that is what its key says.
+/// Reads a root and checks that its content matches its key.
 pub(crate) async fn read_root(store: &dyn ObjectStore, key: &RootKey) -> Result<PublishedRoot, LoadError> {
     let bytes = store.get(&key.path().key()).await?;
     let damaged = |source| LoadError::Damaged { key: key.to_string(), source };
@@ -91,6 +89,6 @@ pub(crate) async fn read_root(store: &dyn ObjectStore, key: &RootKey) -> Result<
     if (incarnation, version) == (key.incarnation, key.version) {
         return Ok(published);
     }
-    let detail = format!("it covers position {version} of incarnation {:x}", incarnation.0);
+    let detail = format!("it covers log position {version} of incarnation {:x}", incarnation.0);
     Err(damaged(SnapshotError::Inconsistent { detail }))
 }

@@ -1,18 +1,18 @@
-//! Why a store is not this group's.
+//! Errors claiming or checking ownership of a store.
 
 use siltstone_core::{ErrorKind, Incarnation};
 use siltstone_store::StoreError;
 
-/// Why a store is not this group's.
+/// An error claiming or checking ownership of a store.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum OwnerError {
-    /// The store does not answer, or does not let us in.
-    #[error("learn who owns the object store: {0}")]
+    /// The store is unavailable or denied access.
+    #[error("failed to determine the owner of the object store: {0}")]
     Store(#[from] StoreError),
-    /// The server ignores the condition of a put.
+    /// The server ignores the condition on a conditional put.
     #[error(
-        "claim the object store: {place} overwrites objects although it is asked not to (If-None-Match: *), so two groups could both own it; \
-         use a server that keeps the condition, as AWS S3 does"
+        "failed to claim the object store: {place} ignores conditional puts (If-None-Match: *), so two groups could both own it; \
+         use a server that supports them, such as AWS S3"
     )]
     Unconditional {
         /// The store.
@@ -20,71 +20,71 @@ pub enum OwnerError {
     },
     /// Another group claimed it.
     #[error(
-        "claim the object store: {place} belongs to another group (incarnation {other:x}, this one is {mine:x}); \
-         two groups can't share a store: choose another place, or start with the data directory that belongs to it",
+        "failed to claim the object store: {place} belongs to another group (incarnation {other:x}, this one is {mine:x}); \
+         two groups cannot share a store: choose another location, or start with the data directory that belongs to this store",
         other = .other.0, mine = .incarnation.0
     )]
     OtherOwner {
         /// The store.
         place: String,
-        /// Who claimed it.
+        /// The incarnation that claimed it.
         other: Incarnation,
-        /// Who asked.
+        /// The caller's incarnation.
         incarnation: Incarnation,
     },
-    /// A later life of the group owns it.
+    /// A later incarnation of the group owns it.
     #[error(
-        "this group has been superseded: incarnation {by:x} owns {place} now, this one is {mine:x}. The group was restored or recovered elsewhere; \
-         stop this one, and reach the group that lives",
+        "this group has been superseded: incarnation {by:x} now owns {place}, this one is {mine:x}. The group was restored or recovered elsewhere; \
+         stop this one and connect to the new group",
         by = .by.0, mine = .incarnation.0
     )]
     Superseded {
         /// The store.
         place: String,
-        /// Who owns it.
+        /// The current owner.
         by: Incarnation,
-        /// Who asked.
+        /// The caller's incarnation.
         incarnation: Incarnation,
     },
-    /// Another took the next life first.
+    /// Another restore or recovery claimed the next incarnation first.
     #[error(
-        "succeed the owner of the object store: another restore or recovery took incarnation {taken:x} of {place} first; \
-         use the group that it made, or begin again to supersede it",
+        "failed to take over the object store: another restore or recovery claimed incarnation {taken:x} of {place} first; \
+         use the group that it created, or run the command again to supersede it",
         taken = .incarnation.0
     )]
     Lost {
         /// The store.
         place: String,
-        /// The life that was to be taken.
+        /// The contested incarnation.
         incarnation: Incarnation,
     },
-    /// There is no owner to succeed.
-    #[error("succeed the owner of the object store: nobody ever claimed {place}; is it the right store?")]
+    /// There is no owner to take over from.
+    #[error("failed to take over the object store: no group has ever claimed {place}; is it the right store?")]
     NoOwner {
         /// The store.
         place: String,
     },
-    /// The store does not know this life.
+    /// The store has no record of this incarnation.
     #[error(
-        "look who owns the object store: incarnation {mine:x} never claimed {place}; is it the right store, and was it emptied?",
+        "failed to verify ownership of the object store: incarnation {mine:x} never claimed {place}; is it the wrong store, or was it emptied?",
         mine = .incarnation.0
     )]
     Unclaimed {
         /// The store.
         place: String,
-        /// Who asked.
+        /// The caller's incarnation.
         incarnation: Incarnation,
     },
-    /// An owner object can't be read.
-    #[error("read owner object {key}: {detail}")]
+    /// An owner object is corrupt.
+    #[error("failed to read owner object {key}: {detail}")]
     Damaged {
-        /// The object.
+        /// The object key.
         key: String,
-        /// What is wrong with it.
+        /// The cause.
         detail: String,
     },
-    /// No number is left for another life.
-    #[error("succeed the owner of the object store: incarnation {last:x} of {place} has no successor", last = .incarnation.0)]
+    /// No incarnation number is left.
+    #[error("failed to take over the object store: incarnation {last:x} of {place} has no successor", last = .incarnation.0)]
     UsedUp {
         /// The store.
         place: String,
@@ -94,7 +94,7 @@ pub enum OwnerError {
 }
 
 impl OwnerError {
-    /// What the caller should do about it.
+    /// Returns the error category, which determines how the caller should react.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {

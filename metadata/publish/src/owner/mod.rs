@@ -1,10 +1,10 @@
-//! Who owns a store: the highest incarnation among its owner objects, each put only if absent (DESIGN section 4, Incarnations).
+//! Store ownership. The owner is the highest incarnation among the owner objects, each written with put-if-absent (DESIGN section 4, Incarnations).
 //!
-//! A new group founds: [`claim_first`]. Which of two groups that found at once wins is decided by one key that all founders put, that of incarnation
-//! 0, which no group has; its content names the winner, who then puts the object of its own incarnation. A restored or recovered group succeeds the
-//! highest owner with the incarnation that follows it: [`claim_after`]. Of two that succeed the same owner one finds the key taken.
+//! A new group calls [`claim_first`]. All new groups compete for one key, that of the reserved incarnation 0. Its content names the winner, which
+//! then writes the object for its own incarnation. A restored or recovered group calls [`claim_after`] to claim the incarnation that follows the
+//! current owner's. If two try to succeed the same owner, one finds the key taken.
 //!
-//! A claim is never taken back. What is deliberately not here: when a group looks whether it still owns its store, and what it does when not.
+//! A claim is never revoked. Not handled here: when a group checks that it still owns its store, and how it reacts if it does not.
 
 mod error;
 mod record;
@@ -17,32 +17,32 @@ use siltstone_core::{ErrorKind, Incarnation};
 use siltstone_store::paths::{ObjectPath, owners_prefix};
 use siltstone_store::{ObjectStore, list_all};
 
-/// The key of this incarnation, which is no group's, is what founders compete for.
+/// New groups compete for the key of this reserved incarnation.
 const FOUNDING: Incarnation = Incarnation(0);
 
-/// First lives are drawn below 2^48, so that there is room above for their successors.
+/// First incarnation ids are drawn below 2^48, which leaves room for their successors.
 const FRESH_BITS: u32 = 48;
 
-/// What a life of a group holds of a store.
+/// An incarnation's claim on a store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Claim {
-    /// The life's incarnation.
+    /// The incarnation id.
     pub incarnation: Incarnation,
-    /// How many owners there were before it.
+    /// The incarnation number: the count of earlier owners.
     pub life: u32,
 }
 
-/// The incarnation of a new group, from a random number.
+/// Derives a new group's incarnation id from a random number.
 #[must_use]
 pub const fn fresh_incarnation(random: u64) -> Incarnation {
     let drawn = random >> (u64::BITS - FRESH_BITS);
     Incarnation(if drawn == 0 { 1 } else { drawn })
 }
 
-/// Claims a store for a new group, or finds that this very group owns it already.
+/// Claims a store for a new group. Succeeds if this group already owns it.
 ///
 /// # Errors
-/// [`OwnerError::OtherOwner`] when another group claimed it, [`OwnerError::Superseded`] when a later life of this one did.
+/// [`OwnerError::OtherOwner`] if another group claimed it, [`OwnerError::Superseded`] if a later incarnation of this group did.
 pub async fn claim_first(store: &dyn ObjectStore, incarnation: Incarnation, now_ms: i64) -> Result<Claim, OwnerError> {
     if let Some(claim) = standing(store, incarnation).await? {
         return Ok(claim);
@@ -51,7 +51,7 @@ pub async fn claim_first(store: &dyn ObjectStore, incarnation: Incarnation, now_
     for key in [FOUNDING, incarnation] {
         match put_claim(store, key, &record).await {
             Ok(()) => {}
-            // Another member of this group, at another time of its clock; or another group.
+            // Written by another member of this group with a different timestamp, or by another group.
             Err(error) if error.kind() == ErrorKind::Conflict => {
                 let taken = read(store, key).await?;
                 if taken.incarnation != incarnation {
@@ -61,53 +61,53 @@ pub async fn claim_first(store: &dyn ObjectStore, incarnation: Incarnation, now_
             Err(error) => return Err(error),
         }
     }
-    // Groups that were founded before there was a key to compete for put their own key alone.
+    // Groups created before the shared key was introduced only wrote their own key.
     standing(store, incarnation).await?.ok_or_else(|| OwnerError::Unclaimed { place: store.place(), incarnation })
 }
 
-/// The owner of a store, as its object says.
+/// The owner of a store, as recorded in its owner object.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Owner {
-    /// What it holds.
+    /// Its claim.
     pub claim: Claim,
-    /// When it claimed the store, by its own clock; `None` where that is not known.
+    /// When it claimed the store, by its own clock, or `None` if unknown.
     pub claimed_at_ms: Option<i64>,
-    /// The number under which it did: see [`claim_after`].
+    /// The random id of the claim attempt; see [`claim_after`].
     pub claimant: u64,
 }
 
 impl Owner {
-    /// What the life after it is to claim; `None` where no number is left.
+    /// Returns the claim for the next incarnation, or `None` if no number is left.
     #[must_use]
     pub fn successor(&self) -> Option<Claim> {
         Some(Claim { incarnation: Incarnation(self.claim.incarnation.0.checked_add(1)?), life: self.claim.life.checked_add(1)? })
     }
 }
 
-/// Who owns a store.
+/// Returns the owner of a store.
 ///
 /// # Errors
-/// [`OwnerError::NoOwner`] where nobody does.
+/// [`OwnerError::NoOwner`] if the store is unclaimed.
 pub async fn find_owner(store: &dyn ObjectStore) -> Result<Owner, OwnerError> {
     let highest = owners(store).await?.into_iter().max().ok_or_else(|| OwnerError::NoOwner { place: store.place() })?;
     let OwnerRecord { incarnation, life, claimed_at_ms, claimant } = read(store, highest).await?;
     Ok(Owner { claim: Claim { incarnation, life }, claimed_at_ms, claimant })
 }
 
-/// Whether a life ever claimed the store, be it its owner or not.
+/// Checks that an incarnation once claimed the store. It need not be the current owner.
 ///
 /// # Errors
-/// [`OwnerError::Unclaimed`] where it did not.
+/// [`OwnerError::Unclaimed`] if it never did.
 pub async fn check_claimed(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<(), OwnerError> {
     let is_claimed = incarnation != FOUNDING && owners(store).await?.contains(&incarnation);
     if is_claimed { Ok(()) } else { Err(OwnerError::Unclaimed { place: store.place(), incarnation }) }
 }
 
-/// Claims a store for the life that succeeds its owner: a group that was restored or recovered. `claimant` is a random number, drawn anew for each
-/// restore: by it a claimant that asks again, since an answer was lost, knows what it holds already.
+/// Claims a store for a restored or recovered group, as the successor of the current owner. `claimant` is a random number, fresh for each
+/// restore. It lets a caller that retries after a lost response recognize its own claim.
 ///
 /// # Errors
-/// [`OwnerError::Lost`] when another took that life first, [`OwnerError::NoOwner`] when there is no owner to succeed.
+/// [`OwnerError::Lost`] if another claimant won, [`OwnerError::NoOwner`] if the store is unclaimed.
 pub async fn claim_next(store: &dyn ObjectStore, now_ms: i64, claimant: u64) -> Result<Claim, OwnerError> {
     let owner = find_owner(store).await?;
     if owner.claim.life > 0 && owner.claimant == claimant {
@@ -116,11 +116,11 @@ pub async fn claim_next(store: &dyn ObjectStore, now_ms: i64, claimant: u64) -> 
     claim_after(store, &owner, now_ms, claimant).await
 }
 
-/// As [`claim_next`], for the life after this owner and no other: [`Owner::successor`]. So of all who decided on the same grounds one wins. An owner
-/// that has this claimant is succeeded too, as where its group was never made.
+/// Like [`claim_next`], but claims exactly the [`Owner::successor`] of `owner`, so only one of the callers that saw this owner wins. An owner
+/// with the same claimant is succeeded too, for example when its group was never created.
 ///
 /// # Errors
-/// [`OwnerError::Lost`] when another has succeeded it, [`OwnerError::UsedUp`] when it has no successor.
+/// [`OwnerError::Lost`] if another claimant won, [`OwnerError::UsedUp`] if the owner has no successor.
 pub async fn claim_after(store: &dyn ObjectStore, owner: &Owner, now_ms: i64, claimant: u64) -> Result<Claim, OwnerError> {
     let Some(next) = owner.successor() else {
         return Err(OwnerError::UsedUp { place: store.place(), incarnation: owner.claim.incarnation });
@@ -143,10 +143,10 @@ pub async fn claim_after(store: &dyn ObjectStore, owner: &Owner, now_ms: i64, cl
     }
 }
 
-/// Whether this life still owns the store.
+/// Checks that this incarnation still owns the store.
 ///
 /// # Errors
-/// [`OwnerError::Superseded`] when there is a higher owner, [`OwnerError::Unclaimed`] when it never claimed the store.
+/// [`OwnerError::Superseded`] if there is a higher owner, [`OwnerError::Unclaimed`] if it never claimed the store.
 pub async fn check_owner(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<(), OwnerError> {
     let owners = owners(store).await?;
     if let Some(&by) = owners.iter().filter(|owner| **owner > incarnation).max() {
@@ -156,10 +156,10 @@ pub async fn check_owner(store: &dyn ObjectStore, incarnation: Incarnation) -> R
     if is_claimed { Ok(()) } else { Err(OwnerError::Unclaimed { place: store.place(), incarnation }) }
 }
 
-/// Whether an owner was succeeded, by one small request: only the incarnation that follows it can have done that.
+/// Checks for a successor with a single HEAD request. Only the next incarnation can succeed an owner.
 ///
 /// # Errors
-/// [`OwnerError::Superseded`] when it was.
+/// [`OwnerError::Superseded`] if there is one.
 pub(crate) async fn look_for_successor(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<(), OwnerError> {
     let Some(next) = incarnation.0.checked_add(1).map(Incarnation) else { return Ok(()) };
     match store.head(&ObjectPath::Owner { incarnation: next }.key()).await {
@@ -169,18 +169,18 @@ pub(crate) async fn look_for_successor(store: &dyn ObjectStore, incarnation: Inc
     }
 }
 
-/// All lives that claimed the store.
+/// Lists all incarnations that claimed the store.
 pub(crate) async fn lives(store: &dyn ObjectStore) -> Result<Vec<Incarnation>, OwnerError> {
     let mut lives = owners(store).await?;
     lives.retain(|life| *life != FOUNDING);
     Ok(lives)
 }
 
-/// Puts an owner object unless there is one, and sees that the store keeps that condition: where it is ignored, two groups would both win.
+/// Writes an owner object with put-if-absent, and verifies that the store enforces the condition. Otherwise two groups could both win.
 async fn put_claim(store: &dyn ObjectStore, key: Incarnation, record: &OwnerRecord) -> Result<(), OwnerError> {
     let path = ObjectPath::Owner { incarnation: key }.key();
     store.put_if_absent(&path, Bytes::from(record.to_string())).await?;
-    // Other bytes: whoever tries again after a lost answer takes equal ones for its own.
+    // Use different bytes: a retried put treats identical content as its own earlier write.
     let second = OwnerRecord { claimed_at_ms: record.claimed_at_ms.map(|at_ms| at_ms.saturating_add(1)), ..*record };
     match store.put_if_absent(&path, Bytes::from(second.to_string())).await {
         Ok(()) => Err(OwnerError::Unconditional { place: store.place() }),
@@ -189,7 +189,7 @@ async fn put_claim(store: &dyn ObjectStore, key: Incarnation, record: &OwnerReco
     }
 }
 
-/// What this incarnation holds; `None` where no group but this one may have claimed the store, and this one may go on to.
+/// Returns this incarnation's claim, or `None` if no other group has claimed the store and this one may proceed to claim it.
 async fn standing(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<Option<Claim>, OwnerError> {
     let owners = owners(store).await?;
     if owners.contains(&incarnation) {
@@ -198,7 +198,7 @@ async fn standing(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<O
         if record.life == 0
             && let Some(&other) = owners.iter().find(|owner| **owner != FOUNDING && **owner < incarnation)
         {
-            // Two groups of the time before the founding key, of which neither had seen the other.
+            // Two groups that predate the shared key, and claimed the store without seeing each other.
             return Err(OwnerError::OtherOwner { place: store.place(), other, incarnation });
         }
         return Ok(Some(Claim { incarnation, life: record.life }));
@@ -209,7 +209,7 @@ async fn standing(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<O
     }
 }
 
-/// The incarnations that owner objects name by their keys.
+/// Lists the incarnations in the keys of the owner objects.
 async fn owners(store: &dyn ObjectStore) -> Result<Vec<Incarnation>, OwnerError> {
     let objects = list_all(store, &owners_prefix()).await?;
     let owner = |key| match ObjectPath::parse(key) {
@@ -227,6 +227,6 @@ async fn read(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<Owner
     if incarnation == FOUNDING || record.incarnation == incarnation {
         Ok(record)
     } else {
-        Err(damaged(format!("it names incarnation {:x}", record.incarnation.0)))
+        Err(damaged(format!("it contains incarnation {:x}", record.incarnation.0)))
     }
 }

@@ -1,4 +1,4 @@
-//! What an owner object says: a few lines of text, so that a person who looks into a bucket can read them.
+//! The format of an owner object. It is plain text, so that a person inspecting the bucket can read it.
 //!
 //! ```text
 //! siltstone-owner 1
@@ -7,7 +7,7 @@
 //! claimed-at-ms 1764554400000
 //! claimant 00000000000004d2
 //! ```
-//! Before this version it was the incarnation alone, in decimal digits: those are first lives, and when they began is not known.
+//! The legacy format is just the incarnation id in decimal. It always denotes a first incarnation, with an unknown claim time.
 
 use siltstone_core::Incarnation;
 use std::fmt;
@@ -18,18 +18,18 @@ const FIRST_LINE: &str = "siltstone-owner 1";
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct OwnerRecord {
     pub(crate) incarnation: Incarnation,
-    /// How many owners there were before.
+    /// The number of earlier owners.
     pub(crate) life: u32,
-    /// The claimant's clock; `None` in objects of the older form.
+    /// The claimant's clock, or `None` in the legacy format.
     pub(crate) claimed_at_ms: Option<i64>,
-    /// A number that tells two claimants of the same incarnation apart.
+    /// Distinguishes two claimants of the same incarnation.
     pub(crate) claimant: u64,
 }
 
 impl OwnerRecord {
-    /// Reads an object's content; `Err` says what is wrong with it.
+    /// Parses an owner object. `Err` describes the problem.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, String> {
-        let text = std::str::from_utf8(bytes).map_err(|_| "it is no text".to_owned())?;
+        let text = std::str::from_utf8(bytes).map_err(|_| "it is not valid UTF-8".to_owned())?;
         if let Ok(incarnation) = text.parse() {
             return Ok(Self { incarnation: Incarnation(incarnation), life: 0, claimed_at_ms: None, claimant: 0 });
         }
@@ -39,18 +39,18 @@ impl OwnerRecord {
         }
         let mut value = |name: &str| {
             let line = lines.next().and_then(|line| line.strip_prefix(name)?.strip_prefix(' '));
-            line.ok_or_else(|| format!("it has no line {name:?} where one belongs"))
+            line.ok_or_else(|| format!("line {name:?} is missing or out of order"))
         };
-        let number = |name: &str, text: &str| u64::from_str_radix(text, 16).map_err(|_| format!("its {name} {text:?} is no number"));
+        let number = |name: &str, text: &str| u64::from_str_radix(text, 16).map_err(|_| format!("{name} {text:?} is not a number"));
         let incarnation = Incarnation(number("incarnation", value("incarnation")?)?);
         let life = value("life")?;
-        let life = life.parse().map_err(|_| format!("its life {life:?} is no number"))?;
+        let life = life.parse().map_err(|_| format!("the value {life:?} of `life` is not a number"))?;
         let claimed_at_ms = value("claimed-at-ms")?;
-        let claimed_at_ms = Some(claimed_at_ms.parse().map_err(|_| format!("its time {claimed_at_ms:?} is no number"))?);
+        let claimed_at_ms = Some(claimed_at_ms.parse().map_err(|_| format!("claim time {claimed_at_ms:?} is not a number"))?);
         let claimant = number("claimant", value("claimant")?)?;
         let record = Self { incarnation, life, claimed_at_ms, claimant };
-        // One text a record: signs, capitals, leading zeros and lines to spare are damage.
-        if record.to_string() == text { Ok(record) } else { Err("it is not as it was written".to_owned()) }
+        // Each record has one canonical text. Signs, capitals, extra leading zeros and extra lines count as corruption.
+        if record.to_string() == text { Ok(record) } else { Err("it is not in canonical form".to_owned()) }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Deletes roots that nobody needs any more, then shards that none of the others names. Why that is safe stands in the module above.
+//! Deletes unneeded roots, then the shards that no remaining root references. The parent module explains why this is safe.
 
 use super::term::asked;
 use super::{PublishConfig, PublishError};
@@ -13,28 +13,28 @@ use siltstone_store::paths::{ObjectPath, PathKind, kind_prefix};
 use siltstone_store::{ObjectKey, ObjectStore, StoreError, list_all};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What was deleted.
+/// Counts of deleted objects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct Collected {
     pub(super) roots: u64,
     pub(super) shards: u64,
 }
 
-/// Collects after each root. Remembers what roots say, so that each is read once.
+/// Collects garbage after each published root. Caches root summaries, so that each root is read once.
 #[derive(Default)]
 pub(super) struct Collector {
     is_expected: bool,
     told: BTreeMap<RootKey, Told>,
 }
 
-/// What a root says.
+/// The parts of a root that garbage collection needs.
 struct Told {
     state_time_ms: i64,
     shards: Vec<ObjectPath>,
 }
 
 impl Collector {
-    /// A root was published: there may be something to collect.
+    /// Schedules a collection after a root was published.
     pub(super) fn expect(&mut self) {
         self.is_expected = true;
     }
@@ -58,7 +58,7 @@ impl Collector {
             return Err(PublishError::Fenced { epoch: newest.epoch });
         }
         check_owner(store, incarnation).await?;
-        // A record that is not understood may name any root.
+        // An undecodable backup record could reference any root.
         let is_unknown = manifest.backups().any(|(_, _, record)| record.is_err());
         if roots.last() != Some(newest) || is_unknown || asked(&manifest).next().is_some() {
             return Ok(Collected::default());
@@ -93,7 +93,7 @@ impl Collector {
         let mut kept: BTreeSet<RootKey> = roots.iter().rev().take(config.keep_roots.max(1)).copied().collect();
         kept.extend(backup_roots(manifest).filter(|root| roots.binary_search(root).is_ok()));
         for pair in roots.windows(2) {
-            // One that can't be read does not say since when the one before it is not the newest any more.
+            // If a root is unreadable, the time at which it replaced its predecessor is unknown.
             let replaced_at_ms = match self.tell(store, &pair[1]).await {
                 Ok(told) => told.map(|told| told.state_time_ms),
                 Err(error) if error.kind() == ErrorKind::Corrupt => None,
@@ -106,7 +106,7 @@ impl Collector {
         Ok(kept)
     }
 
-    /// What a root says; `None` where it is gone.
+    /// Returns a root's summary, or `None` if the root no longer exists.
     async fn tell(&mut self, store: &dyn ObjectStore, root: &RootKey) -> Result<Option<&Told>, LoadError> {
         if !self.told.contains_key(root) {
             let published = match read_root(store, root).await {
@@ -121,7 +121,7 @@ impl Collector {
     }
 }
 
-/// Roots of this life's backups.
+/// Returns the roots of this incarnation's backups.
 fn backup_roots(manifest: &Manifest) -> impl Iterator<Item = RootKey> {
     let incarnation = manifest.incarnation;
     let records = manifest.backups().filter_map(|(_, _, record)| record.ok()).filter(move |record| record.incarnation == incarnation);
@@ -134,6 +134,6 @@ fn is_made_before(shard: &ObjectPath, before: ShardMaker) -> bool {
 
 async fn shards_of(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<Vec<ObjectPath>, StoreError> {
     let objects = list_all(store, &kind_prefix(PathKind::SnapshotShard, incarnation)).await?;
-    // What has another form is not ours to judge.
+    // Ignore unrecognized keys.
     Ok(objects.iter().filter_map(|object| ObjectPath::parse(&object.key).ok()).collect())
 }

@@ -1,35 +1,35 @@
-//! When the manifest is published, and what is kept.
+//! Schedule and retention of published manifests.
 
 use std::time::Duration;
 
-/// When the manifest is published, and what is kept.
+/// Schedule and retention of published manifests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PublishConfig {
-    /// A root is published when so many positions of the log were passed.
+    /// Publish a root after this many log entries.
     pub positions_max: u64,
-    /// A root is published when any position was passed for so long: what a restore from the store loses at most, where there is no backup.
+    /// Publish a root after this interval if the log has advanced. This bounds the data lost by a restore from the store without a backup.
     pub every: Duration,
-    /// Two roots that nobody asked for are at least this far apart.
+    /// The minimum interval between two automatic roots.
     pub gap: Duration,
-    /// So many of the newest roots are kept whatever their age.
+    /// The number of newest roots that are retained regardless of age.
     pub keep_roots: usize,
-    /// A root is kept for so long after another took its place, in milliseconds of state time.
+    /// How long a replaced root is retained, in milliseconds of state time.
     pub keep_ms: i64,
-    /// How often the publisher lists the owners of the store. That another life has taken it over is noticed sooner:
-    /// [`PublishConfig::NOTICED_WITHIN`].
+    /// How often the publisher lists the store's owners. A takeover by another incarnation is detected sooner; see [`PublishConfig::NOTICED_WITHIN`].
     pub owner_check_every: Duration,
-    /// Requests in flight.
+    /// The maximum number of concurrent requests.
     pub requests_max: usize,
-    /// How often it is looked whether anything is due.
+    /// How often the publisher checks for due work.
     pub tick: Duration,
-    /// The longest wait after a failure.
+    /// The maximum backoff after a failure.
     pub backoff_max: Duration,
 }
 
 impl Default for PublishConfig {
-    /// Twenty writers that flush twice a second pass 24,000 positions in ten minutes, so time decides there; an import that passes 50,000 sooner is
-    /// published sooner, since whoever follows would have as many deltas to read. A root then costs at most some hundred requests in ten minutes.
-    /// A reader takes seconds for a root, minutes for a great one on a bad day: an hour is plenty. A list in 15 s costs some four cents a day.
+    /// Twenty writers that flush twice a second append 24,000 entries in ten minutes, so the interval normally triggers first. An import that
+    /// appends 50,000 entries sooner is published sooner, because a follower would have to read that many deltas. A root then costs at most a few
+    /// hundred requests per ten minutes. Reading a root takes seconds, or minutes for a large one, so an hour of retention is ample. One list
+    /// every 15 s costs about four cents a day.
     fn default() -> Self {
         Self {
             positions_max: 50_000,

@@ -1,4 +1,4 @@
-//! Why the manifest is not published.
+//! Errors publishing the manifest.
 
 use crate::load::LoadError;
 use crate::owner::OwnerError;
@@ -7,49 +7,49 @@ use siltstone_format::snapshot::SnapshotError;
 use siltstone_metadata_client::ClientError;
 use siltstone_store::StoreError;
 
-/// Why the manifest is not published.
+/// An error publishing the manifest.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum PublishError {
-    /// The store is not this group's, or it can't be learnt whose it is.
+    /// The store belongs to another group, or its owner could not be determined.
     #[error(transparent)]
     Owner(#[from] OwnerError),
-    /// The store does not take or give objects.
-    #[error("publish the manifest: {0}")]
+    /// An object store request failed.
+    #[error("failed to publish the manifest: {0}")]
     Store(#[from] StoreError),
-    /// A root that is to be kept can't be read.
-    #[error("publish the manifest: {0}")]
+    /// A retained root could not be read.
+    #[error("failed to publish the manifest: {0}")]
     Load(#[from] LoadError),
-    /// The group does not answer.
-    #[error("publish the manifest: {0}")]
+    /// A call to the metadata group failed.
+    #[error("failed to publish the manifest: {0}")]
     Metadata(#[from] ClientError),
-    /// The manifest does not fit the format.
-    #[error("publish the manifest: {0}")]
+    /// The manifest could not be encoded.
+    #[error("failed to publish the manifest: {0}")]
     Snapshot(#[from] SnapshotError),
     /// Another publisher took over.
-    #[error("publish the manifest: epoch {epoch} of its publisher is over")]
+    #[error("failed to publish the manifest: publisher epoch {epoch} has been fenced")]
     Fenced {
         /// The epoch.
         epoch: Epoch,
     },
-    /// The store has a root of a publisher, or of a position, that this log never had.
+    /// The store has a root with an epoch or log index that this log never reached.
     #[error(
-        "publish the manifest: the object store holds {key}, which the log knows nothing of: the log has lost acknowledged entries, or an older copy \
-         of the data directories was put back"
+        "failed to publish the manifest: the object store contains {key}, which is unknown to the log: the log has lost acknowledged entries, or \
+         an older copy of the data directories was restored"
     )]
     LostLog {
-        /// The root.
+        /// The root's key.
         key: String,
     },
-    /// It was given up, since the process ends.
-    #[error("publish the manifest: {reason}")]
+    /// Publishing was aborted because the process is shutting down.
+    #[error("failed to publish the manifest: {reason}")]
     Aborted {
-        /// What is known of the cause.
+        /// The cause, as far as it is known.
         reason: String,
     },
 }
 
 impl PublishError {
-    /// What the caller should do about it.
+    /// Returns the error category, which determines how the caller should react.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -64,7 +64,7 @@ impl PublishError {
         }
     }
 
-    /// Whether the store belongs to another group, or to a later life of this one.
+    /// Returns whether the store belongs to another group, or to a later incarnation of this one.
     #[must_use]
     pub const fn is_of_other_owner(&self) -> bool {
         matches!(self, Self::Owner(OwnerError::OtherOwner { .. } | OwnerError::Superseded { .. }))

@@ -1,4 +1,4 @@
-//! How the publisher does, for people and metrics.
+//! Publisher statistics, for status output and metrics.
 
 use super::collect::Collected;
 use super::error::PublishError;
@@ -7,37 +7,37 @@ use crate::load::RootKey;
 use parking_lot::Mutex;
 use std::time::Duration;
 
-/// How the publisher does. Shared by those who show it.
+/// A shared handle to the publisher's statistics.
 #[derive(Default, Debug)]
 pub struct PublishInsight(Mutex<PublishState>);
 
-/// How the publisher does. Counters begin with the process.
+/// The publisher's statistics. Counters start at zero with the process.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct PublishState {
     /// The root that this process published last.
     pub newest: Option<RootKey>,
-    /// Roots that it published.
+    /// Roots published.
     pub roots: u64,
-    /// Shards that were put.
+    /// Shards uploaded.
     pub shards: u64,
-    /// Bytes of roots and shards that were put.
+    /// Bytes of roots and shards uploaded.
     pub put_bytes: u64,
-    /// How long publishing took, in all.
+    /// Total time spent publishing.
     pub spent: Duration,
-    /// Rounds that failed.
+    /// Failed rounds.
     pub failures: u64,
-    /// Why the last round failed, if it did.
+    /// The error of the last round, if it failed.
     pub failure: Option<String>,
-    /// Roots that were deleted.
+    /// Roots deleted.
     pub roots_deleted: u64,
-    /// Shards that were deleted.
+    /// Shards deleted.
     pub shards_deleted: u64,
-    /// Why the group takes in no more proposals, if it does not.
+    /// The reason why the group rejects proposals, if it does.
     pub refused: Option<String>,
 }
 
 impl PublishInsight {
-    /// How it does now.
+    /// Returns the current statistics.
     #[must_use]
     pub fn state(&self) -> PublishState {
         self.0.lock().clone()
@@ -58,12 +58,12 @@ impl PublishInsight {
         state.shards_deleted += collected.shards;
     }
 
-    /// Notes that publishing does not fail: it went well, or is another member's now.
+    /// Clears the last error, because a round succeeded or another member now publishes.
     pub fn clear_failure(&self) {
         self.0.lock().failure = None;
     }
 
-    /// Notes that publishing fails.
+    /// Records a failed round.
     pub fn note_failure(&self, error: &PublishError) {
         let mut state = self.0.lock();
         state.failures += 1;

@@ -1,29 +1,30 @@
-//! Publishes the manifest: a root and immutable shards, of which only those are put that changed (MF-1: a root is put after all its shards).
+//! Publishes the manifest as a root and immutable shards. Only changed shards are uploaded, and the root is uploaded last (MF-1).
 //!
-//! Whoever leads the group publishes, as a job with an epoch of its own, which is in all keys that it makes. A shard's key has the position of the
-//! root for which it was made, too. So a key is made by one publisher at one time, and once it may have been deleted nobody makes or names it again
-//! but who is fenced (see below). A root names shards that it made, and shards that its base names: the publisher's own root before, or, for its
-//! first, the newest root in the store. Roots are ordered by (epoch, position); newest is the last.
+//! The leader publishes, as a job with its own epoch. Every key it creates contains that epoch, and a shard's key also contains the log index of
+//! the root it was created for. So each key is created by one publisher at one time, and once a key may have been deleted, only a fenced
+//! publisher can write or reference it again (see below). A root references its own new shards and the shards of its base. The base is the
+//! publisher's previous root or, for its first root, the newest root in the store. Roots are ordered by (epoch, log index).
 //!
-//! # What is collected, and why that is safe
-//! A publisher that has put a root of its own lists shards, then roots, then reads the manifest linearizably, and goes on only if its epoch is alive
-//! in it, the store is still its group's, the newest root is its own, and no backup waits for its root. It keeps the [`PublishConfig::keep_roots`]
-//! newest roots, those that were the newest until less than [`PublishConfig::keep_ms`] ago, and those of backups. It deletes other roots, then
-//! shards that no kept root names and that were made for a root before the newest.
-//! - **A reader** that has begun with a root when that was the newest has `keep_ms` to finish. One that is slower finds an object gone, and asks for
-//!   the newest root again.
-//! - **A slow former leader** was alive at its check. Let N be the newest root at its list. Every later publisher registers after that check and
-//!   lists roots after that, so its base is N or was made from N by steps that each keep N's shards or name newer keys; the same holds for all roots
-//!   after. The plan has neither N's shards nor newer keys, so however late its deletes take effect, they hit nothing that any of these roots names.
-//! - **A late put** of a fenced publisher may leave a root whose shards are gone, and so may one that is behind and tries again, under the same
-//!   keys, what it failed to put. Who deleted these had put a root of a later epoch before: the late one stands below it, and is nobody's newest
-//!   root and nobody's base. A late put of a shard is named by no kept root, and is deleted in another round.
-//! - **A backup** is asked for before its root is made, and recorded by compare-and-swap with the asking, by a publisher whose epoch was alive after
-//!   it had put the root: nobody has deleted then what the root names, and every later publisher finds it. Where the manifest shows no asking, no
-//!   former publisher can record one any more, so the roots to be kept are those that the manifest names.
-//! - **Another life** of the group has other keys: nothing of a predecessor is ever collected.
+//! # Garbage collection and why it is safe
+//! After uploading a root, a publisher lists shards, lists roots, and then does a linearizable read of the manifest. It proceeds only if its
+//! epoch is live, its group still owns the store, the newest root is its own, and no backup is waiting for a root. It retains the
+//! [`PublishConfig::keep_roots`] newest roots, roots replaced less than [`PublishConfig::keep_ms`] ago, and backup roots. It deletes the other
+//! roots, and then the shards that no retained root references and that were created for a root older than the newest.
+//! - **A reader** that started on the newest root has `keep_ms` to finish. A slower one finds an object missing and retries with the newest root.
+//! - **A slow former leader** had a live epoch at its check. Let N be the newest root in its listing. Every later publisher registers after that
+//!   check and lists roots afterwards, so its base is N or derives from N by steps that each reuse N's shards or add newer keys. The same holds
+//!   for all later roots. The delete plan contains neither N's shards nor newer keys, so even very late deletes hit nothing that these roots
+//!   reference.
+//! - **A late put** by a fenced publisher may leave a root whose shards are gone. So may a lagging publisher that retries failed puts under the
+//!   same keys. The publisher that deleted those shards had already uploaded a root with a later epoch, so the late root sorts below it and is
+//!   never the newest root or a base. A late shard is referenced by no retained root, and a later round deletes it.
+//! - **A backup** is requested before its root is created. The root is recorded by compare-and-swap against the request, by a publisher whose
+//!   epoch was still live after the upload. At that point nothing that the root references has been deleted, and every later publisher sees the
+//!   record. If the manifest shows no pending request, no former publisher can still record one, so the manifest lists all backup roots to
+//!   retain.
+//! - **Another incarnation** uses different keys, so a predecessor's objects are never collected.
 //!
-//! What is deliberately not here: who leads, and what a manifest means.
+//! Not handled here: leader election, and the meaning of a manifest.
 
 mod collect;
 mod config;
@@ -49,21 +50,21 @@ use tokio::time::Instant;
 /// The name of the job.
 pub const PUBLISHER_JOB: &str = "metadata-publisher";
 
-/// Whether this process's member leads, and what it is told when it must not.
+/// The publisher's view of the local member: whether it is the leader, and how to make it reject proposals.
 pub trait Lead: Send + Sync + 'static {
-    /// Whether it leads the group, as far as it knows.
+    /// Returns whether the member believes that it is the leader.
     fn leads(&self) -> bool;
 
-    /// The store belongs to another group: this member may take in no more proposals.
+    /// The store belongs to another group. This member must reject all further proposals.
     fn refuse(&self, reason: &str);
 
-    /// The store belongs to a later life of this group: no member may take in proposals any more.
+    /// The store belongs to a later incarnation of this group. All members must reject further proposals.
     fn supersede(&self, reason: &str) {
         self.refuse(reason);
     }
 }
 
-/// Publishes while its member leads.
+/// Publishes the manifest while the local member is the leader.
 pub struct Publisher {
     config: PublishConfig,
     store: Arc<dyn ObjectStore>,
@@ -76,7 +77,7 @@ pub struct Publisher {
 }
 
 impl Publisher {
-    /// A publisher that has not begun.
+    /// Creates a publisher without starting it.
     #[must_use]
     pub fn new(
         config: PublishConfig,
@@ -88,27 +89,27 @@ impl Publisher {
         Self { config, store, client, clock, lead, insight: Arc::default(), term: None, owner_checked_at: None }
     }
 
-    /// Notes how it does there, instead of in a place of its own.
+    /// Records statistics in `insight` instead of a private instance.
     #[must_use]
     pub fn noting_in(mut self, insight: Arc<PublishInsight>) -> Self {
         self.insight = insight;
         self
     }
 
-    /// How it does.
+    /// Returns the publisher's statistics.
     #[must_use]
     pub fn insight(&self) -> Arc<PublishInsight> {
         self.insight.clone()
     }
 
-    /// Publishes until the task is dropped, and looks meanwhile whether another life took the store over.
+    /// Publishes until the task is dropped, and concurrently watches for a takeover of the store by another incarnation.
     pub async fn run(self) {
         let (store, client, lead) = (self.store.clone(), self.client.clone(), self.lead.clone());
         let watch = SuccessorWatch { store, client, lead, insight: self.insight.clone() };
         futures::future::join(watch.run(), self.publish()).await;
     }
 
-    /// A failure is noted and tried again, later each time; the group is not held up.
+    /// Failures are recorded and retried with backoff. They never block the group.
     async fn publish(mut self) {
         let (mut wait, mut troubles) = (self.config.tick, Troubles::default());
         loop {
@@ -117,13 +118,13 @@ impl Publisher {
             wait = match outcome {
                 Ok(()) => {
                     if let Some(lasted) = troubles.end(&(), now) {
-                        tracing::warn!(lasted_s = lasted.as_secs(), "the manifest is published again, or by another leader");
+                        tracing::warn!(lasted_s = lasted.as_secs(), "manifest publishing recovered, or moved to another leader");
                     }
                     self.config.tick
                 }
                 Err(error) => {
                     if let Some(lasts) = troubles.note((), &error.to_string(), now) {
-                        tracing::warn!(%error, lasts_s = lasts.as_secs(), "the manifest is not published; it is tried again");
+                        tracing::warn!(%error, lasts_s = lasts.as_secs(), "failed to publish the manifest; retrying");
                     }
                     (wait * 2).clamp(self.config.tick, self.config.backoff_max)
                 }
@@ -131,10 +132,10 @@ impl Publisher {
         }
     }
 
-    /// Does what is due now.
+    /// Performs the work that is due.
     ///
     /// # Errors
-    /// [`PublishError`], which is noted already; the next round tries again.
+    /// [`PublishError`], which has already been recorded. The next round retries.
     pub async fn round(&mut self) -> Result<(), PublishError> {
         if !self.lead.leads() {
             self.term = None;
@@ -153,7 +154,7 @@ impl Publisher {
                         _ => self.lead.refuse(&error.to_string()),
                     }
                 }
-                // Another publisher registered: if this member still leads, it is told to by registering again.
+                // Another publisher registered. If this member is still the leader, it registers again in the next round.
                 if error.is_fenced() {
                     self.term = None;
                 }
@@ -185,7 +186,7 @@ impl Publisher {
         Ok(())
     }
 
-    /// Whether the store is still this group's. Without a claim of any life yet, the term's beginning makes one.
+    /// Checks that this group still owns the store. An unclaimed store is claimed when the term begins.
     async fn look_at_owner(&mut self) -> Result<(), PublishError> {
         let is_due = self.owner_checked_at.is_none_or(|at| at.elapsed() >= self.config.owner_check_every);
         if self.term.is_some() && is_due {
@@ -196,7 +197,7 @@ impl Publisher {
     }
 }
 
-/// How long ago state time says that something was, on the clock of waits.
+/// Converts a past state time to an instant on the monotonic clock.
 fn ago(now_ms: i64, then_ms: i64) -> Option<Instant> {
     let age = u64::try_from(now_ms.saturating_sub(then_ms)).unwrap_or(0);
     Instant::now().checked_sub(Duration::from_millis(age))

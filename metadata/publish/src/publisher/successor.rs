@@ -1,8 +1,8 @@
-//! Looks whether another life has taken the store over, apart from publishing, which may take minutes or wait after a failure. Until a leader knows,
-//! it acknowledges what the next life never sees.
+//! Watches for a takeover of the store by another incarnation. This runs separately from publishing, which can take minutes or back off after a
+//! failure. Until the leader notices a takeover, it acknowledges writes that the next incarnation never sees.
 //!
-//! An owner has one possible successor (see `owner`), so one request for one key tells: that costs a tenth of a list.
-//! What is deliberately not here: a store that is away. It holds the group up in nothing, so a leader that does not reach it goes on.
+//! An owner has only one possible successor (see `owner`), so one request for one key suffices, at a tenth of the cost of a list. A store outage
+//! is ignored: it must not block the group, so a leader that cannot reach the store keeps running.
 
 use super::{Lead, PublishConfig, PublishInsight};
 use crate::owner::{OwnerError, look_for_successor};
@@ -12,15 +12,15 @@ use siltstone_store::ObjectStore;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often a leader looks: some two cents a day.
+/// How often the leader checks. This costs about two cents a day.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
-/// How long it waits for an answer before it asks again.
+/// The timeout of one check.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
 impl PublishConfig {
-    /// A leader whose store answers takes in nothing more so long after another life has claimed it: the look before the claim may have taken its
-    /// time to answer, and the next one too.
+    /// If the store is reachable, a leader stops accepting proposals within this time after another incarnation claims the store. It covers one
+    /// interval and two request timeouts: the check before the claim and the one after it.
     pub const NOTICED_WITHIN: Duration = Duration::from_secs(LOOK_EVERY.as_secs() + 2 * ANSWER_WITHIN.as_secs());
 }
 
@@ -32,7 +32,7 @@ pub(super) struct SuccessorWatch {
 }
 
 impl SuccessorWatch {
-    /// Looks until there is a successor.
+    /// Polls until a successor exists.
     pub(super) async fn run(self) {
         loop {
             let incarnation = self.client.incarnation();
@@ -44,8 +44,8 @@ impl SuccessorWatch {
                         self.insight.note_refused(&error);
                         return self.lead.supersede(&error.to_string());
                     }
-                    // The publisher meets it too, and tells of it.
-                    Ok(Err(error)) => tracing::debug!(%error, "look for a successor"),
+                    // The publisher hits the same error and reports it.
+                    Ok(Err(error)) => tracing::debug!(%error, "failed to check for a successor"),
                 }
             }
             tokio::time::sleep(LOOK_EVERY).await;

@@ -1,4 +1,4 @@
-//! One epoch of the publisher: from root to root.
+//! One epoch of the publisher, which publishes a sequence of roots.
 
 use super::collect::{Collected, Collector};
 use super::{PUBLISHER_JOB, PublishConfig, PublishError, ago};
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// What was published.
+/// The result of publishing a root.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Published {
     pub(super) key: RootKey,
@@ -30,24 +30,24 @@ pub(super) struct Term {
     client: Arc<dyn MetadataClient>,
     incarnation: Incarnation,
     epoch: Epoch,
-    /// Renews the epoch's lease as long as the term lasts.
+    /// Renews the epoch's lease until this is dropped.
     _lease: (HeldEpoch, EpochKeeper),
     base: Option<Base>,
-    /// When the base was published; `None` where it is so long ago that the clock does not reach there.
+    /// When the base was published, or `None` if that is too long ago for the monotonic clock.
     published_at: Option<Instant>,
     collector: Collector,
 }
 
-/// The root that the next one is made from.
+/// The root from which the next one is derived.
 struct Base {
     key: RootKey,
     published: Arc<PublishedRoot>,
-    /// The manifest of which it is the root; `None` where another epoch published it.
+    /// The root's manifest, or `None` if another epoch published it.
     manifest: Option<Manifest>,
 }
 
 impl Term {
-    /// Claims the store where it is not this group's yet, begins an epoch, and takes the newest root that there is as its base.
+    /// Claims the store if necessary, registers an epoch, and takes the newest existing root as the base.
     pub(super) async fn begin(
         config: PublishConfig,
         store: &Arc<dyn ObjectStore>,
@@ -57,7 +57,7 @@ impl Term {
         let incarnation = client.incarnation();
         claim_first(store.as_ref(), incarnation, now_ms).await?;
         let (epoch, keeper) = (client.register_job(PUBLISHER_JOB).await?, EpochKeeper::start(client.clone()));
-        // Listed after the epoch began: whatever a former publisher may delete is told by this.
+        // List after registering the epoch, so that the listing accounts for anything a former publisher may still delete.
         let manifest = client.linearizable_manifest().await?;
         let newest = newest_of(store.as_ref(), incarnation).await?;
         if let Some(key) = newest.filter(|key| key.epoch >= epoch || key.version >= manifest.version) {
@@ -67,9 +67,9 @@ impl Term {
             None => None,
             Some(key) => match read_root(store.as_ref(), &key).await {
                 Ok(published) => Some(Base { key, published: Arc::new(published), manifest: None }),
-                // Then nothing is taken from it: all shards are put.
+                // Without a base, all shards are uploaded.
                 Err(error) if error.is_gone() || error.kind() == ErrorKind::Corrupt => {
-                    tracing::warn!(%error, "the newest published root can't be read: the next one is published whole");
+                    tracing::warn!(%error, "failed to read the newest published root; the next one will be published in full");
                     None
                 }
                 Err(error) => return Err(error.into()),
@@ -99,13 +99,13 @@ impl Term {
         by_size || by_time || self.waits_for_root(manifest)
     }
 
-    /// Whether a backup was asked for that the base does not cover.
+    /// Returns whether a requested backup is not yet covered by the base.
     fn waits_for_root(&self, manifest: &Manifest) -> bool {
         let covered = self.base.as_ref().filter(|base| base.manifest.is_some()).map(|base| base.key.version);
         asked(manifest).any(|(_, changed_at, record)| record.incarnation == self.incarnation && covered.is_none_or(|covered| changed_at > covered))
     }
 
-    /// Puts the shards that changed, then the root.
+    /// Uploads the changed shards, then the root.
     pub(super) async fn publish(&mut self, manifest: Manifest) -> Result<Published, PublishError> {
         let key = RootKey { incarnation: self.incarnation, epoch: self.epoch, version: manifest.version };
         let prepared = {
@@ -127,19 +127,19 @@ impl Term {
         Ok(Published { key, shards_put, put_bytes })
     }
 
-    /// Records the base as the root of those backups that it covers.
+    /// Records the base as the root of the pending backups that it covers.
     pub(super) async fn complete_backups(&mut self, manifest: Manifest) -> Result<(), PublishError> {
         let Some(Base { key, published, manifest: Some(of_base) }) = &self.base else { return Ok(()) };
         if asked(&manifest).next().is_none() {
             return Ok(());
         }
-        // A later publisher may have deleted what this root names, before the backup was asked for. While this one's epoch is alive, nobody has.
+        // A later publisher could have deleted this root's shards before the backup was requested. If this epoch is still live, none has.
         if !self.client.linearizable_manifest().await?.is_live(self.epoch) {
             return Err(PublishError::Fenced { epoch: self.epoch });
         }
         for (name, changed_at, record) in asked(&manifest) {
             let value = if record.incarnation != self.incarnation {
-                // Asked of a life that this one was restored from: that life's own root tells of it.
+                // Requested from the incarnation that this one was restored from. That incarnation's own root records it.
                 None
             } else if changed_at <= key.version {
                 let root = Some(backup_root(key, published, of_base)?);
@@ -148,7 +148,7 @@ impl Term {
                 continue;
             };
             match self.client.put_setting(&backup_key(name), value, Some(changed_at)).await {
-                // It was removed, or recorded already.
+                // A rejection means that the backup was removed or already recorded.
                 Ok(_) | Err(ClientError::Rejected(_)) => {}
                 Err(error) => return Err(error.into()),
             }
@@ -166,7 +166,7 @@ impl Term {
     }
 }
 
-/// Backups that were asked for and have no root yet.
+/// Returns the requested backups that have no root yet.
 pub(super) fn asked(manifest: &Manifest) -> impl Iterator<Item = (&str, siltstone_core::CommitIndex, BackupRecord)> {
     manifest.backups().filter_map(|(name, changed_at, record)| Some((name, changed_at, record.ok().filter(|record| record.root.is_none())?)))
 }
@@ -187,14 +187,14 @@ fn backup_root(key: &RootKey, published: &PublishedRoot, manifest: &Manifest) ->
     })
 }
 
-/// What is to be put.
+/// The objects to upload.
 struct Prepared {
     shards: Vec<(ObjectKey, Bytes)>,
     published: PublishedRoot,
     root: Bytes,
 }
 
-/// Encodes what changed. The same manifest on the same base gives the same keys and bytes, so that a put may be repeated.
+/// Encodes the changes. The same manifest and base produce the same keys and bytes, so puts can be retried.
 fn prepare(key: &RootKey, manifest: &Manifest, base: Option<(Arc<PublishedRoot>, Option<Manifest>)>) -> Result<Prepared, PublishError> {
     let Encoded { root, shards } = match &base {
         Some((published, Some(earlier))) => encode_changed(manifest, earlier, published.root())?,
@@ -204,7 +204,7 @@ fn prepare(key: &RootKey, manifest: &Manifest, base: Option<(Arc<PublishedRoot>,
     let known = |shard| base.as_ref().and_then(|(published, _)| published.maker(shard));
     let makers: Vec<ShardMaker> = root.shards().iter().map(|shard| known(shard).unwrap_or(own)).collect();
     let published = PublishedRoot::new(root, makers)?;
-    // By key: two shards of the same bytes are one object.
+    // Deduplicate by key: two shards with the same bytes are one object.
     let mut new = BTreeMap::new();
     for shard in shards {
         if published.maker(&shard.reference) == Some(own) {

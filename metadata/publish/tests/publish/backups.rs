@@ -1,4 +1,4 @@
-//! Backups: they stay whole while they stand, whoever leads, and go when they are removed.
+//! Backups stay complete across leader changes, and are collected after removal.
 
 use crate::support::{Group, LIFE, TestLead, eager};
 use async_trait::async_trait;
@@ -61,7 +61,7 @@ async fn a_name_is_used_once_and_is_plain() {
     assert_eq!(backups_of(&group.manifest()), []);
 }
 
-/// Nothing is collected while a backup waits for its root, and the next leader makes the root.
+/// Nothing is collected while a backup waits for its root, and the next leader creates the root.
 #[tokio::test]
 async fn a_backup_that_was_asked_for_is_made_by_whoever_leads_next() {
     for nth in 1..6 {
@@ -73,7 +73,7 @@ async fn a_backup_that_was_asked_for_is_made_by_whoever_leads_next() {
         ask_backup(group.metadata.as_ref(), "monday").await.expect("asked");
         let away = Fault::Unreachable { place: "bucket".to_owned(), detail: "connection refused".to_owned() };
         store.inject(FaultRule::new(Effect::Fail(away)).on(Operation::Put).nth(nth));
-        // It may have come through.
+        // The round may succeed.
         let _ = first.round().await;
         store.heal();
         let (mut second, _) = group.publisher(eager());
@@ -101,7 +101,7 @@ async fn the_outcome_of_recording_a_backup_may_be_lost() {
         });
         publisher.round().await.expect_err("the outcome is lost");
         if another_leads {
-            // For whom no root is due but for the backup's sake.
+            // With this configuration, only the backup makes a root due.
             (publisher, _) = group.publisher(PublishConfig { positions_max: u64::MAX, every: Duration::from_secs(3_600), ..eager() });
         }
         publisher.round().await.expect("again");
@@ -111,7 +111,7 @@ async fn the_outcome_of_recording_a_backup_may_be_lost() {
     }
 }
 
-/// Asked for while a root is put, and while it is looked what may be collected.
+/// The backup is requested during a root upload, and during the scan for garbage.
 #[tokio::test(start_paused = true)]
 async fn a_backup_covers_what_was_before_it_was_asked_for_and_nothing_goes_before_it_is_made() {
     for (operation, place) in [(Operation::Put, "/metadata/snapshots/"), (Operation::List, "/metadata/snapshots/")] {
@@ -138,7 +138,7 @@ async fn a_backup_covers_what_was_before_it_was_asked_for_and_nothing_goes_befor
     }
 }
 
-/// A member that is behind the group until it asks how far the group is.
+/// A member that lags behind the group until it requests a read index.
 struct Behind {
     group: Arc<LocalMetadata>,
     seen: watch::Sender<Manifest>,
@@ -164,8 +164,8 @@ impl MetadataClient for Behind {
     }
 }
 
-/// The former leader, which does not know yet that it is fenced, makes a root for a backup of which the next leader, which is behind, knows nothing.
-/// Shards that it names may be gone by then, so it must not be the backup's; and the next leader must delete nothing for not knowing.
+/// A former leader that does not know yet that it is fenced creates a root for a backup, which the lagging next leader has not seen. That root's
+/// shards may be gone, so it must not become the backup's root. The next leader must not delete anything because of its stale view.
 #[tokio::test]
 async fn who_is_fenced_records_no_backup_and_a_leader_that_is_behind_makes_it() {
     let store = Arc::new(FaultyStore::new(Arc::new(MemoryStore::new())));
@@ -197,7 +197,7 @@ async fn who_is_fenced_records_no_backup_and_a_leader_that_is_behind_makes_it() 
     assert_eq!(group.keys(PathKind::SnapshotRoot).await.len(), 1);
 }
 
-/// A group that was restored from a backup finds in its settings that the backup waits for its root: it is not to make one.
+/// A group restored from a backup finds that backup pending in its settings. It must not create a root for it.
 #[tokio::test]
 async fn what_a_former_life_was_asked_for_is_dropped() {
     let group = Group::in_memory();
@@ -209,7 +209,7 @@ async fn what_a_former_life_was_asked_for_is_dropped() {
     assert_eq!(list_backups(group.store.as_ref()).await, Ok(Vec::new()));
 }
 
-/// As of a newer program, before its members all were.
+/// Simulates a record written by a newer binary during a rolling upgrade.
 #[tokio::test]
 async fn nothing_is_collected_while_a_backup_is_not_understood() {
     let group = Group::in_memory();

@@ -1,5 +1,5 @@
-//! Publishers that take the lead from each other, each behind the group, on a store whose requests take their time, and take effect long after they
-//! were given up: whatever the order, the newest root and each backup can be loaded, and are what the group's state was (MF-1).
+//! Lagging publishers take leadership from each other, on a slow store where requests can take effect long after they were abandoned. In every
+//! interleaving, the newest root and each backup must load and match the group's state at that index (MF-1).
 
 use crate::support::{LIFE, TestLead};
 use async_trait::async_trait;
@@ -35,7 +35,7 @@ impl Random {
     }
 }
 
-/// The time of day, on the runtime's clock.
+/// A wall clock driven by the runtime's clock.
 struct RuntimeClock(Instant);
 
 impl Clock for RuntimeClock {
@@ -44,13 +44,13 @@ impl Clock for RuntimeClock {
     }
 }
 
-/// Each request takes its time; some are given up and take effect later, or never.
+/// A store with slow requests. Some are abandoned and take effect later or never.
 struct LateStore {
     inner: Arc<MemoryStore>,
     random: Arc<Random>,
-    /// What was deleted, or may be.
+    /// Keys that were deleted or may still be.
     deleted: Arc<Mutex<BTreeSet<ObjectKey>>>,
-    /// Names that were put again after that, while no later publisher had put a root: what must never be.
+    /// Deleted keys that were written again before a later publisher uploaded a root. This must never happen.
     revived: Arc<Mutex<Vec<ObjectKey>>>,
 }
 
@@ -79,7 +79,7 @@ impl LateStore {
 impl ObjectStore for LateStore {
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
         if self.deleted.lock().contains(key) {
-            // A publisher that was fenced and is behind may try again what it failed to put. Roots of a later epoch stand above it.
+            // A fenced, lagging publisher may retry failed puts. Roots of a later epoch sort above them.
             let newest = crate::support::keys(self.inner.as_ref(), PathKind::SnapshotRoot).await.into_iter().filter_map(|root| epoch_of(&root)).max();
             if newest <= epoch_of(key) {
                 self.revived.lock().push(key.clone());
@@ -136,7 +136,7 @@ fn epoch_of(key: &ObjectKey) -> Option<Epoch> {
     }
 }
 
-/// The group as one of its members knows it: what was applied is seen a while later, and what is proposed takes its time.
+/// The group as seen by one member: applied commands become visible late, and proposals are slow.
 struct Member {
     group: Arc<LocalMetadata>,
     random: Arc<Random>,
@@ -189,7 +189,7 @@ struct World {
     random: Arc<Random>,
     metadata: Arc<LocalMetadata>,
     store: Arc<LateStore>,
-    /// What the group's state was, by position.
+    /// The group's state at each log index.
     states: Mutex<BTreeMap<CommitIndex, Manifest>>,
     loads: Mutex<u64>,
 }
@@ -201,7 +201,7 @@ impl World {
         *self.loads.lock() += 1;
     }
 
-    /// Remembers each state that the group passes. Woken at each change, before anything else can change it.
+    /// Records every state of the group. Wakes on each change, before the next one can happen.
     async fn remember(&self) {
         let mut manifests = self.metadata.watch();
         loop {
@@ -216,7 +216,7 @@ impl World {
             self.random.pause(600).await;
             let name = format!("n{}", self.random.below(40));
             if self.random.below(3) == 0 {
-                // One that is not there is refused.
+                // The namespace may not exist.
                 let _ = self.metadata.drop_namespace(&name).await;
             } else {
                 self.metadata.create_namespace(&name).await.expect("a namespace");
@@ -226,7 +226,7 @@ impl World {
     }
 
     async fn read(&self, seed: u64) {
-        // By epoch, then position. A position may go back where a publisher that was fenced put a root before its successor put its first.
+        // Ordered by epoch, then log index. The index may decrease if a fenced publisher uploaded a root before its successor's first.
         let mut newest: Option<ObjectKey> = None;
         loop {
             self.random.pause(2_000).await;
@@ -251,17 +251,17 @@ impl World {
                 let Some(info) = info else { continue };
                 assert!(info.version >= *asked_at, "seed {seed}: backup {name} is of position {}, asked for at {asked_at}", info.version);
                 let loaded = load_backup(self.store.as_ref(), Some(name)).await;
-                // The store tells of backups by its newest root, which may be older than the record.
+                // The store lists backups from its newest root, which may be older than the record.
                 match loaded {
                     Ok(loaded) => self.check(&loaded, seed),
                     Err(LoadError::NoBackup { .. }) => {}
                     Err(error) => panic!("seed {seed}: backup {name}: {error}"),
                 }
             }
-            // One that has no root yet may go as well.
+            // A backup without a root can be removed too.
             let chosen = usize::try_from(self.random.below(12)).expect("a small number");
             if let Some((name, _)) = backups.get(chosen) {
-                // Recorded in the meantime: it goes another time.
+                // If its root was recorded concurrently, it is removed in a later round.
                 if remove_backup(self.metadata.as_ref(), name).await.is_ok() {
                     asked_at.remove(name);
                 }
@@ -292,7 +292,7 @@ async fn run(seed: u64) -> (u64, u64, u64) {
         states: Mutex::default(),
         loads: Mutex::default(),
     });
-    // The slowest load of some seventy shards, sixteen at a time, with the lists before it, takes less than a second.
+    // The slowest load (the listings, then about 70 shards, 16 at a time) takes less than a second.
     let config = PublishConfig {
         positions_max: 2,
         every: Duration::from_secs(1),
@@ -327,7 +327,7 @@ async fn run(seed: u64) -> (u64, u64, u64) {
     }
     let end = Instant::now() + Duration::from_secs(120);
     while Instant::now() < end {
-        // For a while two may think that they lead.
+        // For a while, two members may both believe that they are the leader.
         let next = random.below(3) as usize;
         leads[next].leads.store(true, Ordering::Relaxed);
         random.pause(1_000).await;

@@ -1,4 +1,4 @@
-//! Loading whole and in part, and what damage and loss look like.
+//! Full and partial loads, and the errors for corrupt or missing objects.
 
 use crate::support::{Group, contents, eager};
 use siltstone_core::ErrorKind;
@@ -67,7 +67,7 @@ async fn an_empty_store_says_that_it_is_empty() {
     assert!(matches!(error, LoadError::NoBackup { .. }) && error.to_string().contains("monday"), "{error}");
 }
 
-/// The root that it began with was collected under its hands: it takes the newest.
+/// The root is garbage-collected during the load, so the loader switches to the newest.
 #[tokio::test(start_paused = true)]
 async fn a_loader_that_was_too_slow_takes_the_newest_root() {
     let slow = Arc::new(FaultyStore::new(Arc::new(MemoryStore::new())));

@@ -1,4 +1,4 @@
-//! Who owns a store: one founder, one successor, whoever comes at once and whatever fails meanwhile.
+//! Store ownership: exactly one first owner and one successor, despite concurrent claims and failures.
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -15,7 +15,7 @@ const NOW_MS: i64 = 1_764_554_400_000;
 const A: Incarnation = Incarnation(700);
 const B: Incarnation = Incarnation(900);
 
-/// Both kinds of stores; the directory lives as long as the guard.
+/// Returns both kinds of store. The directory exists until the guard is dropped.
 async fn stores() -> (tempfile::TempDir, [Arc<dyn ObjectStore>; 2]) {
     let dir = tempfile::tempdir().expect("a directory");
     let directory = DirectoryStore::open(Arc::new(RealDisk), dir.path()).await.expect("a store");
@@ -39,7 +39,7 @@ async fn another_group_is_refused_and_leaves_no_trace() {
     let (_dir, stores) = stores().await;
     for store in stores {
         claim_first(store.as_ref(), A, NOW_MS).await.expect("the founder");
-        // One that is higher must not become the owner by asking.
+        // A higher incarnation id must not be enough to become the owner.
         for other in [Incarnation(1), B] {
             let error = claim_first(store.as_ref(), other, NOW_MS).await.expect_err("another group");
             assert!(matches!(error, OwnerError::OtherOwner { other: A, incarnation, .. } if incarnation == other), "{error}");
@@ -149,7 +149,7 @@ async fn a_damaged_owner_object_is_named() {
     assert_eq!(error.kind(), ErrorKind::Corrupt);
 }
 
-/// All lists of claimants are over before the first put of one takes effect, of whichever kind that is.
+/// All claimants finish listing before any put, conditional or not, takes effect.
 fn in_lockstep() -> FaultyStore {
     let store = FaultyStore::new(Arc::new(MemoryStore::new()));
     for write in [Operation::PutIfAbsent, Operation::Put] {
@@ -190,7 +190,7 @@ async fn of_restorers_that_come_at_once_one_wins_and_the_others_say_so() {
     assert_eq!(lost.count(), 4, "{outcomes:?}");
 }
 
-/// Every request of a claim fails once, before or after it took effect: the claim fails, and the next one succeeds with the same life.
+/// Each request of a claim fails once, before or after taking effect. The claim fails, and the retry gets the same incarnation.
 #[tokio::test]
 async fn a_claim_is_repeated_after_any_request_was_lost() {
     let timeout = || Fault::Timeout { place: "bucket".to_owned(), after: Duration::from_secs(1) };

@@ -1,4 +1,4 @@
-//! What is put, in which order, and what is collected.
+//! Upload order and garbage collection.
 
 use crate::support::{Group, LIFE, TestLead, contents, eager};
 use siltstone_core::{ErrorKind, Incarnation};
@@ -50,7 +50,7 @@ async fn the_next_leader_goes_on_from_the_root_that_it_finds() {
     assert_eq!((state.roots, state.shards), (1, 1), "the shards of its predecessor are not put again");
     assert_eq!(load_backup(group.store.as_ref(), None).await.expect("a manifest"), group.manifest());
 
-    // The former one does not know yet. It puts a root, which nobody takes for the newest, and deletes nothing.
+    // The former leader does not know yet. Its root never counts as the newest, and it deletes nothing.
     group.create_namespaces("third", 5).await;
     next.round().await.expect("a root");
     let newest = next.insight().state().newest;
@@ -62,7 +62,7 @@ async fn the_next_leader_goes_on_from_the_root_that_it_finds() {
     assert!(before.keys().all(|key| after.contains_key(key)), "a fenced publisher deletes nothing");
     assert_eq!(load_backup(group.store.as_ref(), None).await.expect("a manifest").version, newest.expect("a root").version);
 
-    // Where it leads after all, it registers again.
+    // If it is still the leader, it registers again.
     former.round().await.expect("a root");
     assert_eq!(load_backup(group.store.as_ref(), None).await.expect("a manifest"), group.manifest());
     former_lead.leads.store(false, std::sync::atomic::Ordering::Relaxed);
@@ -125,7 +125,7 @@ async fn what_no_kept_root_names_is_collected() {
     }
     assert_eq!(group.keys(PathKind::SnapshotRoot).await.len(), 1);
     let left = group.keys(PathKind::SnapshotShard).await.len();
-    // The same state, published whole elsewhere.
+    // Publish the same state in full to another store.
     let other = Group { clock: group.clock.clone(), metadata: group.metadata.clone(), store: Arc::new(MemoryStore::new()) };
     let (mut whole, _) = other.publisher(eager());
     whole.round().await.expect("a root");
@@ -135,7 +135,7 @@ async fn what_no_kept_root_names_is_collected() {
     assert_eq!(state.shards - state.shards_deleted, left as u64);
 }
 
-/// Roots are deleted before the shards that they name: whichever delete fails, what is left of a root is whole.
+/// Roots are deleted before their shards, so every remaining root is complete whichever delete fails.
 #[tokio::test]
 async fn a_root_goes_before_its_shards_whichever_delete_fails() {
     let mut failures = 0;
@@ -223,7 +223,7 @@ async fn a_store_that_is_away_is_noted_and_tried_again() {
     running.abort();
 }
 
-/// A round finds that another life owns the store, and the member takes in nothing more.
+/// Asserts that a round detects the new owner and that the member stops accepting proposals.
 async fn superseded(publisher: &mut Publisher, lead: &TestLead) {
     let error = publisher.round().await.expect_err("superseded");
     assert!(matches!(error, PublishError::Owner(OwnerError::Superseded { by: Incarnation(701), .. })), "{error}");
@@ -244,7 +244,7 @@ async fn a_superseded_group_takes_in_nothing_more_and_deletes_nothing() {
     assert_eq!(contents(group.store.as_ref()).await, before);
 }
 
-/// The publisher may wait for the store for minutes; what is acknowledged meanwhile is lost to the next life.
+/// The publisher may wait minutes for the store. Writes acknowledged in that time are lost to the next incarnation.
 #[tokio::test(start_paused = true)]
 async fn a_leader_that_is_busy_publishing_notices_soon_that_it_is_superseded() {
     let store = Arc::new(FaultyStore::new(Arc::new(MemoryStore::new())));
@@ -261,7 +261,7 @@ async fn a_leader_that_is_busy_publishing_notices_soon_that_it_is_superseded() {
     running.abort();
 }
 
-/// Between two looks at the owner it may put a root, which nobody takes for the newest of all lives; it deletes nothing.
+/// Between two ownership checks it may upload a root, which never counts as the newest overall. It deletes nothing.
 #[tokio::test]
 async fn a_group_that_does_not_know_yet_that_it_is_superseded_deletes_nothing() {
     let group = Group::in_memory();
@@ -278,7 +278,7 @@ async fn a_group_that_does_not_know_yet_that_it_is_superseded_deletes_nothing() 
     assert!(before.keys().all(|key| after.contains_key(key)), "it deletes nothing");
 }
 
-/// Two groups of one incarnation, as when a data directory was copied: the one whose epoch is lower says so, and deletes nothing.
+/// Two groups share an incarnation, as after copying a data directory. The one with the lower epoch reports it and deletes nothing.
 #[tokio::test]
 async fn a_root_of_an_epoch_that_the_log_never_had_is_noticed_while_publishing() {
     let group = Group::in_memory();
@@ -302,7 +302,7 @@ async fn a_root_of_an_epoch_that_the_log_never_had_is_noticed_while_publishing()
     assert!(before.keys().all(|key| after.contains_key(key)), "it deletes nothing");
 }
 
-/// What a root that failed has put may still be named by it, and the publisher's base may still be what the next root is made from.
+/// Shards uploaded for a failed root may still be referenced by it, and the next root may still derive from the publisher's base.
 #[tokio::test]
 async fn what_a_failed_root_has_put_and_what_its_base_names_is_left() {
     for effect in [Effect::Fail(away()), Effect::FailAfter(away())] {
@@ -312,13 +312,13 @@ async fn what_a_failed_root_has_put_and_what_its_base_names_is_left() {
         let (mut publisher, _) = group.publisher(unasked);
         group.create_namespaces("a", 10).await;
         publisher.round().await.expect("a root");
-        // A root of which only some shards are new. It is not looked what may go.
+        // Publish a root with only some new shards. Garbage collection fails at the listing.
         group.create_namespaces("b", 6).await;
         store.inject(FaultRule::new(Effect::Fail(away())).on(Operation::List).on_keys_with("/metadata/shards/"));
         publisher.round().await.expect_err("no list");
         store.heal();
         let base = group.manifest();
-        // The next root has other shards, and does not name all that the base names.
+        // The next root has different shards, and does not reference all of the base's.
         group.metadata.drop_namespace("a-0").await.expect("dropped");
         ask_backup(group.metadata.as_ref(), "monday").await.expect("asked");
         store.inject(FaultRule::new(effect.clone()).on(Operation::Put).on_keys_with("/metadata/snapshots/"));
@@ -383,7 +383,7 @@ async fn the_publisher_is_a_job_with_an_epoch() {
     assert_eq!(group.metadata.incarnation(), LIFE);
 }
 
-/// The newest root is damaged: the next leader says so in its log, and publishes whole.
+/// If the newest root is corrupt, the next leader logs it and publishes in full.
 #[tokio::test]
 async fn a_damaged_newest_root_is_replaced_by_the_next_leader() {
     let group = Group::in_memory();

@@ -1,4 +1,4 @@
-//! The same on a real S3 server: what hangs on its conditional puts, its lists and its deletes. Faults and races by seed are in the other modules.
+//! Tests behavior that depends on a real S3 server's conditional puts, lists and deletes. Seeded faults and races are in the other modules.
 
 use crate::support::{Group, LIFE, contents, eager};
 use futures::future::join_all;
@@ -8,10 +8,10 @@ use siltstone_store::paths::PathKind;
 use siltstone_store::{ObjectStore, S3Store, SeaweedServer};
 use std::sync::Arc;
 
-/// Groups or restorers that come at once.
+/// The number of concurrent claimants.
 const CLAIMANTS: u64 = 8;
 
-/// One server for all that needs one: each takes seconds to start.
+/// All tests share one server, because it takes seconds to start.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn on_a_real_s3_server() {
     let server = SeaweedServer::start().await.unwrap_or_else(|error| panic!("{error}"));
@@ -31,7 +31,7 @@ async fn of_claimants_that_come_at_once_one_wins(store: &dyn ObjectStore) {
     assert_eq!(others.count() as u64, CLAIMANTS - 1, "{founders:?}");
     check_owner(store, incarnation).await.expect("the owner");
 
-    // One may see a whole life that another began, and begin the one after that.
+    // A claimant may see another's completed claim, and claim the incarnation after it.
     let restorers = join_all((1..=CLAIMANTS).map(|restorer| claim_next(store, 0, restorer))).await;
     let mut lives: Vec<u32> = restorers.iter().filter_map(|outcome| outcome.as_ref().ok()).map(|claim| claim.life).collect();
     lives.sort_unstable();
@@ -66,7 +66,7 @@ async fn what_is_published_is_loaded_kept_and_collected(store: Arc<dyn ObjectSto
     assert_eq!(load_backup(store, Some("monday")).await.expect("a manifest"), backup);
     assert_eq!(load_backup(store, None).await.expect("a manifest"), group.manifest());
 
-    // The next leader goes on from what it finds, and collects what only the removed backup named.
+    // The next leader continues from the existing root, and collects what only the removed backup referenced.
     let (mut next, _) = group.publisher(eager());
     remove_backup(group.metadata.as_ref(), "monday").await.expect("removed");
     next.round().await.expect("a root");

@@ -1,4 +1,4 @@
-//! A group without Raft, a member that leads when told to, and what lies in a store.
+//! Test helpers: a group without Raft, a member with controllable leadership, and store listings.
 
 use parking_lot::Mutex;
 use siltstone_core::{Clock, Incarnation, ManualClock};
@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 pub(crate) const LIFE: Incarnation = Incarnation(700);
 const NOW_NS: i64 = 1_764_554_400_000_000_000;
 
-/// A member that leads when told to, and remembers why it was told not to.
+/// A member with controllable leadership that records why it was ordered to reject proposals.
 #[derive(Default)]
 pub(crate) struct TestLead {
     pub(crate) leads: AtomicBool,
@@ -50,7 +50,7 @@ impl Group {
         Self::new(Arc::new(MemoryStore::new()))
     }
 
-    /// The publisher of a member that leads.
+    /// Returns a publisher whose member is the leader.
     pub(crate) fn publisher(&self, config: PublishConfig) -> (Publisher, Arc<TestLead>) {
         let lead = Arc::new(TestLead::default());
         lead.leads.store(true, Ordering::Relaxed);
@@ -72,7 +72,7 @@ impl Group {
         self.clock.advance_ns(ms * 1_000_000);
     }
 
-    /// State time follows the clock with a command alone.
+    /// State time only advances when a command is applied.
     pub(crate) async fn tick_ms(&self, ms: i64) {
         self.pass_ms(ms);
         self.metadata.put_setting("tick", Some(self.clock.now_ms().to_string().into_bytes()), None).await.expect("a setting");
@@ -83,20 +83,20 @@ impl Group {
     }
 }
 
-/// A root at each chance, and nothing that is kept for its age.
+/// Publishes a root at every opportunity, and retains none by age.
 pub(crate) fn eager() -> PublishConfig {
     let zero = std::time::Duration::ZERO;
     PublishConfig { positions_max: 1, every: zero, gap: zero, keep_roots: 1, keep_ms: 0, owner_check_every: zero, ..PublishConfig::default() }
 }
 
-/// All objects of a kind, of all lives.
+/// Lists all objects of a kind, across incarnations.
 pub(crate) async fn keys(store: &dyn ObjectStore, kind: PathKind) -> Vec<ObjectKey> {
     let objects = list_all(store, "").await.expect("a list");
     let is_kind = |key: &ObjectKey| ObjectPath::parse(key).expect("a key of the layout").kind() == kind;
     objects.into_iter().map(|object| object.key).filter(is_kind).collect()
 }
 
-/// Everything that lies in a store.
+/// Returns all objects in a store.
 pub(crate) async fn contents(store: &dyn ObjectStore) -> BTreeMap<ObjectKey, bytes::Bytes> {
     let mut contents = BTreeMap::new();
     for object in list_all(store, "").await.expect("a list") {

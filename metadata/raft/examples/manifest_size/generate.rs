@@ -1,4 +1,4 @@
-//! Builds the manifest: nothing of it is estimated.
+//! Builds a real manifest, so that its size is measured and not estimated.
 
 use siltstone_core::{BatchId, CHUNK_ROWS_MAX, ChunkId, CommitIndex, Epoch, Incarnation, NamespaceId, ObjectId, PackId, SegmentId, WriterId};
 use siltstone_format::manifest::{
@@ -8,7 +8,7 @@ use siltstone_format::manifest::{
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Namespaces, of which some have entries.
+/// The number of namespaces. Only some have entries.
 pub(crate) const NAMESPACES: u64 = 100_000;
 const BODY_BYTES_A_ROW: u64 = 150;
 const STORED_BYTES_A_ROW: u64 = 20;
@@ -16,22 +16,22 @@ const SEGMENT_BYTES_A_ROW: u64 = 5;
 const CHUNKS_A_PACK: usize = 512;
 const CHUNKS_A_SEGMENT: usize = 4_096;
 const OBJECT_BYTES: u64 = 64 << 20;
-/// What is kept.
+/// The retention.
 const DAYS: u64 = 30;
 const DAY_NS: i64 = 86_400_000_000_000;
 const WRITERS: u64 = 20;
-/// Each writer flushes twice.
+/// Each writer flushes twice per second.
 const BATCHES_A_SECOND: u64 = 2 * WRITERS;
-/// A chunk that is not full is closed after so many flushes of its writer: a day, as writers do it.
+/// Writers close a chunk that is not full after one day, which is this many flushes.
 const FLUSHES_A_DAY: f64 = 2.0 * 86_400.0;
 const START_NS: i64 = 1_700_000_000_000_000_000;
 
-/// Who has how many entries: the first `active` namespaces, by Zipf's law, evenly over all the days; the others exist and are empty.
+/// The distribution of entries: Zipf over the first `active` namespaces, and uniform over time. The other namespaces are empty.
 #[derive(Clone, Copy)]
 pub(crate) struct Load {
     pub(crate) entries: u64,
     pub(crate) active: u64,
-    /// Of all active namespaces together, if the largest has 1.
+    /// The total size of all active namespaces, relative to the largest.
     sizes: f64,
 }
 
@@ -44,18 +44,18 @@ impl Load {
         if rank <= self.active { (self.entries as f64 / self.sizes / rank as f64) as u64 } else { 0 }
     }
 
-    /// The writers of a namespace are few: as many as it needs.
+    /// A namespace only has as many writers as it needs.
     const fn writers_of(rank: u64) -> u64 {
         let writers = WRITERS / rank;
         if writers == 0 { 1 } else { writers }
     }
 
-    /// Rows of a namespace in a flush of one of its writers.
+    /// Rows of a namespace per flush of one of its writers.
     fn rows_a_flush(self, rank: u64) -> f64 {
         self.entries_of(rank) as f64 / Self::writers_of(rank) as f64 / (DAYS as f64 * FLUSHES_A_DAY)
     }
 
-    /// Rows that a chunk gets: until it is full, or in the day after its first one.
+    /// Rows per chunk. A chunk is closed when it is full, or one day after its first row.
     fn rows_a_chunk(self, rank: u64) -> f64 {
         (1.0 + self.rows_a_flush(rank) * FLUSHES_A_DAY).min(CHUNK_ROWS_MAX as f64)
     }
@@ -64,7 +64,7 @@ impl Load {
         (self.entries_of(rank) as f64 / self.rows_a_chunk(rank)).ceil() as u64
     }
 
-    /// The share of flushes that have a row, so put a batch: rows come independently of each other.
+    /// The fraction of flushes that have a row and so upload a batch, assuming that rows arrive independently.
     fn flushes_with_rows(self) -> f64 {
         1.0 - (-(self.entries as f64) / (DAYS * 86_400 * BATCHES_A_SECOND) as f64).exp()
     }
@@ -74,7 +74,7 @@ pub(crate) struct Builder {
     manifest: Manifest,
     load: Load,
     id: u64,
-    /// Ids that batches take between one object and the next.
+    /// Ids consumed by batches between two objects.
     ids_an_object: u64,
     /// Bytes left in the newest object.
     room: u64,
@@ -88,7 +88,7 @@ pub(crate) struct Sealed {
     pub(crate) rows: u64,
 }
 
-/// A slice that no seal has taken yet, by time.
+/// An unsealed slice, ordered by time.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct LiveSlice {
     flush: u64,
@@ -120,12 +120,12 @@ impl Builder {
         (self.seed >> 33) % below.max(1)
     }
 
-    /// Of 0 to 1, neither of them.
+    /// Returns a random number in the open interval (0, 1).
     fn share(&mut self) -> f64 {
         (self.random(1_000_000) as f64 + 0.5) / 1e6
     }
 
-    /// One of the two whole numbers beside it, so that the mean is right.
+    /// Rounds randomly up or down, preserving the mean.
     fn whole(&mut self, mean: f64) -> u64 {
         mean.trunc() as u64 + u64::from(self.share() < mean.fract())
     }
@@ -140,8 +140,8 @@ impl Builder {
             self.manifest.objects.insert_mut(id, ObjectState { record, parts: 0, retired_at_ms: None });
         }
         self.room = self.room.saturating_sub(bytes);
-        let id = *self.manifest.objects.last().expect("there is one").0;
-        self.manifest.objects.get_mut(&id).expect("there is one").parts += 1;
+        let id = *self.manifest.objects.last().expect("an object exists").0;
+        self.manifest.objects.get_mut(&id).expect("an object exists").parts += 1;
         id
     }
 
@@ -153,14 +153,14 @@ impl Builder {
             let bytes = chunks.iter().map(|chunk| u64::from(chunk.rows)).sum::<u64>() * STORED_BYTES_A_ROW;
             let (object, id) = (self.object(bytes), PackId(self.next_id()));
             let range = ByteRange { offset: 1_000, len: bytes as u32 };
-            let chunks = PackChunks::new(chunks).expect("they rise");
+            let chunks = PackChunks::new(chunks).expect("chunk ids ascend");
             namespace.packs.insert_mut(id, Arc::new(PackRecord { id, object, range, footer, chunks }));
         }
         for chunks in chunks.chunks(CHUNKS_A_SEGMENT) {
             let rows = chunks.iter().map(|chunk| u64::from(chunk.rows)).sum::<u64>();
             let (object, id) = (self.object(rows * SEGMENT_BYTES_A_ROW), SegmentId(self.next_id()));
             let ids: Vec<_> = chunks.iter().map(|chunk| chunk.chunk).collect();
-            let chunks = ChunkList::new(&ids).expect("they rise");
+            let chunks = ChunkList::new(&ids).expect("chunk ids ascend");
             let range = ByteRange { offset: 1_000, len: (rows * SEGMENT_BYTES_A_ROW) as u32 };
             namespace.segments.insert_mut(id, Arc::new(SegmentRecord { id, object, range, footer, definition_version: 1, rows, chunks }));
         }
@@ -174,8 +174,8 @@ impl Builder {
         let all: u64 = (1..=load.active).map(|rank| load.chunks_of(rank)).sum();
         let mut sealed = Sealed::default();
         for rank in 1..=NAMESPACES {
-            // Its chunks lie evenly among all, with some disorder by writers that run ahead. Those of small namespaces may meet, which costs the
-            // manifest nothing.
+            // Chunk ids are spread evenly, with jitter for writers that run ahead. Ids of small namespaces may collide, which does not affect the
+            // size.
             let (count, wanted) = (load.chunks_of(rank).max(1), load.rows_a_chunk(rank));
             let (gap, span) = ((all / count).max(1), DAY_NS * DAYS as i64 / count as i64);
             let writers = Load::writers_of(rank) as i64;
@@ -212,7 +212,7 @@ impl Builder {
         id
     }
 
-    /// The batches that retired within a day. How many.
+    /// Adds the batches retired in the last day, and returns their count.
     pub(crate) fn retired(&mut self) -> u64 {
         let count = ((BATCHES_A_SECOND * 86_400) as f64 * self.load.flushes_with_rows()) as u64;
         for position in 0..count {
@@ -221,7 +221,7 @@ impl Builder {
         count
     }
 
-    /// What open chunks have got since they were opened: a slice from each flush of their writer that had a row of their namespace.
+    /// Generates the slices of open chunks: one for each flush of the writer that had a row for the namespace.
     fn live_slices(&mut self) -> Vec<LiveSlice> {
         let mut live = Vec::new();
         for rank in 1..=self.load.active {
@@ -248,7 +248,7 @@ impl Builder {
         live
     }
 
-    /// The open chunks and their batches. How many slices they have.
+    /// Adds the open chunks and their batches, and returns the slice count.
     pub(crate) fn live(&mut self) -> u64 {
         let mut chunks = BTreeMap::<(u64, u64), Vec<SliceRef>>::new();
         let live = self.live_slices();
@@ -278,7 +278,7 @@ impl Builder {
                 body_bytes: 1,
                 slices: slices.into_iter().collect(),
             };
-            let space = Arc::make_mut(self.manifest.namespaces.get_mut(&namespace).expect("it is busy"));
+            let space = Arc::make_mut(self.manifest.namespaces.get_mut(&namespace).expect("the namespace exists"));
             space.chunks.insert_mut(chunk, Arc::new(record));
             owner.entry(writer).or_default().insert_mut(chunk, namespace);
         }
@@ -290,12 +290,12 @@ impl Builder {
         total
     }
 
-    /// Brings what is counted in line.
+    /// Updates the totals and counters.
     pub(crate) fn finish(self) -> Manifest {
         let mut manifest = self.manifest;
         let ids: Vec<_> = manifest.namespaces.keys().copied().collect();
         for id in ids {
-            let namespace = Arc::make_mut(manifest.namespaces.get_mut(&id).expect("it is there"));
+            let namespace = Arc::make_mut(manifest.namespaces.get_mut(&id).expect("the namespace exists"));
             namespace.totals = namespace.count_totals();
             manifest.totals.add(&namespace.totals);
         }

@@ -1,11 +1,11 @@
-//! Prints what a manifest takes in memory and as a snapshot, how long that takes to write and to read, and what an indexer needs that serves one
-//! namespace in a hundred: `cargo run --release -p siltstone-raft --example manifest_size [ENTRIES [ACTIVE]]`.
+//! Prints a manifest's size in memory and as a snapshot, its write and read times, and the memory of an indexer that serves one namespace in a
+//! hundred: `cargo run --release -p siltstone-raft --example manifest_size [ENTRIES [ACTIVE]]`.
 //!
-//! The state is built, not estimated: 100,000 namespaces, of which the first ACTIVE (1,000 unless told) hold all entries, by Zipf's law, and get new
-//! ones at the same pace as ever, while the others exist and are empty. 30 days of data; 20 writers that flush twice a second and close a chunk
-//! when it is full or a day old, so that how far chunks are filled comes out and does not go in; packs of at most 512 chunks, segments over at most
-//! 4,096, and a day of retired batches. Memory is the growth of a process's resident set; what readers take is measured in processes of their own.
-//! Snapshots lie in files, which the system has in memory: a store takes its time more.
+//! The state is built, not estimated. There are 100,000 namespaces. The first ACTIVE (default 1,000) hold all entries in a Zipf distribution and
+//! ingest at a constant rate; the others are empty. There are 30 days of data and a day of retired batches. 20 writers flush twice a second and
+//! close a chunk when it is full or a day old, so chunk fill is an output of the model. Packs have at most 512 chunks, segments at most 4,096.
+//! Memory is the growth of the resident set, and readers are measured in separate processes. Snapshots are read from the page cache, so an object
+//! store would be slower.
 
 mod generate;
 mod read;
@@ -20,7 +20,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Instant;
 
-/// The first argument of the processes that read.
+/// The first argument of the reader processes.
 const READS: &str = "read";
 
 fn main() {
@@ -31,24 +31,24 @@ fn main() {
         return read::measure(Path::new(dir));
     }
     let number = |position: usize, otherwise: u64| match arguments.get(position) {
-        Some(text) => text.replace('_', "").parse().unwrap_or_else(|error| panic!("read {text:?} as a number: {error}")),
+        Some(text) => text.replace('_', "").parse().unwrap_or_else(|error| panic!("failed to parse {text:?} as a number: {error}")),
         None => otherwise,
     };
     let load = Load::new(number(0, 10_000_000_000), number(1, 1_000).clamp(1, NAMESPACES));
     let manifest = build(load);
     let encoded = write(&manifest, load);
     let dir = std::env::temp_dir().join(format!("siltstone-manifest-size-{}", std::process::id()));
-    std::fs::create_dir(&dir).expect("there is room for temporary files");
-    std::fs::write(dir.join("root"), encoded.root.encode().expect("it was encoded before")).expect("the folder takes files");
+    std::fs::create_dir(&dir).expect("the temporary directory is writable");
+    std::fs::write(dir.join("root"), encoded.root.encode().expect("it was encoded before")).expect("the directory is writable");
     for shard in &encoded.shards {
-        std::fs::write(dir.join(shard.reference.name()), &shard.bytes).expect("the folder takes files");
+        std::fs::write(dir.join(shard.reference.name()), &shard.bytes).expect("the directory is writable");
     }
-    // Away before others are measured: they would share the machine's memory.
+    // Free the memory before measuring the readers.
     drop((manifest, encoded));
-    let program = std::env::current_exe().expect("this program has a file");
-    let status = Command::new(program).arg(READS).arg(&dir).status().expect("this program can be started again");
+    let program = std::env::current_exe().expect("the binary has a path");
+    let status = Command::new(program).arg(READS).arg(&dir).status().expect("the binary can be started");
     assert!(status.success(), "{status}");
-    std::fs::remove_dir_all(&dir).expect("it is this program's own");
+    std::fs::remove_dir_all(&dir).expect("this process created the directory");
 }
 
 fn build(load: Load) -> Manifest {
@@ -67,27 +67,27 @@ fn build(load: Load) -> Manifest {
     let packed: usize = spaces().flat_map(|space| space.packs.values()).map(|pack| pack.chunks.len_bytes()).sum();
     let listed: usize = spaces().flat_map(|space| space.segments.values()).map(|segment| segment.chunks.len_bytes()).sum();
     println!(
-        "  of that in packs {:.1} B a chunk, in segments {:.1} B a chunk; {} objects; chunks are filled to {:.2}",
+        "  packs {:.1} B per chunk, segments {:.1} B per chunk; {} objects; chunk fill ratio {:.2}",
         packed as f64 / sealed.chunks as f64,
         listed as f64 / sealed.chunks as f64,
         builder.manifest().objects.size(),
         sealed.rows as f64 / sealed.chunks as f64 / CHUNK_ROWS_MAX as f64,
     );
     let retired = builder.retired();
-    report("batches that retired within a day", retired, "batches");
+    report("batches retired in the last day", retired, "batches");
     let slices = builder.live();
-    report("slices of chunks that are not sealed, with batches", slices, "slices");
+    report("slices of unsealed chunks, with batches", slices, "slices");
     let manifest = builder.finish();
-    println!("the group's memory in all {:.1} MB", resident_bytes() as f64 / 1e6);
+    println!("total memory of the group {:.1} MB", resident_bytes() as f64 / 1e6);
     manifest
 }
 
 fn write(manifest: &Manifest, load: Load) -> Encoded {
     let started = Instant::now();
-    let encoded = encode(manifest).expect("no shard is past 4 GiB");
+    let encoded = encode(manifest).expect("no shard exceeds 4 GiB");
     let elapsed = started.elapsed();
     let bytes: usize = encoded.shards.iter().map(|shard| shard.bytes.len()).sum();
-    let root = encoded.root.encode().expect("it is short").len();
+    let root = encoded.root.encode().expect("the root is small").len();
     println!(
         "snapshot {:.1} MB in {} shards and a root of {:.1} kB, written in {elapsed:?}",
         bytes as f64 / 1e6,
@@ -111,17 +111,17 @@ fn write(manifest: &Manifest, load: Load) -> Encoded {
 }
 
 fn touch(manifest: &mut Manifest, id: u64) {
-    Arc::make_mut(manifest.namespaces.get_mut(&NamespaceId(id as u32)).expect("it is there")).created_at_ms += 1;
+    Arc::make_mut(manifest.namespaces.get_mut(&NamespaceId(id as u32)).expect("the namespace exists")).created_at_ms += 1;
 }
 
 fn changed(what: &str, manifest: &Manifest, earlier: &Manifest, root: &SnapshotRoot) {
     let started = Instant::now();
-    let encoded = encode_changed(manifest, earlier, root).expect("no shard is past 4 GiB");
+    let encoded = encode_changed(manifest, earlier, root).expect("no shard exceeds 4 GiB");
     let bytes: usize = encoded.shards.iter().map(|shard| shard.bytes.len()).sum();
     println!("  {what}: {} shards, {:.1} MB written in {:?}", encoded.shards.len(), bytes as f64 / 1e6, started.elapsed());
 }
 
-/// Bytes of this process that lie in memory; 0 where the system does not say.
+/// Returns this process's resident set size in bytes, or 0 if unavailable.
 pub(crate) fn resident_bytes() -> u64 {
     const PAGE_BYTES: u64 = 4_096;
     let statm = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();

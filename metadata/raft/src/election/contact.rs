@@ -1,4 +1,4 @@
-//! When this member last heard from its leader and from each follower, and whether it may speak as a leader.
+//! Tracks the last contact with the leader and with each follower, and whether this member may send messages as leader.
 
 use openraft::{BasicNode, Membership};
 use parking_lot::Mutex;
@@ -7,21 +7,21 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// When this member last heard from whom.
+/// The times of the last contact with other members.
 #[derive(Debug)]
 pub(crate) struct Contacts {
     state: Mutex<State>,
-    /// It says nothing as a leader, neither that it lives nor entries, so that the others elect another.
+    /// While set, the leader sends neither heartbeats nor entries, so that the others elect a new leader.
     is_silent: AtomicBool,
-    /// Held while this member makes up its mind about a term.
+    /// Held while this member makes a decision about a term.
     vote_gate: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug)]
 struct State {
-    /// When a leader, or a candidate that got this member's vote, was last heard; at first, when this member started.
+    /// The last contact with a leader, or with a candidate that this member voted for. Initially the start time.
     leader: Instant,
-    /// For each follower: when the newest message was sent that it answered as a follower.
+    /// For each follower, the send time of the newest message that it acknowledged.
     followers: BTreeMap<u64, Instant>,
 }
 
@@ -31,52 +31,52 @@ impl Contacts {
         Self { state, is_silent: AtomicBool::new(false), vote_gate: tokio::sync::Mutex::default() }
     }
 
-    /// Held while this member votes, takes the first word of a new leader, or decides to stand: what it said of another takes as long as a sync, and
-    /// if it stood meanwhile it would take that back by a newer term.
+    /// Held while this member votes, handles a new leader's first message, or decides to campaign. Persisting a vote takes a disk sync, and
+    /// campaigning during that time would override the vote with a newer term.
     pub(crate) async fn vote_gate(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.vote_gate.lock().await
     }
 
-    /// Says nothing more as a leader, or speaks again.
+    /// Stops or resumes sending messages as leader.
     pub(crate) fn set_silent(&self, is_silent: bool) {
         self.is_silent.store(is_silent, Ordering::Release);
     }
 
-    /// Whether it says nothing as a leader.
+    /// Returns whether this member has stopped sending messages as leader.
     pub(crate) fn is_silent(&self) -> bool {
         self.is_silent.load(Ordering::Acquire)
     }
 
-    /// A leader lives, or an election goes on that this member supports.
+    /// Records contact with a leader, or with a candidate that this member voted for.
     pub(crate) fn heard_leader(&self) {
         self.state.lock().leader = Instant::now();
     }
 
-    /// How long no leader was heard.
+    /// Returns the time since the last contact with a leader.
     pub(crate) fn leader_silence(&self) -> Duration {
         self.state.lock().leader.elapsed()
     }
 
-    /// A follower answered what was sent then.
+    /// Records that a follower acknowledged the message sent at `sent`.
     pub(crate) fn heard_follower(&self, id: u64, sent: Instant) {
         let mut state = self.state.lock();
         let heard = state.followers.entry(id).or_insert(sent);
         *heard = (*heard).max(sent);
     }
 
-    /// How long ago the newest message was sent that a follower answered.
+    /// Returns the age of the newest message that a follower acknowledged.
     pub(crate) fn follower_silence(&self, id: u64) -> Option<Duration> {
         self.state.lock().followers.get(&id).map(Instant::elapsed)
     }
 
-    /// This member begins to lead: older contacts say nothing about its term.
+    /// Resets the contacts when this member becomes leader, because older ones do not apply to its term.
     pub(crate) fn begin_leading(&self) {
         let (now, mut state) = (Instant::now(), self.state.lock());
         state.leader = now;
         state.followers.clear();
     }
 
-    /// Whether a quorum of followers, with this member, was heard within `limit`.
+    /// Returns whether a quorum, including this member, responded within `limit`.
     pub(crate) fn has_quorum(&self, own_id: u64, membership: &Membership<u64, BasicNode>, limit: Duration) -> bool {
         let state = self.state.lock();
         let is_heard = |id: u64| id == own_id || state.followers.get(&id).is_some_and(|heard| heard.elapsed() <= limit);
@@ -84,7 +84,7 @@ impl Contacts {
     }
 }
 
-/// Whether the members of which `has` is true are a majority of every set of voters.
+/// Returns whether the members for which `has` is true are a majority in every voter set.
 pub(crate) fn is_quorum<F>(membership: &Membership<u64, BasicNode>, has: F) -> bool
 where
     F: Fn(u64) -> bool,

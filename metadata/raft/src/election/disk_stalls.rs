@@ -1,31 +1,31 @@
-//! Remembers when this member's disk stalled lately: once is an accident, again and again is a slow disk.
+//! Tracks recent disk stalls, to distinguish a one-off stall from a slow disk.
 //!
-//! What is deliberately not here: noticing a stall (`node::supervisor`), and what a leader does about a slow disk (`leadership_transfer`).
+//! Not handled here: detecting a stall (`node::supervisor`), and how a leader reacts to a slow disk (`leadership_transfer`).
 
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A stall counts for so long. A disk that stalls less often holds up one commit in hundreds.
+/// The window in which stalls are counted. A disk that stalls less often delays one commit in hundreds.
 const REMEMBERED: Duration = Duration::from_secs(30);
 
-/// So many stalls within that time are more than accidents. Another lead costs the group a second without commits, so one or two are sat out.
+/// This many stalls in the window indicate a slow disk. A leader change blocks commits for a second, so one or two stalls are tolerated.
 const FREQUENT: usize = 3;
 
-/// The newest stalls.
+/// The most recent disk stalls.
 #[derive(Debug, Default)]
 pub(crate) struct DiskStalls(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
     newest: VecDeque<Instant>,
-    /// When something was done about them last.
+    /// When they last triggered an action.
     answered: Option<Instant>,
 }
 
 impl DiskStalls {
-    /// A stall begins.
+    /// Records the start of a stall.
     pub(crate) fn note(&self) {
         let newest = &mut self.0.lock().newest;
         newest.push_back(Instant::now());
@@ -34,12 +34,12 @@ impl DiskStalls {
         }
     }
 
-    /// Whether the disk stalled at all lately.
+    /// Returns whether the disk stalled recently.
     pub(crate) fn is_any(&self) -> bool {
         self.0.lock().count() > 0
     }
 
-    /// Whether something is to be done about a disk that stalls again and again: true once, and then not for a while, whatever comes of it.
+    /// Returns whether frequent stalls call for action. Returns `true` at most once per window.
     pub(crate) fn want_answer(&self) -> bool {
         let mut state = self.0.lock();
         let is_due = state.count() >= FREQUENT && state.answered.is_none_or(|answered| answered.elapsed() >= REMEMBERED);
@@ -65,7 +65,7 @@ mod tests {
         let stalls = DiskStalls::default();
         assert!(!stalls.is_any());
         for _ in 0..3 {
-            // Never three within the time.
+            // There are never three within the window.
             stalls.note();
             assert!(stalls.is_any() && !stalls.want_answer());
             tokio::time::advance(REMEMBERED / 2).await;

@@ -1,14 +1,13 @@
-//! Starts elections, with a pre-vote, and silences leaders that no quorum answers or whose disk stalls.
+//! Starts elections with pre-vote, and silences a leader that has lost its quorum or whose disk stalls.
 //!
-//! openraft 0.9 has no pre-vote and no transfer of leadership, and its leaders stay leaders without a quorum. So its own elections are off, and this
-//! task starts them:
-//! - a member that hears no leader for a random time first asks the others whether they would vote for it, and stands only when a quorum would.
-//!   So a member that was cut off, or that hears only some, deposes nobody when it comes back (Ongaro's thesis, section 9.6);
-//! - a member whose disk stalls does not stand, and falls silent if it leads;
-//! - a leader that no quorum answers falls silent for a while, so that others that hear it do not wait for it for ever (LV-1);
-//! - a leader that hands its lead over falls silent and asks the member with the longest log to stand at once.
+//! openraft 0.9 has no pre-vote, check-quorum or leadership transfer. Its election timer is therefore disabled, and this task replaces it:
+//! - After a randomized election timeout, a member runs a pre-vote and campaigns only if a quorum would vote for it. So a fully or partly
+//!   partitioned member does not depose the leader when it reconnects (Ongaro's thesis, section 9.6).
+//! - A member whose disk stalls does not campaign. If it is the leader, it goes silent: it stops sending heartbeats and entries.
+//! - A leader without a quorum goes silent for a while, so that the members it can still reach do not follow it forever (LV-1).
+//! - A leader that transfers leadership goes silent and asks the member with the longest log to campaign immediately.
 //!
-//! What is deliberately not here: the vote itself, which is openraft's.
+//! The vote itself is handled by openraft.
 
 use super::contact::is_quorum;
 use crate::error::FatalError;
@@ -26,11 +25,11 @@ use std::time::Duration;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::Instant;
 
-/// How often the elector looks: some thirtieth of the shortest election timeout.
+/// The check interval: about one thirtieth of the minimum election timeout.
 const TICK: Duration = Duration::from_millis(25);
 
-/// So many heartbeats after it was silent for another reason, or stood still, a leader has heard a quorum again if there is one, and a follower its
-/// leader.
+/// The grace period in heartbeats after a leader was silenced for another reason or the process was paused. By then a leader has heard from a
+/// quorum if there is one, and a follower from its leader.
 const HEARTBEATS_TO_ANSWER: u32 = 3;
 
 fn answer_time(inner: &Inner) -> Duration {
@@ -39,26 +38,26 @@ fn answer_time(inner: &Inner) -> Duration {
 
 pub(crate) struct Elector {
     random: StdRng,
-    /// The silence of a leader after which this member stands for election.
+    /// The current randomized election timeout.
     timeout: Duration,
-    /// No attempt before this moment.
+    /// The earliest time of the next attempt.
     next_attempt: Instant,
-    /// Since when this member leads.
+    /// When this member became leader.
     leads_since: Option<Instant>,
-    /// A leader without a quorum is silent until then.
+    /// A leader without a quorum stays silent until this time.
     silent_until: Option<Instant>,
-    /// Until then silence proves nothing: this member spoke to nobody as a leader, or stood still, alone or with the whole machine.
+    /// The end of the grace period. Until then missing responses prove nothing, because this member was silent, or its process or host was paused.
     excused_until: Option<Instant>,
-    /// When this member last stood for election.
+    /// When this member last campaigned.
     stood: Option<Instant>,
-    /// Leads without a quorum.
+    /// Rate-limits warnings about leading without a quorum.
     quorum_losses: Troubles<()>,
-    /// When the last look ended.
+    /// When the last check ended.
     looked: Instant,
 }
 
 impl Elector {
-    /// Runs until the member is gone or the task is aborted.
+    /// Runs until the member is dropped or the task is aborted.
     pub(crate) fn spawn(inner: &Arc<Inner>, seed: u64) -> JoinHandle<()> {
         let mut elector = Self {
             random: StdRng::seed_from_u64(seed),
@@ -88,7 +87,7 @@ impl Elector {
 
     fn notice_standstill(&mut self, inner: &Inner) {
         let now = Instant::now();
-        // Not again and again: where looks always come late, somebody must still be elected, and a leader that nobody hears must fall silent.
+        // Limit repeated grace periods: even if checks are always late, elections must happen and an isolated leader must go silent.
         let may_excuse = self.excused_until.is_none_or(|until| now > until + inner.config.election_timeout_max());
         if may_excuse && now - self.looked > answer_time(inner) {
             self.excused_until = Some(now + answer_time(inner));
@@ -105,7 +104,7 @@ impl Elector {
 
     fn look_as_leader(&mut self, inner: &Inner) {
         let now = Instant::now();
-        // One who asked for this lead may ask once more; that says nothing about the next.
+        // The previous leader may repeat its transfer request. That must not trigger a later election.
         inner.is_asked_to_campaign.store(false, Ordering::Release);
         let leads_since = *self.leads_since.get_or_insert_with(|| {
             inner.contacts.begin_leading();
@@ -118,17 +117,17 @@ impl Elector {
         }
         let may_judge = now - leads_since > patience && !self.is_excused(now);
         if self.silent_until.is_some_and(|until| now >= until) {
-            // It has given the others time for two elections. Whoever still follows it may answer again.
+            // The others have had time for two elections. Any remaining followers may respond again.
             self.silent_until = None;
             self.leads_since = Some(now);
         } else if self.silent_until.is_none() && may_judge && !inner.has_quorum() && !is_sabotaged(Sabotage::StubbornLeader) {
             if let Some(lasts) = self.quorum_losses.note((), "", now.into_std()) {
                 let (node_id, lasts_s) = (inner.config.node_id, lasts.as_secs());
-                tracing::warn!(node_id, lasts_s, "no quorum answers this leader: it falls silent for a while, again and again until one does");
+                tracing::warn!(node_id, lasts_s, "leader cannot reach a quorum; pausing heartbeats periodically until it can");
             }
             self.silent_until = Some(now + 2 * patience);
         } else if self.silent_until.is_none() && may_judge {
-            self.note_quorum("a quorum answers this leader again");
+            self.note_quorum("leader can reach a quorum again");
         }
         let is_silent = self.silent_until.is_some() || is_held_back;
         if is_silent && !inner.contacts.is_silent() {
@@ -145,11 +144,10 @@ impl Elector {
 
     async fn look_as_follower(&mut self, inner: &Arc<Inner>) {
         (self.leads_since, self.silent_until) = (None, None);
-        self.note_quorum("this member, which no quorum answered, leads no more");
+        self.note_quorum("this member lost its quorum and is no longer the leader");
         inner.contacts.set_silent(false);
         let (now, was_asked) = (Instant::now(), inner.is_asked_to_campaign.swap(false, Ordering::AcqRel));
-        // A leader that hands its lead over asks again and again. To stand anew would be to give up the votes that are on their way, which slow disks
-        // take long to give.
+        // A leader repeats its transfer request. Campaigning again would discard the votes in flight, which take long on slow disks.
         let is_standing = self.stood.is_some_and(|stood| now - stood < inner.config.election_timeout_min());
         let was_asked = was_asked && !is_standing;
         let silence = inner.contacts.leader_silence();
@@ -164,23 +162,23 @@ impl Elector {
         }
         self.timeout = self.draw_timeout(inner);
         let is_granted = was_asked || self.ask_others(inner, &membership).await;
-        // A vote that this member is about to give comes first. Who asked for it may have given up waiting, but not before the disk stalls.
+        // A vote in progress takes precedence. Its candidate may have timed out, but only if the disk stalls.
         let gate = tokio::time::timeout(inner.config.pre_vote_timeout(), inner.contacts.vote_gate()).await;
         let can_stand = gate.is_ok() && !inner.is_stalled.load(Ordering::Acquire);
-        // Meanwhile another may have been elected.
+        // Another leader may have been elected in the meantime.
         let is_wanted = can_stand && (was_asked || (is_granted && inner.contacts.leader_silence() >= silence));
-        // The next attempt is a whole timeout away, whatever comes of this one: an election that failed is not repeated at once.
+        // Wait a full timeout before the next attempt, so that a failed election is not repeated immediately.
         self.next_attempt = Instant::now() + self.timeout;
         if is_wanted {
             inner.metrics.count_candidacy();
-            tracing::info!(node_id = own_id, silent_ms = silence.as_millis(), was_asked, "this member stands for election");
+            tracing::info!(node_id = own_id, silent_ms = silence.as_millis(), was_asked, "starting an election");
             self.stood = Some(Instant::now());
             // An error means that Raft has stopped, which the supervisor reports.
             let _ = inner.raft.trigger().elect().await;
         }
     }
 
-    /// Whether a quorum would vote for this member.
+    /// Runs a pre-vote and returns whether a quorum would vote for this member.
     async fn ask_others(&self, inner: &Arc<Inner>, membership: &openraft::Membership<u64, openraft::BasicNode>) -> bool {
         let Ok(last_log_id) = inner.log_store.last_log_id() else { return false };
         let own_id = inner.config.node_id;

@@ -1,8 +1,7 @@
-//! Leadership transfer: a leader hands the lead to another member, and asks it to stand for election at once, so that nobody waits for an election
-//! timeout.
+//! Leadership transfer: the leader asks another member to campaign immediately, so that the group does not wait for an election timeout.
 //!
-//! It does so before its process ends, when its disk stalls again and again, and when it takes in no proposals. Meanwhile it takes in none, so that
-//! the log has an end that its successor can reach.
+//! A leader does this before shutting down, when its disk stalls repeatedly, and when it rejects proposals. It accepts no proposals during the
+//! transfer, so that its successor can catch up.
 
 use crate::network::{Hello, Peer, PeerRequest};
 use crate::node::Inner;
@@ -12,13 +11,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// How often it looks whether its successor is ready, and whether it leads.
+/// How often the leader checks whether its successor has caught up, or has become leader.
 const POLL: Duration = Duration::from_millis(5);
 
-/// How often its successor is asked.
+/// How often the request to campaign is repeated.
 const ASK_EVERY: Duration = Duration::from_millis(100);
 
-/// A leader that is half on its way out would take nothing in and lead on.
+/// Resumes normal operation if a transfer is cancelled. Otherwise the member would remain leader but accept no proposals.
 struct ResumesUnlessDone<'a> {
     inner: &'a Inner,
     is_done: bool,
@@ -35,29 +34,29 @@ impl Drop for ResumesUnlessDone<'_> {
 impl Inner {
     pub(crate) async fn transfer_leadership(&self) -> bool {
         let _gate = self.transfer_gate.lock().await;
-        // Whoever asks may give up before this is done: then this member stays what it was.
+        // If the caller cancels this future, the member resumes its previous role.
         let mut guard = ResumesUnlessDone { inner: self, is_done: false };
         let has_left = self.try_transfer(|_| true).await;
         guard.is_done = true;
         has_left
     }
 
-    /// Gives the lead to a member whose disk has not stalled lately. Where there is none, this member leads on: a slow leader is better than one lead
-    /// after the other.
+    /// Transfers leadership to a member without recent disk stalls. If there is none, this member remains leader: a slow leader is better than
+    /// constant leader changes.
     pub(crate) async fn transfer_lead_for_disk(&self) {
-        self.transfer_lead_to(|hello| !hello.is_disk_slow && !hello.is_unfit, "its disk stalls again and again").await;
+        self.transfer_lead_to(|hello| !hello.is_disk_slow && !hello.is_unfit, "its disk stalls repeatedly").await;
     }
 
-    /// Gives the lead to a member that takes proposals in, as this one does not. Where there is none, this member leads on: it can still be read.
+    /// Transfers leadership to a member that accepts proposals. If there is none, this member remains leader and still serves reads.
     pub(crate) async fn transfer_lead_as_unfit(&self) {
-        self.transfer_lead_to(|hello| !hello.is_unfit, "it takes in no proposals").await;
+        self.transfer_lead_to(|hello| !hello.is_unfit, "it rejects proposals").await;
     }
 
     async fn transfer_lead_to<F>(&self, is_better: F, why: &'static str)
     where
         F: Fn(&Hello) -> bool,
     {
-        // Otherwise it gives up the lead already.
+        // If the lock is taken, a transfer is already in progress.
         let Ok(_gate) = self.transfer_gate.try_lock() else { return };
         if self.is_transferring_lead.load(Ordering::Acquire) {
             return;
@@ -68,14 +67,14 @@ impl Inner {
         let fit: BTreeSet<u64> =
             hellos.filter(|(peer, hello)| voters.contains(&peer.id) && hello.as_ref().is_some_and(&is_better)).map(|(peer, _)| peer.id).collect();
         if fit.is_empty() {
-            tracing::warn!(why, "this member should not lead, and leads on, since no other one is known to be better");
+            tracing::warn!(why, "this member should not be the leader, but no better candidate is known");
             return;
         }
         let has_left = self.try_transfer(|id| fit.contains(&id)).await;
-        tracing::warn!(why, has_left, "this member should not lead, and gives the lead to a better one");
+        tracing::warn!(why, has_left, "this member should not be the leader; transferring leadership");
     }
 
-    /// Takes in proposals and stands for election again.
+    /// Resumes accepting proposals and campaigning.
     pub(crate) fn resume_after_transfer(&self) {
         self.is_handing_over.store(false, Ordering::Release);
         self.is_transferring_lead.store(false, Ordering::Release);
@@ -85,18 +84,18 @@ impl Inner {
     where
         F: Fn(u64) -> bool,
     {
-        // From now on nothing is proposed, so that the log has an end which another can reach.
+        // Stop accepting proposals, so that the successor can catch up.
         self.is_transferring_lead.store(true, Ordering::Release);
         let patience = self.config.election_timeout_max();
         let Some(successor) = self.wait_for_successor(Instant::now() + patience, is_fit).await else { return self.another_leads() };
-        // Only now: until then the successor must be sent what it lacks.
+        // Go silent only now, because the successor first needed the missing entries.
         self.is_handing_over.store(true, Ordering::Release);
         self.contacts.set_silent(true);
         let deadline = Instant::now() + patience;
-        // Asked again and again: a message may be lost, and a member refuses its vote for a while after it heard a leader, this one included.
+        // Repeat the request: it may be lost, and members deny votes for a while after hearing from any leader, including this one.
         while Instant::now() < deadline && !self.another_leads() {
             let next = (Instant::now() + ASK_EVERY).min(deadline);
-            // Where nobody is reached, the others will notice the silence.
+            // If the successor is unreachable, the others will time out.
             let _ = tokio::time::timeout_at(next, self.transport.call(&successor, PeerRequest::Campaign)).await;
             while Instant::now() < next && !self.another_leads() {
                 sleep(POLL).await;
@@ -109,8 +108,8 @@ impl Inner {
         self.raft.metrics().borrow().current_leader.is_some_and(|leader| leader != self.config.node_id)
     }
 
-    /// A fit voter that has the whole log; the one that has most of it when time is up, unless one that is not fit has more: it would vote for none
-    /// that has less.
+    /// Waits for an eligible voter to have the whole log. At the deadline, returns the most up-to-date eligible voter, unless an ineligible one
+    /// has a longer log and so would not vote for it.
     async fn wait_for_successor<F>(&self, deadline: Instant, is_fit: F) -> Option<Peer>
     where
         F: Fn(u64) -> bool,

@@ -1,10 +1,10 @@
-//! Who leads the group: when a member stands for election, when a leader falls silent, and how it hands the lead to another.
+//! Leader election: when a member campaigns, when a leader stops sending heartbeats, and leadership transfer.
 //!
-//! openraft 0.9 has no pre-vote, no check of the leader's quorum, and no transfer of leadership. They are here, and openraft's own election timer is
-//! off. Besides, a member whose disk stalls neither stands nor leads.
+//! openraft 0.9 has no pre-vote, check-quorum or leadership transfer. This module adds them, and openraft's election timer is disabled. In
+//! addition, a member whose disk stalls neither campaigns nor leads.
 //!
-//! What is deliberately not here: terms and the counting of votes, which are openraft's; answers to candidates (`network::handler`); leader leases,
-//! which the group does not use: a linearizable read asks a quorum.
+//! Not handled here: terms and vote counting (openraft), and responses to candidates (`network::handler`). The group uses no leader leases: a
+//! linearizable read confirms leadership with a quorum.
 
 mod contact;
 mod disk_stalls;

@@ -1,6 +1,6 @@
-//! Leases at a running leader: renewals come in, commands that fence epochs go out.
+//! Lease handling on the leader: accepts renewals and proposes commands that fence expired epochs.
 //!
-//! What is deliberately not here: whose lease has run out (`table`), and renewing (`siltstone_metadata_client::EpochKeeper`).
+//! Not handled here: deciding which leases have expired (`table`), and sending renewals (`siltstone_metadata_client::EpochKeeper`).
 
 use super::table::{Lead, LeaseTable};
 use crate::node::{Inner, Ticker};
@@ -14,15 +14,15 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-/// Looks that fit a lease.
+/// Expiry checks per lease duration.
 const LOOKS_A_LEASE: u32 = 20;
 
-/// The leases at a member, and the clock that they go by.
+/// A member's lease table and its clock.
 pub(crate) struct LeaseExpiry {
     leases: Mutex<LeaseTable>,
     begun: Instant,
     expired: AtomicU64,
-    /// Commands that fence epochs are on their way.
+    /// Set while fence commands are in flight.
     is_fencing: AtomicBool,
 }
 
@@ -32,7 +32,7 @@ impl LeaseExpiry {
         Self { leases, begun, expired: AtomicU64::new(0), is_fencing: AtomicBool::new(false) }
     }
 
-    /// Leases that run at this member, and how many it has seen run out.
+    /// Returns the numbers of active and expired leases on this member.
     pub(crate) fn counts(&self) -> (u64, u64) {
         (self.leases.lock().len() as u64, self.expired.load(Ordering::Relaxed))
     }
@@ -41,7 +41,7 @@ impl LeaseExpiry {
         self.begun.elapsed()
     }
 
-    /// Looks until the member is gone or the task is aborted.
+    /// Checks leases until the member is dropped or the task is aborted.
     pub(crate) fn spawn(inner: &Arc<Inner>) -> JoinHandle<()> {
         let every = (inner.expiry.leases.lock().lease() / LOOKS_A_LEASE).max(Duration::from_millis(1));
         let mut ticker = Ticker::every(every, inner);
@@ -54,7 +54,7 @@ impl LeaseExpiry {
 }
 
 impl Inner {
-    /// A holder of epochs lives. What this member, as the leader, knows of them.
+    /// Renews the leases of these epochs on the leader, and reports which have ended.
     pub(crate) fn renew(&self, epochs: &[Epoch]) -> Result<Renewal, ClientError> {
         self.check_accepts_proposals()?;
         let mut leases = self.expiry.leases.lock();
@@ -63,7 +63,7 @@ impl Inner {
     }
 
     fn look_at_leases(self: &Arc<Self>) {
-        // By itself: while the metrics are borrowed, who borrows them once more may wait for a writer that waits for the first.
+        // Keep this borrow short: borrowing the metrics twice can deadlock with a writer that waits for the first borrow.
         let term = self.raft.metrics().borrow().current_term;
         let is_deaf = self.check_accepts_proposals().is_err();
         let lead = self.is_leader().then_some(Lead { term, is_deaf });
@@ -82,7 +82,7 @@ impl Inner {
     }
 
     async fn fence(&self, epoch: Epoch) {
-        // The commands before this one took their time.
+        // The lease may have been renewed while earlier fence commands ran.
         if !self.expiry.leases.lock().has_run_out(self.expiry.now(), epoch) {
             return;
         }
@@ -90,10 +90,10 @@ impl Inner {
         match self.propose(CommandBody::FenceEpoch { epoch }).await {
             Ok(_) => {
                 self.expiry.expired.fetch_add(1, Ordering::Relaxed);
-                tracing::warn!(%epoch, owner, "a lease has run out: the epoch is fenced");
+                tracing::warn!(%epoch, owner, "lease expired; the epoch was fenced");
             }
-            // It is looked at again soon.
-            Err(error) => tracing::warn!(%epoch, %error, "fence an epoch whose lease has run out"),
+            // The next check retries.
+            Err(error) => tracing::warn!(%epoch, %error, "failed to fence an epoch whose lease expired"),
         }
     }
 }

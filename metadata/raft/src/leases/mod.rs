@@ -1,6 +1,6 @@
-//! Leases of epochs: a writer or job that does not renew its epoch at the group's leader for the time of a lease is fenced.
+//! Epoch leases. A writer or job that does not renew its epoch with the leader within the lease duration is fenced.
 //!
-//! What is deliberately not here: leases of the group's own leader, which it does not have.
+//! These are not Raft leader leases, which the group does not use.
 
 mod expiry;
 mod table;

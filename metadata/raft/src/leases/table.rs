@@ -1,34 +1,34 @@
-//! Whose lease runs out. Pure: moments come from outside, and what is to be done goes out.
+//! Decides which leases have expired. Pure: the caller supplies the time and acts on the result.
 //!
-//! A lease is the leader's memory of when it last heard from an epoch's holder. It starts anew for everybody when this member begins to lead, and
-//! when it was held up for a while: what it did not hear then says nothing. Moments in which a leader takes nothing in, as while its disk stalls,
-//! do not count. So nobody is fenced who renewed within a lease by the leader's clock (LE-1).
-//! What is deliberately not here: the log. What acts is a command in it ([`FenceEpoch`](siltstone_format::command::CommandBody::FenceEpoch)).
+//! A lease is the leader's in-memory record of the last renewal of an epoch. All leases restart when this member becomes leader or after its
+//! process was paused, because it may have missed renewals. Time in which the leader accepts no requests, such as a disk stall, does not count.
+//! So an epoch that was renewed within one lease by the leader's clock is never fenced (LE-1). An expiry only takes effect through a command in
+//! the log ([`FenceEpoch`](siltstone_format::command::CommandBody::FenceEpoch)).
 
 use siltstone_core::Epoch;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A look that comes later than this part of a lease after the one before means that this member was held up.
+/// A gap between two checks of more than the lease divided by this means that the process was paused.
 const HELD_UP_PART: u32 = 4;
 
-/// This member as the leader.
+/// This member's state as leader.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Lead {
     /// Its term.
     pub(crate) term: u64,
-    /// It takes nothing in for the moment, so it hears no renewals.
+    /// The leader currently accepts no requests, so it receives no renewals.
     pub(crate) is_deaf: bool,
 }
 
-/// The leases of all epochs that live. Moments are times since some beginning.
+/// The leases of all live epochs. Times are offsets from an arbitrary origin.
 #[derive(Debug)]
 pub(crate) struct LeaseTable {
     lease: Duration,
-    /// The term that this member leads, and since when it could hear all holders. Deaf moments are added.
+    /// The term that this member leads, and since when it could receive renewals. The start is advanced by any time in which it could not.
     hears_since: Option<(u64, Duration)>,
     looked_at: Duration,
-    /// When each holder was last heard; at first, when its epoch was first seen.
+    /// The last renewal of each epoch. Initially, when the epoch was first seen.
     heard: BTreeMap<Epoch, Duration>,
 }
 
@@ -41,22 +41,22 @@ impl LeaseTable {
         self.lease
     }
 
-    /// Leases that run. None where this member does not lead.
+    /// Returns the number of active leases, which is 0 unless this member is the leader.
     pub(crate) fn len(&self) -> usize {
         self.heard.len()
     }
 
-    /// A holder renews these.
+    /// Records a renewal of these epochs.
     pub(crate) fn renew(&mut self, now: Duration, epochs: &[Epoch]) {
         for epoch in epochs {
-            // Others are not known to live. One that lives, and is not seen yet, will be seen as new.
+            // Ignore unknown epochs. A live one that is not in the table yet gets a fresh lease when it is first seen.
             if let Some(heard) = self.heard.get_mut(epoch) {
                 *heard = now.max(*heard);
             }
         }
     }
 
-    /// Looks at the epochs that live; returns those whose lease has run out. To be called many times a lease, whether this member leads or not.
+    /// Checks the live epochs and returns those whose lease has expired. Call it many times per lease, even when this member is not the leader.
     pub(crate) fn look<I>(&mut self, now: Duration, lead: Option<Lead>, live: I) -> Vec<Epoch>
     where
         I: IntoIterator<Item = Epoch>,
@@ -68,7 +68,7 @@ impl LeaseTable {
             self.heard.clear();
             return Vec::new();
         };
-        // Between two looks another may have led.
+        // Another member may have been leader between two checks.
         let since = self.hears_since.filter(|(led, _)| *led == term && gap <= self.lease / HELD_UP_PART).map_or(now, |(_, since)| since);
         if is_deaf {
             self.hears_since = Some((term, now.min(since + gap)));
@@ -81,7 +81,7 @@ impl LeaseTable {
         self.heard.keys().copied().filter(|epoch| self.has_run_out(now, *epoch)).collect()
     }
 
-    /// Whether nothing was heard from this epoch's holder for a lease in which it could have been heard.
+    /// Returns whether this epoch went unrenewed for a full lease during which renewals could be received.
     pub(crate) fn has_run_out(&self, now: Duration, epoch: Epoch) -> bool {
         let (Some(heard), Some((_, since))) = (self.heard.get(&epoch), self.hears_since) else { return false };
         now.saturating_sub(since.max(*heard)) > self.lease

@@ -12,17 +12,17 @@ const fn lead(term: u64, is_deaf: bool) -> Option<Lead> {
     Some(Lead { term, is_deaf })
 }
 
-/// A holder in a history.
+/// A simulated epoch holder.
 struct Holder {
     epoch: Epoch,
-    /// When it renews next; none once it has died.
+    /// The time of its next renewal, or `None` after it has died.
     renews_at: Option<u64>,
-    /// When its last renewal was heard by the table, or its epoch was registered.
+    /// When the table received its last renewal, or when its epoch was registered.
     last: u64,
     died_at: Option<u64>,
 }
 
-/// What a history ends with.
+/// The statistics of a history.
 #[derive(Default)]
 struct Seen {
     fenced: usize,
@@ -30,13 +30,13 @@ struct Seen {
     pauses: usize,
 }
 
-/// One history: a table that leads and does not, looks more or less often, is stopped for a while; holders that come, renew and die.
+/// Runs one random history. The table gains and loses leadership, checks at varying intervals and is paused. Holders register, renew and die.
 fn history(seed: u64) -> Seen {
     let mut random = StdRng::seed_from_u64(seed);
     let mut leases = LeaseTable::new(ms(LEASE_MS));
     let mut holders: Vec<Holder> = Vec::new();
     let (mut now, mut leads, mut seen) = (1_000, false, Seen::default());
-    // Since when the table has led and was never stopped.
+    // Since when the table has been leader without a pause.
     let mut undisturbed_since = None;
     let mut next_epoch = 1;
     let (look_ms_max, pause_permille) = (random.random_range(1..=2_000), random.random_range(0..10));
@@ -48,7 +48,7 @@ fn history(seed: u64) -> Seen {
             seen.pauses += 1;
             undisturbed_since = None;
         }
-        // Renewals are heard while the table's process runs, or when it runs again.
+        // Renewals are received while the table's process runs, or when it resumes.
         for holder in &mut holders {
             while let Some(at) = holder.renews_at.filter(|at| *at <= until) {
                 let dies = random.random_range(0..40) == 0;
@@ -56,7 +56,7 @@ fn history(seed: u64) -> Seen {
                 if dies {
                     holder.died_at = Some(at);
                 } else if leads {
-                    // One that was queued may be heard after the look that follows the pause.
+                    // A queued renewal may be received after the first check that follows the pause.
                     let heard = if is_paused && random.random_range(0..2) == 0 { until + 1 } else { at.max(now) };
                     leases.renew(ms(heard), &[holder.epoch]);
                     holder.last = heard;
@@ -83,7 +83,7 @@ fn history(seed: u64) -> Seen {
             assert!(holder.died_at.is_some(), "seed {seed}: {epoch} lives and renews in time");
             seen.fenced += 1;
         }
-        // Fenced by the log, which may take its time.
+        // Fencing goes through the log, which may take a while.
         holders.retain(|holder| !out.contains(&holder.epoch) || random.random_range(0..3) == 0);
         if leads {
             for holder in holders.iter().filter(|holder| !out.contains(&holder.epoch)) {
@@ -116,10 +116,10 @@ fn a_new_leader_waits_one_lease_and_so_does_one_that_was_stopped() {
             out_at.extend((!out.is_empty()).then_some(now));
         }
     };
-    // It begins to lead long after both were registered.
+    // The member becomes leader long after both were registered.
     leases.look(ms(99_900), None, live);
     run(&mut leases, 100_000, 109_000);
-    // Stopped just before the lease is over.
+    // The process is paused just before the lease expires.
     run(&mut leases, 170_000, 180_000);
     leases.renew(ms(180_100), &[Epoch(2)]);
     run(&mut leases, 180_500, 180_500);
@@ -158,7 +158,7 @@ fn who_led_before_with_another_between_begins_anew() {
     for now in (0..=LEASE_MS).step_by(500) {
         out.extend(leases.look(ms(now), lead(1, false), live));
     }
-    // Within half a second another has led and was told of the holder.
+    // Within half a second, another member was leader and received a renewal.
     for now in (LEASE_MS + 500..2 * LEASE_MS).step_by(500) {
         out.extend(leases.look(ms(now), lead(3, false), live));
     }

@@ -1,10 +1,10 @@
-//! Whether this member's directory is the one that the group means.
+//! Verifies that this member's directory is the one registered in the membership.
 //!
-//! A member that has lost its directory has forgotten its votes and its part of the log: under its old number it could make a quorum forget what was
-//! acknowledged (WA-1). So every directory has an id, drawn when it is made; the membership names members with their directories' ids; and a
-//! directory of another id takes no part.
+//! A member that lost its directory has forgotten its votes and its log. Under its old id, it could make a quorum forget acknowledged writes
+//! (WA-1). So every directory gets a random id when it is created, the membership records each member's directory id, and a directory with a
+//! different id cannot participate.
 //!
-//! What is deliberately not here: a copy of the right directory (`duplicate`), and how a new group begins (`bootstrap`).
+//! Not handled here: copies of the right directory (`duplicate`), and starting a new group (`bootstrap`).
 
 use crate::error::StartError;
 use crate::network::{Hello, Peer};
@@ -21,10 +21,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// How far a member has come.
+/// A member's bootstrap phase.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Phase {
-    /// Its directory was empty, and it has not seen all the members of its new group.
+    /// Its directory was empty, and it has not yet seen all members of its new group.
     Fresh,
     /// Its directory has an id; its log is empty.
     Ready,
@@ -32,21 +32,21 @@ pub enum Phase {
     Lives,
 }
 
-/// The log that a member found at its start.
+/// The state of the log at startup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum FoundLog {
-    /// Nothing was ever kept in it, or it was just made.
+    /// The log is new or has never stored anything.
     Empty,
-    /// Something was: its directory has an id then.
+    /// The log has been used, which implies that the directory has an id.
     Used,
 }
 
-/// The random numbers of a start.
+/// The random ids drawn at startup.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RandomIds {
-    /// The id of a directory that has none.
+    /// The id for a directory that has none yet.
     pub(crate) directory: u64,
-    /// The number of this process.
+    /// The session id of this process.
     pub(crate) session: u64,
 }
 
@@ -58,26 +58,27 @@ impl RandomIds {
     }
 }
 
-/// A member's directory.
+/// The identity of a member's directory.
 pub(crate) struct Admission {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     node_id: u64,
-    /// The id of the directory; 0 for one that was made before there were ids.
+    /// The directory id, or 0 for a directory that predates ids.
     pub(crate) directory: u64,
-    /// The number of this process.
+    /// The session id of this process.
     pub(crate) session: u64,
     pub(crate) phase: Mutex<Phase>,
-    /// The members of its new group, as they were seen last before it began; empty in a process that found a log.
+    /// The initial members, as last seen before bootstrap. Empty if this process started with an existing log.
     pub(super) founders: Mutex<BTreeMap<u64, Hello>>,
-    /// Requests that meant another directory.
+    /// Rate-limits warnings about requests meant for another directory.
     pub(crate) refusals: Mutex<Troubles<()>>,
-    /// Other members than those that should answer, by the number of the one that should.
+    /// Rate-limits warnings about the wrong member responding at an address, keyed by the expected member id.
     strangers: Mutex<Troubles<u64>>,
 }
 
 impl Admission {
-    /// Reads whose directory it is. An empty one gets an id: on disk at once, unless its new group must be seen first.
+    /// Reads the directory's identity. An empty directory gets an id, which is persisted immediately unless bootstrap must see the other members
+    /// first.
     pub(crate) fn open(disk: Arc<dyn Disk>, dir: &Path, node_id: u64, log: FoundLog, drawn: RandomIds, waits: bool) -> Result<Self, StartError> {
         let path = dir.join(MEMBER_FILE);
         let found = read_identity(disk.as_ref(), dir)?;
@@ -89,7 +90,7 @@ impl Admission {
                 return Err(StartError::Lost { path: dir.to_owned(), what: "its log is empty, but it has snapshots" });
             }
             Some(found) => (found.directory, Phase::Ready),
-            None if log == FoundLog::Used => return Err(StartError::Lost { path, what: "this file is gone, but the log was used" }),
+            None if log == FoundLog::Used => return Err(StartError::Lost { path, what: "this file is missing, but the log has been used" }),
             None => (drawn.directory, Phase::Fresh),
         };
         let admission = Self {
@@ -109,50 +110,50 @@ impl Admission {
         Ok(admission)
     }
 
-    /// Writes the directory's id, durably.
+    /// Persists the directory id.
     pub(super) fn keep_id(&self) -> io::Result<()> {
         write_identity(self.disk.as_ref(), &self.dir, MemberIdentity { node_id: self.node_id, directory: self.directory })?;
         *self.phase.lock() = Phase::Ready;
         Ok(())
     }
 
-    /// Whether it may take part in what others ask, when they mean a directory of this id (0: they do not know).
+    /// Returns whether this member may handle a request meant for this directory id (0 if the sender does not know it).
     pub(crate) fn takes_part(&self, meant: u64) -> bool {
         *self.phase.lock() != Phase::Fresh && (meant == 0 || self.directory == 0 || meant == self.directory)
     }
 
-    /// Whether the member that was asked has answered, and no other one at its address.
+    /// Returns whether the response came from the expected member, and not from another one at its address.
     pub(crate) fn is_expected(&self, asked: &Peer, hello: &Hello) -> bool {
         let (now, address, found) = (Instant::now().into_std(), &asked.address, hello.node_id);
         if found == asked.id {
             if let Some(lasted) = self.strangers.lock().end(&asked.id, now) {
-                tracing::warn!(wanted = asked.id, address, lasted_s = lasted.as_secs(), "the right metadata member answers at this address again");
+                tracing::warn!(wanted = asked.id, address, lasted_s = lasted.as_secs(), "the expected metadata member is responding at this address again");
             }
             return true;
         }
         if let Some(lasts) = self.strangers.lock().note(asked.id, &format!("{found} at {address}"), now) {
-            let help = "look at the addresses of both: --members and --listen, or siltstone metadata status; siltstone metadata members move mends a wrong one";
-            tracing::warn!(wanted = asked.id, found, address, lasts_s = lasts.as_secs(), help, "another metadata member answers at this address");
+            let help = "check both members' addresses (--members, --listen, siltstone metadata status); fix a wrong one with siltstone metadata members move";
+            tracing::warn!(wanted = asked.id, found, address, lasts_s = lasts.as_secs(), help, "a different metadata member is responding at this address");
         }
         false
     }
 
-    /// The version of commands that a member of this directory said it reads when the group began; `None` if this process did not see that.
+    /// Returns the command version that a member with this directory reported at bootstrap, or `None` if this process did not see it.
     pub(crate) fn founder_version(&self, id: u64, directory: u64) -> Option<u16> {
         self.founders.lock().get(&id).filter(|hello| hello.directory == directory).map(|hello| hello.command_version)
     }
 }
 
-/// Refuses a directory that says whose it is and has no log. Changes nothing: once opened, the log would be there again, empty, and the next start
-/// would take it for that of a member which never took part (WA-1).
+/// Rejects a directory that has an identity but no log. This runs before the log is opened: opening would recreate it empty, and the next start
+/// would mistake the member for one that never participated (WA-1).
 pub(crate) fn check_has_log(disk: &dyn Disk, dir: &Path) -> Result<(), StartError> {
     if read_identity(disk, dir)?.is_none() || holds_log(disk, &dir.join(LOG_DIR))? {
         return Ok(());
     }
-    Err(StartError::Lost { path: dir.to_owned(), what: "its log is gone" })
+    Err(StartError::Lost { path: dir.to_owned(), what: "its log is missing" })
 }
 
-/// Whose directory it is; `None` where it does not say.
+/// Reads the directory's identity, or `None` if it has none.
 pub(crate) fn read_identity(disk: &dyn Disk, dir: &Path) -> Result<Option<MemberIdentity>, StartError> {
     let path = dir.join(MEMBER_FILE);
     match read_file(disk, &path) {
@@ -162,7 +163,7 @@ pub(crate) fn read_identity(disk: &dyn Disk, dir: &Path) -> Result<Option<Member
     }
 }
 
-/// Says whose directory it is, durably.
+/// Persists the directory's identity.
 pub(crate) fn write_identity(disk: &dyn Disk, dir: &Path, identity: MemberIdentity) -> io::Result<()> {
     let bytes = identity.encode().map_err(io::Error::other)?;
     write_whole(disk, dir, MEMBER_FILE, &bytes)

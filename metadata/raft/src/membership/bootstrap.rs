@@ -1,10 +1,10 @@
-//! How several members begin a new group: only after all of them were seen by all, each with its directory's id on its disk.
+//! Bootstraps a multi-member group. The group starts only after all members have seen each other with their directory ids persisted.
 //!
 //! ```text
-//! fresh ── all others are fresh or ready ──► id on disk ──► ready ── all others are ready or live ──► first entry of the log ──► lives
-//!   └── another lives already ──► this directory was emptied: the process ends
+//! fresh ── all others are fresh or ready ──► id on disk ──► ready ── all others are ready or live ──► first log entry ──► live
+//!   └── another member is already live ──► this directory was emptied: the process exits
 //! ```
-//! What is deliberately not here: a group of one, which begins at its start (`node::start`), and members that join a group that lives (`change`).
+//! Not handled here: a single-member group, which initializes at startup (`node::start`), and joining an existing group (`change`).
 
 use super::admission::Phase;
 use crate::error::FatalError;
@@ -16,11 +16,11 @@ use openraft::error::{InitializeError, RaftError};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How often the members of a new group look for each other.
+/// How often the members of a new group poll each other.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 impl Inner {
-    /// Begins a new group with the others, once; see the module's picture. Ends when this member's log has entries.
+    /// Bootstraps a new group with the other members; see the module diagram. Returns when this member's log has entries.
     pub(crate) async fn bootstrap(&self) {
         loop {
             let own = self.hello(0).await;
@@ -57,7 +57,7 @@ impl Inner {
         kept.is_err()
     }
 
-    /// Writes the first entry of the log, the same one as every other member, if all of them have their ids on disk.
+    /// Writes the first log entry, which is identical on every member, if all members have persisted their directory ids.
     async fn initialize(&self, members: &BTreeMap<u64, Hello>) -> bool {
         if members.values().any(|hello| hello.phase == Phase::Fresh) {
             return false;
@@ -67,9 +67,9 @@ impl Inner {
             (*id, BasicNode { addr: peer.to_text() })
         });
         match self.raft.initialize(nodes.collect::<BTreeMap<_, _>>()).await {
-            // One may have heard from another meanwhile.
+            // Another member may have contacted this one in the meantime.
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
-            Err(error) => tracing::warn!(error = error.error_text(), "begin a new metadata group"),
+            Err(error) => tracing::warn!(error = error.error_text(), "failed to bootstrap a new metadata group"),
         }
         false
     }

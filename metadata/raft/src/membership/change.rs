@@ -1,6 +1,6 @@
-//! Changes of the membership: members come as learners, get a vote once they have caught up, and go. A member that stops changes nothing here.
+//! Membership changes: members join as learners, are promoted to voters once caught up, and are removed. Stopping a member changes nothing here.
 //!
-//! What is deliberately not here: who decides it (an operator, a person), and starting processes.
+//! Not handled here: deciding on changes (the operator or an administrator), and starting processes.
 
 use super::error::MembershipError;
 use crate::error_text::ErrorText;
@@ -13,20 +13,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::OwnedMutexGuard;
 
-/// Entries that a learner may lack when it is given a vote: a second's worth at a busy group's rate, so that commits do not wait for it to catch up.
+/// The maximum lag of a learner at promotion. This is one second of entries in a busy group, so commits do not wait for it to catch up.
 const LAG_ENTRIES_MAX: u64 = 1_000;
 
 impl MetadataNode {
-    /// Adds a member that learns and has no vote. It must answer, so that the group knows its directory. Repeated, it changes nothing.
+    /// Adds a learner. It must be reachable, so that the group can record its directory id. Idempotent.
     pub async fn add_learner(&self, id: u64, address: &str) -> Result<(), MembershipError> {
         self.inner.check_leads()?;
         if let Some(known) = self.inner.member(id) {
             return self.inner.check_is_member(&known, address).await;
         }
-        // From here on nobody else is removed, and no newer commands come into use behind the question.
+        // These locks block removals, and command version raises after the version check below.
         let change = self.inner.begin_change()?;
         let versions = self.inner.versions.lock(self.inner.config.propose_timeout()).await.ok_or(MembershipError::NoQuorum)?;
-        // Whoever led before may have removed members.
+        // The previous leader may have removed members.
         self.inner.catch_up().await.map_err(|_| MembershipError::NoQuorum)?;
         if self.inner.removed.borrow().contains(&id) {
             return Err(MembershipError::Removed { id, address: address.to_owned() });
@@ -46,11 +46,11 @@ impl MetadataNode {
         self.inner.change_under((change, versions), ChangeMembers::AddNodes(nodes)).await
     }
 
-    /// Tells the group that a member is at another address now. It must answer there, on the same directory.
+    /// Changes a member's address. It must respond at the new address with the same directory id.
     pub async fn move_member(&self, id: u64, address: &str) -> Result<(), MembershipError> {
         let inner = &self.inner;
         inner.check_leads()?;
-        // From here on nobody is removed: the change would bring the member back.
+        // Block removals, because this change would add the member back.
         let change = inner.begin_change()?;
         let known = inner.member(id).ok_or_else(|| inner.no_member(id))?;
         if known.address == address {
@@ -65,7 +65,7 @@ impl MetadataNode {
         inner.change_under(change, ChangeMembers::SetNodes(nodes)).await
     }
 
-    /// Makes exactly these members the voters. Those that have no vote yet must have caught up. Others keep learning until they are removed.
+    /// Sets the voters to exactly these members. Promoted learners must have caught up. Other members remain learners until they are removed.
     pub async fn change_voters(&self, voters: &BTreeSet<u64>) -> Result<(), MembershipError> {
         let inner = &self.inner;
         inner.check_leads()?;
@@ -91,7 +91,7 @@ impl MetadataNode {
         inner.change(ChangeMembers::ReplaceAllVoters(voters.clone())).await
     }
 
-    /// Removes a member that has no vote, for good.
+    /// Removes a learner permanently.
     pub async fn remove_member(&self, id: u64) -> Result<(), MembershipError> {
         let inner = &self.inner;
         inner.check_leads()?;
@@ -107,7 +107,7 @@ impl MetadataNode {
         inner.change(ChangeMembers::RemoveNodes(BTreeSet::from([id]))).await
     }
 
-    /// Takes a snapshot soon. Its position shows in the status.
+    /// Triggers a snapshot without waiting for it. Its log index appears in the status.
     pub async fn take_snapshot(&self) {
         // An error means that Raft has stopped, which the supervisor reports.
         let _ = self.inner.raft.trigger().snapshot().await;
@@ -115,27 +115,27 @@ impl MetadataNode {
 }
 
 impl Inner {
-    /// Takes the second step of a change that another leader began, or this one before it was held up.
+    /// Completes a joint-consensus change that another leader started, or that this one started before it was interrupted.
     pub(crate) fn finish_change(self: &Arc<Self>) {
         let is_halfway = {
             let metrics = self.raft.metrics();
             let metrics = metrics.borrow();
             let membership = &metrics.membership_config;
-            // The first step must be committed: before that, it may still be undone.
+            // The joint configuration must be committed, because it could otherwise still be rolled back.
             membership.membership().get_joint_config().len() > 1 && metrics.last_applied >= *membership.log_id()
         };
         if !is_halfway || self.check_leads().is_err() {
             return;
         }
-        // Otherwise whoever began it finishes it.
+        // If the lock is taken, the task that started the change finishes it.
         let Ok(gate) = self.begin_change() else { return };
         let inner = self.clone();
         drop(tokio::spawn(async move {
             let _gate = gate;
-            // No other voters than the change wants. What fails is tried again soon.
+            // An empty change just leaves the joint configuration. A failure is retried soon.
             let finishing = inner.raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), true);
             if inner.while_leading(finishing).await.is_some_and(|finished| finished.is_ok()) {
-                tracing::info!("a change of the metadata group's members that was left half-way is finished");
+                tracing::info!("completed an interrupted membership change of the metadata group");
             }
         }));
     }
@@ -148,20 +148,20 @@ impl Inner {
         }
     }
 
-    /// Whether a member that is to be added is there already, as the group knows it.
+    /// Checks that an existing member that is added again matches its registered address and directory.
     async fn check_is_member(&self, known: &Peer, address: &str) -> Result<(), MembershipError> {
         let (id, address) = (known.id, address.to_owned());
         if known.address != address {
             return Err(MembershipError::Taken { id, address, known: known.address.clone() });
         }
-        // One that is away may come back as it was.
+        // An unreachable member may come back unchanged.
         match self.ask_hello(known).await {
             Some(hello) if known.directory != 0 && hello.directory != known.directory => Err(MembershipError::Emptied { id, address }),
             _ => Ok(()),
         }
     }
 
-    /// There is no such member, or no more.
+    /// Returns the error for an unknown or removed member.
     fn no_member(&self, id: u64) -> MembershipError {
         if self.removed.borrow().contains(&id) { MembershipError::Gone { id } } else { MembershipError::Unknown { id } }
     }
@@ -170,8 +170,8 @@ impl Inner {
         self.raft.metrics().borrow().membership_config.membership().get_node(&id).map(|node| Peer::from_text(id, &node.addr))
     }
 
-    /// Waits for a change as long as this member leads in the term in which it was begun, and a moment longer, in which Raft says by itself what
-    /// came of it. It does not always: of an entry that came back to this member within a snapshot, it says nothing for ever.
+    /// Waits for a change while this member is leader in the current term, plus a grace period for openraft to report the outcome. The limit is
+    /// needed because openraft never reports an entry that returns to this member inside a snapshot.
     async fn while_leading<F>(&self, change: F) -> Option<F::Output>
     where
         F: Future,
@@ -179,7 +179,7 @@ impl Inner {
         let mut metrics = self.raft.metrics();
         let term = metrics.borrow().current_term;
         let has_ended = async {
-            // An error means that Raft has ended.
+            // An error means that Raft has stopped.
             let _ = metrics.wait_for(|metrics| metrics.state != ServerState::Leader || metrics.current_term != term).await;
             tokio::time::sleep(self.config.election_timeout_max()).await;
         };
@@ -190,18 +190,18 @@ impl Inner {
         }
     }
 
-    /// Changes the membership by joint consensus (Raft's dissertation, section 4.3), members that lose their vote staying as learners. Once begun, it
-    /// goes on to its end, though nobody waits for it any more: between its two steps it needs a quorum of both sets of voters.
+    /// Changes the membership by joint consensus (Ongaro's thesis, section 4.3). Demoted voters remain learners. The change runs to completion
+    /// even if the caller stops waiting, because the joint configuration needs a quorum of both voter sets.
     async fn change(self: &Arc<Self>, change: ChangeMembers<u64, BasicNode>) -> Result<(), MembershipError> {
         self.change_under(self.begin_change()?, change).await
     }
 
-    /// One change at a time.
+    /// Takes the lock that allows one change at a time.
     fn begin_change(&self) -> Result<OwnedMutexGuard<()>, MembershipError> {
         self.change_gate.clone().try_lock_owned().map_err(|_| MembershipError::Busy)
     }
 
-    /// As [`Inner::change`], of which the beginning is among `held`: that is let go of only when the change has ended.
+    /// Like [`Inner::change`], but the caller passes the change lock in `held`, which is released only when the change has ended.
     async fn change_under<H>(self: &Arc<Self>, held: H, change: ChangeMembers<u64, BasicNode>) -> Result<(), MembershipError>
     where
         H: Send + 'static,
@@ -215,14 +215,14 @@ impl Inner {
         let changed = tokio::time::timeout(self.config.propose_timeout(), changing).await;
         let changed = changed.map_err(|_| unknowable(format!("no outcome within {} ms", self.config.propose_ms_max)))?;
         let changed = changed.map_err(|error| unknowable(error.to_string()))?;
-        match changed.ok_or_else(|| unknowable("the member that was asked leads no more".to_owned()))? {
+        match changed.ok_or_else(|| unknowable("the member is no longer the leader".to_owned()))? {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(error))) => Err(match error {
                 ChangeMembershipError::InProgress(_) => MembershipError::Busy,
                 ChangeMembershipError::EmptyMembership(_) => MembershipError::NoVoters,
                 ChangeMembershipError::LearnerNotFound(missing) => MembershipError::Unknown { id: missing.node_id },
             }),
-            // It may have been in the log for a while, as with any proposal.
+            // As with any proposal, the entry may already have been appended.
             Err(error) => Err(unknowable(error.error_text())),
         }
     }

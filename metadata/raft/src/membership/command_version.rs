@@ -1,16 +1,16 @@
-//! Rolling upgrades: which commands the group's log may hold while its members run programs of different versions.
+//! Rolling upgrades: controls which commands the log may contain while members run different versions.
 //!
-//! A member must never meet a command that its program does not know. So the log itself says which version it may hold: the newest of the commands in
-//! it. Only a leader raises it, by a command of the new version ([`CommandBody::RaiseVersion`]), after every member of its log's membership, with a
-//! vote or without, has said that it reads that version. A member that is away when the leader asks holds the raise up, unless the leader's process
-//! saw it when the group began: a new group uses the newest version at once, whoever is lost next. Nobody joins who reads less than the log holds.
-//! Both look at the members under one lock, and at a state with all that was in the log before this lead, so that in every log either the raise
-//! comes first and the join was measured by it, or the join comes first and the new member was asked.
+//! A member must never receive a command that its binary does not support. The log's command version is the newest version of any command in it.
+//! Only the leader raises it, with a command of the new version ([`CommandBody::RaiseVersion`]), after every voter and learner has reported
+//! support for that version. An unreachable member blocks the raise, unless the leader's process saw it at bootstrap; so a new group uses the
+//! newest version immediately, even if it then loses a member. A member cannot join unless it supports the log's version. Raises and joins take
+//! the same lock and first apply all entries from earlier terms. So either the raise comes first and the join is checked against it, or the join
+//! comes first and the new member is queried.
 //!
-//! What this cannot see is a member whose program is replaced by an older one after it answered. Such a member does not start where its log or its
-//! snapshot holds what it does not read, and ends where the leader sends it such things; it misreads nothing.
+//! This cannot detect a member that is downgraded after it responded. Such a member fails to start if its log or snapshot contains unsupported
+//! commands, and exits if the leader sends it any. It never misreads a command.
 //!
-//! Once raised, a version stays: programs that do not read it cannot come back.
+//! A raise is permanent: binaries that do not support the version cannot rejoin.
 
 use crate::error::FatalError;
 use crate::network::{Hello, Peer, PeerError, PeerRequest};
@@ -26,21 +26,21 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-/// How often a leader looks whether the version can be raised.
+/// How often the leader checks whether the version can be raised.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
-/// For how long what held the last raise up is taken to hold up the next: members are not asked more often.
+/// How long the reason for a blocked raise is cached, which limits how often members are queried.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 
-/// What a member knows of versions.
+/// A member's view of command versions.
 pub(crate) struct CommandVersions {
-    /// The newest version of the commands that this member has applied.
+    /// The newest command version that this member has applied.
     applied: Arc<AtomicU16>,
-    /// The newest that this member tried to raise to: a log may hold it.
+    /// The newest version that this member tried to raise to. A log may contain it.
     tried: AtomicU16,
-    /// Held while members are measured by the version.
+    /// Held while members are checked against the version.
     gate: Arc<tokio::sync::Mutex<()>>,
-    /// What held the last raise up, and when.
+    /// When and why the last raise was blocked.
     held_up: Mutex<Option<(Instant, String)>>,
 }
 
@@ -49,23 +49,22 @@ impl CommandVersions {
         Self { applied, tried: AtomicU16::new(0), gate: Arc::default(), held_up: Mutex::default() }
     }
 
-    /// The newest version of commands that the log may hold, as far as this member has applied it.
+    /// Returns the newest command version that the log may contain, based on the entries applied here.
     pub(crate) fn group(&self) -> u16 {
         self.applied.load(Ordering::Acquire).max(1)
     }
 
-    /// Keeps members from being measured by another version until it is dropped. `None` where somebody else does so for all that time, as
-    /// happens without a quorum.
+    /// Takes the lock that serializes raises and joins. Returns `None` if it is not available within `limit`, which happens without a quorum.
     pub(crate) async fn lock(&self, limit: Duration) -> Option<tokio::sync::OwnedMutexGuard<()>> {
         tokio::time::timeout(limit, self.gate.clone().lock_owned()).await.ok()
     }
 
-    /// The version that a new member must read. To be asked under the lock, by a leader that has caught up.
+    /// Returns the version that a new member must support. Call it under the lock, on a leader that has caught up.
     pub(crate) fn needed(&self) -> u16 {
         self.group().max(self.tried.load(Ordering::Acquire))
     }
 
-    /// Raises the version whenever it can be raised, until the member is gone or the task is aborted.
+    /// Raises the version whenever possible, until the member is dropped or the task is aborted.
     pub(crate) fn spawn(inner: &Arc<Inner>) -> JoinHandle<()> {
         let mut ticker = Ticker::every(LOOK_EVERY, inner);
         tokio::spawn(async move {
@@ -77,7 +76,7 @@ impl CommandVersions {
                 if let Err(reason) = inner.raise_version().await
                     && reason != told
                 {
-                    tracing::info!(node_id = inner.config.node_id, reason, "newer commands are not used yet");
+                    tracing::info!(node_id = inner.config.node_id, reason, "the command version cannot be raised yet");
                     told = reason;
                 }
             }
@@ -86,7 +85,7 @@ impl CommandVersions {
 }
 
 impl Inner {
-    /// Whether the log may hold this command; it is tried to make it so.
+    /// Checks that the log may contain this command, and tries to raise the version if not.
     pub(crate) async fn admit_version(&self, body: &CommandBody) -> Result<(), ClientError> {
         let wanted = body.since_version();
         if wanted <= self.versions.group() {
@@ -101,18 +100,18 @@ impl Inner {
         let reason = held_up.unwrap_or_else(|| reads_less(self.config.node_id, self.config.command_version_max));
         let name = body.name();
         Err(ClientError::Unavailable {
-            reason: format!("{name} is a command of version {wanted}, and the group's log holds up to version {group}: {reason}"),
+            reason: format!("{name} requires command version {wanted}, but the group is at version {group}: {reason}"),
         })
     }
 
-    /// Raises the version as far as this member and all others read it. An error says what holds it up.
+    /// Raises the version to the newest that all members support. The error describes what blocks it.
     pub(crate) async fn raise_version(&self) -> Result<(), String> {
         let own = self.config.command_version_max;
         if self.versions.group() >= own {
             return Ok(());
         }
         let gate = self.versions.lock(self.config.propose_timeout()).await;
-        let _gate = gate.ok_or_else(|| "members are being asked what they read, or one is being added, and no quorum answers".to_owned())?;
+        let _gate = gate.ok_or_else(|| "a version check or join is in progress, and no quorum is reachable".to_owned())?;
         if let Some((_, reason)) = self.versions.held_up.lock().as_ref().filter(|(at, _)| at.elapsed() < ASK_EVERY) {
             return Err(reason.clone());
         }
@@ -122,7 +121,7 @@ impl Inner {
     }
 
     async fn raise_under_lock(&self, own: u16) -> Result<(), String> {
-        // The lead before this one may have raised it.
+        // The previous leader may have raised it.
         self.catch_up().await.map_err(|error| error.to_string())?;
         if self.versions.group() >= own {
             return Ok(());
@@ -130,20 +129,20 @@ impl Inner {
         let read = self.ask_versions().await;
         let mut common = own;
         for (id, version) in &read {
-            common = common.min(version.ok_or_else(|| format!("member {id} was not heard: start it, or remove it if it is lost"))?);
+            common = common.min(version.ok_or_else(|| format!("member {id} is unreachable: start it, or remove it if it is lost"))?);
         }
         if common > self.versions.group() {
             self.versions.tried.fetch_max(common, Ordering::AcqRel);
             self.write(CommandBody::RaiseVersion { version: common }).await.map_err(|error| error.to_string())?;
-            tracing::info!(version = common, "all members read this version of commands: it is used from now on");
+            tracing::info!(version = common, "raised the command version; all members support it");
         }
         let behind = read.iter().filter_map(|(id, version)| Some((*id, version.filter(|version| *version < own)?)));
         let behind: Vec<String> = behind.map(|(id, version)| reads_less(id, version)).collect();
         if behind.is_empty() { Ok(()) } else { Err(behind.join("; ")) }
     }
 
-    /// What the other members read, as they say now, or said when this process began the group with them, if that was as much as this member reads;
-    /// `None` for those that are not known.
+    /// Returns each other member's command version. For an unreachable member, uses the version it reported at bootstrap if that is at least this
+    /// member's own, and `None` otherwise.
     async fn ask_versions(&self) -> Vec<(u64, Option<u16>)> {
         let version = |(peer, hello): (Peer, Option<Hello>)| {
             let said_before = || self.admission.founder_version(peer.id, peer.directory).filter(|said| *said >= self.config.command_version_max);
@@ -152,7 +151,7 @@ impl Inner {
         self.ask_members().await.into_iter().map(version).collect()
     }
 
-    /// Waits until this leader has applied all that was in the log before it led.
+    /// Waits until this leader has applied all entries from earlier terms.
     pub(crate) async fn catch_up(&self) -> Result<(), ClientError> {
         let limit = self.config.election_timeout_max();
         let index = self.read_index_within(limit).await?;
@@ -164,7 +163,7 @@ impl Inner {
         }
     }
 
-    /// Refuses what another member sends of a version that this one does not read.
+    /// Rejects a peer request with a command version that this member does not support.
     pub(crate) fn check_versions(&self, request: &PeerRequest) -> Result<(), PeerError> {
         let sent = match request {
             PeerRequest::Append(request) => {
@@ -181,22 +180,21 @@ impl Inner {
         if sent <= version_max {
             return Ok(());
         }
-        Err(self.end_as_too_old(format!("it is of version {sent}, and this program reads up to version {version_max}")))
+        Err(self.end_as_too_old(format!("it has version {sent}, but this binary supports up to version {version_max}")))
     }
 
     fn end_as_too_old(&self, reason: String) -> PeerError {
         self.fatal.report(&FatalError::Newer { reason: reason.clone() });
-        PeerError::Ended { reason: format!("its program is too old: {reason}") }
+        PeerError::Ended { reason: format!("its binary is too old: {reason}") }
     }
 }
 
 fn reads_less(id: u64, version: u16) -> String {
-    format!("member {id} reads up to version {version}: upgrade it")
+    format!("member {id} supports up to version {version}: upgrade it")
 }
 
 impl MetadataNode {
-    /// A message of another member was not read. Where the cause is that it was written by a newer program, this member ends: see
-    /// [`FatalError::Newer`].
+    /// Reports a peer message that could not be decoded. If a newer binary wrote it, this member exits; see [`FatalError::Newer`].
     pub fn report_unreadable(&self, error: &EnvelopeError) {
         if matches!(error, EnvelopeError::Version { .. }) {
             self.inner.end_as_too_old(error.to_string());

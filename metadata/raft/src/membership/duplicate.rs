@@ -1,35 +1,35 @@
-//! Finds out whether two processes run as the same member, on copies of one directory.
+//! Detects two processes that run as the same member on copies of one directory.
 //!
-//! Both would have the same number, the same directory id and the same past, and together they could give two votes in one term (LD-1). The one that
-//! counts is the one that answers where the group reaches that member. Leaders and candidates speak to no other, so a copy elsewhere can do harm only
-//! as a candidate. So each process draws a number at its start, and a member that is asked for its vote asks back, at the address that the
-//! candidate's log has for it, whether that process is there. A copy that is told of the other one ends.
+//! Both would have the same member id, directory id and history, and together could vote twice in one term (LD-1). The legitimate process is the
+//! one at the member's registered address. Leaders and candidates contact only that address, so a copy elsewhere can only do harm as a candidate.
+//! Each process therefore draws a random session id at startup. Before voting, a member calls the address in the candidate's log and checks that
+//! this session is running there. A copy exits when it learns of the other process.
 //!
-//! What is deliberately not here: a copy that took the address over. It is the member then, and what its directory lacks was lost.
+//! A copy that has taken over the address is not detected. It then is the member, and anything missing from its directory is lost.
 
 use crate::network::{Candidate, Peer};
 use crate::node::Inner;
 
-/// Who a candidate is.
+/// The result of verifying a candidate.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum CandidateIdentity {
-    /// The member that the group means.
+    /// The legitimate member.
     Member,
-    /// A process beside that one, on a copy of its directory.
+    /// A second process on a copy of the member's directory.
     Copy,
-    /// Nobody answers at its address, or another directory does: it gets no vote, and may ask again.
+    /// Its address is unreachable, or a different directory responds there. It gets no vote, but may retry.
     Unknown,
 }
 
 impl Inner {
-    /// This member, as it asks for votes.
+    /// Returns this member's identity for vote requests.
     pub(crate) fn as_candidate(&self, address: String) -> Candidate {
         Candidate { id: self.config.node_id, address, directory: self.admission.directory, session: self.admission.session }
     }
 
-    /// Finds out who a candidate is, in half the time that it waits for an answer.
+    /// Verifies a candidate's identity within half of the pre-vote timeout.
     pub(crate) async fn identify_candidate(&self, candidate: &Candidate) -> CandidateIdentity {
-        // Members of earlier versions do not say who they are.
+        // Older versions send no session id.
         if candidate.session == 0 {
             return CandidateIdentity::Member;
         }
@@ -43,7 +43,7 @@ impl Inner {
             return CandidateIdentity::Member;
         }
         let (id, address) = (candidate.id, &candidate.address);
-        tracing::error!(id, address, "two processes run as this metadata member: the one that asks for votes is not the one at its address");
+        tracing::error!(id, address, "two processes run as this metadata member: the candidate is not the process at the member's address");
         CandidateIdentity::Copy
     }
 }

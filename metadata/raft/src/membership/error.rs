@@ -1,162 +1,162 @@
-//! Why the membership is not changed.
+//! Errors of membership changes.
 
 use siltstone_core::{ErrorKind, Incarnation};
 
-/// Why the membership is not changed.
+/// An error changing the membership.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum MembershipError {
-    /// Only the leader changes it.
-    #[error("change the members of the metadata group: {}", .leader.map_or_else(|| "it has no leader; try again".to_owned(), |id| format!("member {id} leads; ask it")))]
+    /// Only the leader can change the membership.
+    #[error("failed to change the metadata group's membership: {}", .leader.map_or_else(|| "it has no leader; try again".to_owned(), |id| format!("member {id} is the leader; send the request there")))]
     NotLeader {
-        /// The leader, where it is known.
+        /// The leader, if known.
         leader: Option<u64>,
     },
-    /// The leader is not heard.
-    #[error("change the members of the metadata group: its leader hears no quorum, or its disk stalls; try again")]
+    /// The leader cannot reach a quorum, or its disk is stalled.
+    #[error("failed to change the metadata group's membership: the leader cannot reach a quorum, or its disk is stalled; try again")]
     NoQuorum,
-    /// Another change is under way.
-    #[error("change the members of the metadata group: another change is under way; try again when it is done")]
+    /// Another change is in progress.
+    #[error("failed to change the metadata group's membership: another change is in progress; try again when it is done")]
     Busy,
-    /// The number names another member.
+    /// The id belongs to another member.
     #[error(
-        "add metadata member {id} at {address}: that number is the member's at {known}; numbers are never used again: choose a new one, or where \
-         it is that very member, which has moved, tell the group with siltstone metadata members move"
+        "failed to add metadata member {id} at {address}: that id belongs to the member at {known}, and ids are never reused; choose a new id or, \
+         if the same member has moved, run siltstone metadata members move"
     )]
     Taken {
-        /// The number.
+        /// The member id.
         id: u64,
-        /// The address that was asked for.
+        /// The requested address.
         address: String,
-        /// The address of the member that has the number.
+        /// The address of the member that has this id.
         known: String,
     },
-    /// The number was another member's.
-    #[error("add metadata member {id} at {address}: a member of that number was removed; numbers are never used again, choose a new one")]
+    /// The id belonged to a removed member.
+    #[error("failed to add metadata member {id} at {address}: a member with that id was removed, and ids are never reused; choose a new id")]
     Removed {
-        /// The number.
+        /// The member id.
         id: u64,
-        /// The address that was asked for.
+        /// The requested address.
         address: String,
     },
-    /// It does not answer where it is said to have moved to.
-    #[error("move metadata member {id} to {address}: it does not answer there; start it there, on its own directory")]
+    /// The member is unreachable at its new address.
+    #[error("failed to move metadata member {id} to {address}: it does not respond there; start it at that address with its own directory")]
     NotThere {
-        /// The number.
+        /// The member id.
         id: u64,
-        /// Where it was looked for.
+        /// The new address.
         address: String,
     },
-    /// Another directory answers where it is said to have moved to.
+    /// The process at the new address has a different directory.
     #[error(
-        "move metadata member {id} to {address}: what answers there has another directory than the member; remove it and add it under a new number"
+        "failed to move metadata member {id} to {address}: the process there has a different directory; remove the member and add it with a new id"
     )]
     OtherDirectory {
-        /// The number.
+        /// The member id.
         id: u64,
-        /// Where it was looked for.
+        /// The new address.
         address: String,
     },
-    /// It is a member, and its directory is another one now.
+    /// The member exists, but its directory has changed.
     #[error(
-        "add metadata member {id} at {address}: it is a member already, and what answers there has another directory, so the member's own was emptied \
-         or replaced; remove member {id}, and add this one under a new number"
+        "failed to add metadata member {id} at {address}: it is already a member, but the process there has a different directory, so the original \
+         was emptied or replaced; remove member {id}, and add this one with a new id"
     )]
     Emptied {
-        /// The number.
+        /// The member id.
         id: u64,
-        /// Where it was found.
+        /// Its address.
         address: String,
     },
     /// It belongs to another group.
     #[error(
-        "add metadata member {id} at {address}: what answers there is a member of another group, or of another life of this one (incarnation \
-         {other:x}); start it on an empty directory: siltstone metadata serve --join --id {id}",
+        "failed to add metadata member {id} at {address}: the process there belongs to another group, or to another incarnation of this one \
+         (incarnation {other:x}); start it on an empty directory: siltstone metadata serve --join --id {id}",
         other = .other.0
     )]
     OtherGroup {
-        /// The number.
+        /// The member id.
         id: u64,
-        /// Where it was found.
+        /// Its address.
         address: String,
-        /// The life of its group.
+        /// The incarnation of its group.
         other: Incarnation,
     },
-    /// Its program is too old.
+    /// Its binary is too old.
     #[error(
-        "add metadata member {id} at {address}: its program reads commands up to version {version}, and the group's log holds version {needed}; start it \
-         with a newer program"
+        "failed to add metadata member {id} at {address}: its binary supports commands up to version {version}, but the group uses version \
+         {needed}; start it with a newer binary"
     )]
     OldProgram {
-        /// The number.
+        /// The member id.
         id: u64,
-        /// Where it was found.
+        /// Its address.
         address: String,
-        /// The newest version of commands that it reads.
+        /// The newest command version that it supports.
         version: u16,
-        /// The version that it must read.
+        /// The required version.
         needed: u16,
     },
-    /// It does not answer.
+    /// The new member is unreachable.
     #[error(
-        "add metadata member {id} at {address}: it does not answer there; start it on an empty directory: siltstone metadata serve --join --id {id}. Where \
-         it runs, the leader's log says why it is not reached"
+        "failed to add metadata member {id} at {address}: it does not respond there; start it on an empty directory: siltstone metadata serve \
+         --join --id {id}. If it is already running, the leader's log output shows why it is unreachable"
     )]
     Silent {
-        /// The number.
+        /// The member id.
         id: u64,
-        /// Where it was looked for.
+        /// The address that was tried.
         address: String,
     },
     /// No such member.
-    #[error("change the members of the metadata group: there is no member {id}; siltstone metadata status lists them, and members add adds one")]
+    #[error("failed to change the metadata group's membership: there is no member {id}; list members with siltstone metadata status, or add one with members add")]
     Unknown {
-        /// The number.
+        /// The member id.
         id: u64,
     },
-    /// There was such a member.
+    /// The member was removed.
     #[error(
-        "change the members of the metadata group: member {id} was removed, and its number is never used again; to have another member, add one with a \
-         new number"
+        "failed to change the metadata group's membership: member {id} was removed, and ids are never reused; to replace it, add a member with a \
+         new id"
     )]
     Gone {
-        /// The number.
+        /// The member id.
         id: u64,
     },
-    /// It must catch up first.
-    #[error("give metadata member {id} a vote: it lacks {lag} entries; wait until it has caught up")]
+    /// The learner must catch up first.
+    #[error("failed to promote metadata member {id} to voter: it is {lag} entries behind; wait until it has caught up")]
     Behind {
-        /// The number.
+        /// The member id.
         id: u64,
-        /// Entries that it is not known to have.
+        /// The number of entries that it has not acknowledged.
         lag: u64,
     },
-    /// It still has a vote.
+    /// The member is still a voter.
     #[error(
-        "remove metadata member {id}: it has a vote; take that first: siltstone metadata members vote, with the numbers of all others that have one"
+        "failed to remove metadata member {id}: it is a voter; demote it first: siltstone metadata members vote, with the ids of all other voters"
     )]
     HasVote {
-        /// The number.
+        /// The member id.
         id: u64,
     },
-    /// It leads.
-    #[error("remove metadata member {id}: it leads the group; hand the lead over first: siltstone metadata transfer-lead")]
+    /// The member is the leader.
+    #[error("failed to remove metadata member {id}: it is the leader; transfer leadership first: siltstone metadata transfer-lead")]
     Leads {
-        /// The number.
+        /// The member id.
         id: u64,
     },
-    /// A group without voters would be dead.
-    #[error("change the members of the metadata group: no voter would be left; name one at least")]
+    /// A group needs at least one voter.
+    #[error("failed to change the metadata group's membership: no voter would be left; specify at least one")]
     NoVoters,
-    /// Whether it is changed is not known.
-    #[error("learn the outcome of a change of the metadata group's members: {reason}; look at its status")]
+    /// The outcome of the change is unknown.
+    #[error("the outcome of the metadata group's membership change is unknown: {reason}; check siltstone metadata status")]
     Unknowable {
-        /// What is known of the cause.
+        /// The cause, as far as it is known.
         reason: String,
     },
 }
 
 impl MembershipError {
-    /// What the caller should do about it.
+    /// Returns the error category, which determines how the caller should react.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {

@@ -1,10 +1,9 @@
-//! Who belongs to the group: how several members begin one, how members are added, get a vote, move and are removed, and which commands the log may
-//! hold while they run programs of different versions.
+//! Group membership: bootstrap; adding, promoting, moving and removing members; and command versions during rolling upgrades.
 //!
-//! A member is its number and its directory together. One that has lost its directory has forgotten its votes and its part of the log, so it never
-//! comes back under its old number; `admission` and `duplicate` see to that.
+//! A member is identified by its id and its directory together. One that lost its directory has forgotten its votes and its log, so it must never
+//! return under its old id. `admission` and `duplicate` enforce this.
 //!
-//! What is deliberately not here: who decides about members, which is a person or an operator; starting processes; elections.
+//! Not handled here: deciding on changes (the operator or an administrator), starting processes, and elections.
 
 mod admission;
 mod bootstrap;
