@@ -31,7 +31,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-/// A running indexer. Cheap to clone; its work ends when the last clone is dropped.
+/// A running indexer. Cheap to clone. Its tasks stop when the last clone is dropped.
 #[derive(Clone)]
 pub struct Indexer {
     inner: Arc<Inner>,
@@ -57,7 +57,7 @@ struct Inner {
 }
 
 impl Indexer {
-    /// Starts some roles: each registers a new life, which fences an earlier process that worked alone. Views are there in any case.
+    /// Starts the given roles. Each registers a new epoch, which fences an earlier standalone process. Views are available with any roles.
     pub fn start(
         roles: Roles,
         config: IndexerConfig,
@@ -68,7 +68,7 @@ impl Indexer {
         Self::start_with_peers(None, None, roles, config, store, metadata, clock)
     }
 
-    /// The same, as one of a cluster's indexers where there is a port for them, and with a disk cache where there is a directory for it.
+    /// Like `start`, but joins a cluster if `peers` is set and uses a disk cache if `cache` is set.
     pub fn start_with_peers(
         peers: Option<PeerPort>,
         cache: Option<CacheDirectory>,
@@ -78,7 +78,7 @@ impl Indexer {
         metadata: Arc<dyn MetadataClient>,
         clock: Arc<dyn Clock>,
     ) -> BoxFuture<'static, Result<Self, IndexerError>> {
-        // Boxed, so that it is compiled here once: an `async fn` is compiled anew in every crate that awaits it, and this one with all of its roles.
+        // Boxed so that it is compiled once. An `async fn` is compiled again in every crate that awaits it, and this one includes all roles.
         Box::pin(Self::start_here(peers, cache, roles, config, store, metadata, clock))
     }
 
@@ -99,14 +99,14 @@ impl Indexer {
         let keeper = Arc::new(EpochKeeper::start(metadata.clone()));
         let mut tasks = JoinSet::new();
         let cache = match cache {
-            // Opened even where it is turned off: that removes what an earlier process left.
+            // Opened even if the cache is disabled, to remove the files of an earlier process.
             Some(directory) => Some(DiskCache::open(config.cache, directory, reads.clone()).await).filter(|_| config.cache.bytes_max > 0),
             None => None,
         };
         if let Some(cache) = cache.clone() {
             tasks.spawn(cache.sweep(metadata.clone(), Duration::from_millis(config.gc.round_ms)));
         }
-        // Before it joins: a worker without a device must not be sent anything.
+        // Start before joining the cluster, so that a worker without a device never receives work.
         let batcher = if roles.has(Role::Gpu) { Some(Batcher::start(config.gpu_backend).await?) } else { None };
         let cluster = match peers {
             Some(port) => Cluster::join(port, roles, metadata.clone(), keeper.clone(), config.patience, &mut tasks).await?,
@@ -170,7 +170,7 @@ impl Indexer {
         })
     }
 
-    /// The roles that run here.
+    /// The roles of this process.
     #[must_use]
     pub fn roles(&self) -> Roles {
         self.inner.roles
@@ -179,18 +179,18 @@ impl Indexer {
     /// The ingest role.
     ///
     /// # Errors
-    /// [`RoleError::Absent`] where it does not run.
+    /// [`RoleError::Absent`] if this process does not have the role.
     pub fn ingest(&self) -> Result<&Ingest, RoleError> {
         self.inner.ingest.as_ref().ok_or(self.absent(Role::Ingest))
     }
 
-    /// The indexers that this one works with.
+    /// The cluster that this indexer belongs to.
     #[must_use]
     pub fn cluster(&self) -> &Cluster {
         &self.inner.runtime.cluster
     }
 
-    /// Where its hard searches go.
+    /// The pool that expensive vector searches are offloaded to.
     #[must_use]
     pub fn gpu_pool(&self) -> &GpuPool {
         &self.inner.gpu_pool
@@ -202,7 +202,7 @@ impl Indexer {
         &self.inner.views
     }
 
-    /// How far a model's vectors of some namespaces are, as those know it who embed them.
+    /// Gathers a model's embedding progress for the given namespaces from the members that embed them.
     pub async fn embed_progress(&self, model: &ModelId, namespaces: &[NamespaceId]) -> EmbedProgress {
         EmbedProgress::gather(self.cluster(), self.inner.embedder.as_deref(), model, namespaces).await
     }
@@ -216,12 +216,12 @@ impl Indexer {
     /// The garbage collector.
     ///
     /// # Errors
-    /// [`RoleError::Absent`] where the build role does not run.
+    /// [`RoleError::Absent`] if this process does not have the build role.
     pub fn collector(&self) -> Result<&GarbageCollector, RoleError> {
         self.inner.build.as_ref().map(|build| build.collector.as_ref()).ok_or(self.absent(Role::Build))
     }
 
-    /// What Prometheus is told of this indexer.
+    /// Returns the Prometheus metrics of this indexer.
     #[must_use]
     pub fn metrics(&self) -> Vec<MetricFamily> {
         let Inner { runtime, views, embedder, call_metrics, ingest_metrics, job_metrics, .. } = self.inner.as_ref();
@@ -234,11 +234,11 @@ impl Indexer {
         }
         families.gauge(
             "problems",
-            "Problems in the background that are not over; siltstone status names them.",
+            "Unresolved background errors. Run siltstone status to list them.",
             runtime.problems.latest().len() as f64,
         );
         if let Some(embedder) = embedder {
-            families.gauge("patterns_waiting", "Patterns that have no vector of some model yet.", embedder.patterns_waiting() as f64);
+            families.gauge("patterns_waiting", "Patterns not yet embedded by at least one model.", embedder.patterns_waiting() as f64);
         }
         [
             families.into_vec(),
@@ -251,7 +251,7 @@ impl Indexer {
         .concat()
     }
 
-    /// The limits of queries, and what all work has cost.
+    /// Query limits and usage accounting.
     #[must_use]
     pub fn usage(&self) -> &Usage {
         &self.inner.runtime.usage
@@ -271,20 +271,20 @@ impl Indexer {
         self.inner.requests
     }
 
-    /// What went wrong in the background lately.
+    /// Recent background errors.
     #[must_use]
     pub fn problems(&self) -> &Problems {
         &self.inner.runtime.problems
     }
 
-    /// What is wrong: with the object store at present, and in the background lately.
+    /// Returns the current object store error, if any, followed by recent background errors.
     #[must_use]
     pub fn troubles(&self) -> Vec<String> {
         let present = self.inner.runtime.storage.trouble().map(|trouble| trouble.cause);
         present.into_iter().chain(self.problems().latest()).collect()
     }
 
-    /// Flushes, seals, merges, indexes and embeds all that is there and not too old: what of that the roles of the members do.
+    /// Flushes, seals, merges, indexes and embeds all unexpired data, as far as the roles of the members allow.
     pub async fn settle(&self) -> Result<CommitToken, IndexerError> {
         self.inner.settler.settle().await
     }

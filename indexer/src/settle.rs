@@ -1,7 +1,7 @@
-//! Settling: all that is there is flushed, sealed, merged, indexed and embedded, by whichever members do that.
+//! Flush and compact: all data is flushed, sealed, merged, indexed and embedded by the members with those roles.
 //!
-//! The process that was asked leads all members through three steps. It names each one's namespaces, so that none is left out where they disagree
-//! about who is there.
+//! The process that received the request coordinates all members through three steps. It lists each member's namespaces explicitly, so that none
+//! is skipped if the members disagree about membership.
 
 use crate::error::IndexerError;
 use bytes::Bytes;
@@ -44,11 +44,11 @@ impl Step {
 #[derive(Serialize, Deserialize)]
 struct SettleRequest {
     step: Step,
-    /// Writers close all their chunks, whatever this says.
+    /// Ignored by writers, which close all their chunks.
     namespaces: Vec<NamespaceId>,
 }
 
-/// Settles the cluster, and does this process's part when another member does.
+/// Coordinates a cluster-wide flush and compaction, and runs this process's share when another member coordinates.
 pub(crate) struct Settler {
     cluster: Cluster,
     metadata: Arc<dyn MetadataClient>,
@@ -78,7 +78,7 @@ impl Settler {
             return Ok(self.metadata.manifest().token());
         }
         for step in Step::ALL {
-            // A member that has just died is asked until it is missed. Then its part falls to others.
+            // Calls to a member that has just died are retried until the failure is detected. Its share then moves to other members.
             let mut first_failure = None;
             while let Err(error) = self.run_everywhere(step).await {
                 let is_passing = error.kind().is_retryable() || error.kind() == ErrorKind::Fenced;
@@ -97,7 +97,7 @@ impl Settler {
         if matches!(step, Step::CloseChunks) {
             let members = self.cluster.members(Role::Ingest);
             for (writer, epoch) in &manifest.writers {
-                // Only a fence closes the chunks of a writer that can't be asked.
+                // The chunks of an unreachable writer can only be closed by fencing it.
                 let has_open_chunks = manifest.epochs.get(epoch).is_some_and(|record| !record.open_chunks.is_empty());
                 if has_open_chunks && !members.iter().any(|member| writer_of(member.id) == *writer) {
                     self.metadata.fence_epoch(*epoch).await?;
@@ -121,7 +121,7 @@ impl Settler {
     }
 
     async fn answer(&self, SettleRequest { step, namespaces }: SettleRequest) -> Result<(), IndexerError> {
-        // What others committed in the step before must be known here.
+        // Catch up with what other members committed in the previous step.
         self.metadata.linearizable_manifest().await?;
         self.run_here(step, &Assignment::Listed(namespaces.into_iter().collect())).await
     }

@@ -1,7 +1,6 @@
-//! Which entries may come in, entry by entry: the others of the same request go on.
+//! Per-entry validation. Rejecting an entry does not affect the others in its request.
 //!
-//! What is deliberately not here: the write limits by node, index and shard, what becomes of entries that are too long (`fit`), and the append
-//! itself.
+//! Not handled here: write limits by node, index and shard, truncating oversized entries (`fit`), and appending.
 
 use super::fit::fit;
 use super::refusal::{Reason, Refusal, shown};
@@ -9,26 +8,26 @@ use rustc_hash::FxHashSet;
 use siltstone_core::{CallerScope, Entry, EntryFlags, EntryVector, Value, VectorFault};
 use siltstone_format::manifest::{VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX};
 
-/// A timestamp further ahead of arrival than this is flagged, and kept in chunks of its own (DESIGN section 3, Time).
+/// A timestamp more than this far ahead of arrival is flagged and stored in separate chunks (DESIGN section 3, Time).
 pub const FUTURE_NS_MAX: i64 = 3_600 * 1_000_000_000;
 
-/// An entry that may come in, with the time that stands for it.
+/// An accepted entry with its effective timestamp.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Admitted {
-    /// The entry; its namespace is not empty and may be written by the caller.
+    /// The entry. Its namespace is not empty, and the caller may write to it.
     pub entry: Entry,
     /// The entry's own timestamp or, flagged, the time of arrival.
     pub timestamp_ns: i64,
-    /// What was noticed.
+    /// Flags set during admission.
     pub flags: EntryFlags,
 }
 
-/// An entry at the door.
+/// An incoming entry before validation.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Arrival {
     /// The entry.
     pub entry: Entry,
-    /// When a collector on the way saw it: it stands in for a missing timestamp, and stays the same across retries.
+    /// When a collector observed the entry. It replaces a missing timestamp and is stable across retries.
     pub observed_ns: Option<i64>,
 }
 
@@ -38,7 +37,7 @@ impl From<Entry> for Arrival {
     }
 }
 
-/// Sorts a request's entries into those that may come in, with their positions, and those that are refused, both in order.
+/// Splits a request's entries into accepted ones, with their positions, and rejected ones. Both keep their order.
 #[must_use]
 pub(crate) fn admit<I>(scope: &CallerScope, arrivals: I, arrived_ns: i64) -> (Vec<(usize, Admitted)>, Vec<Refusal>)
 where
@@ -81,9 +80,9 @@ pub(super) fn reason_against_vectors(vectors: &[EntryVector]) -> Option<Reason> 
     })
 }
 
-/// Sources that repeat a name mean the last value.
+/// If an attribute name is repeated, the last value wins.
 fn keep_last_of_each_name(attributes: &mut Vec<(String, Value)>) {
-    /// So few names are compared with each other sooner than they are hashed.
+    /// Up to this many names, pairwise comparison is faster than hashing.
     const FEW: usize = 32;
     let repeats = if attributes.len() <= FEW {
         attributes.iter().enumerate().any(|(at, (name, _))| attributes[at + 1..].iter().any(|(later, _)| later == name))

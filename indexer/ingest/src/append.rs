@@ -1,6 +1,6 @@
-//! Where row addresses are given: entries go to the open chunk of their namespace, and leave as the slices of one flush.
+//! Assigns row addresses. Entries are appended to the open chunk of their namespace and taken out as the slices of a flush.
 //!
-//! Pure: no clock of its own, no I/O. What is deliberately not here: admission, the object store, the commit.
+//! This module has no clock and does no I/O. Not handled here: admission, uploading and committing.
 
 use super::admit::{Admitted, FUTURE_NS_MAX};
 use rustc_hash::FxHashMap;
@@ -9,12 +9,12 @@ use siltstone_format::command::ClientKey;
 use siltstone_format::{EntryRef, Rows, RowsBuilder, rows::ROWS_BYTES_MAX};
 use std::collections::VecDeque;
 
-/// Bytes in one chunk at most, as a block of rows counts them (a body twice): one chunk is sealed in memory as a whole. Ordinary chunks, of 2,048
-/// lines of some 200 bytes, have 1 MB. Slices of a chunk may repeat what the sealed block has once, never the other way, so it always fits.
+/// The maximum size of a chunk, as a row block counts it (bodies count twice), because a chunk is sealed entirely in memory. A typical chunk of
+/// 2,048 lines of about 200 bytes has 1 MB. The sealed block is never larger than the sum of its slices, so it always fits.
 const CHUNK_BYTES_MAX: usize = 64 << 20;
 const _: () = assert!(CHUNK_BYTES_MAX <= ROWS_BYTES_MAX);
 
-/// Slices of one chunk in one flush are cut by key; entries without a key share one.
+/// Within a flush, a chunk has one slice per key. Entries without a key share a slice.
 type SliceKey = Option<ClientKey>;
 
 /// Rows of one client batch, or of all entries without a key, in one chunk.
@@ -26,37 +26,37 @@ pub(crate) struct PendingSlice {
     pub first_offset: u16,
     /// The rows.
     pub rows: Rows,
-    /// What makes the client batch known when it comes again.
+    /// The idempotency key of the client batch.
     pub key: SliceKey,
     /// Bytes of the rows' bodies.
     pub body_bytes: u64,
 }
 
-/// What one flush carries.
+/// The contents of one flush.
 #[derive(Debug, Default)]
 pub(crate) struct Flush {
-    /// In the order of their chunks' offsets.
+    /// Sorted by chunk and offset.
     pub slices: Vec<PendingSlice>,
-    /// Chunks that take no more rows after this flush.
+    /// Chunks that are closed by this flush.
     pub close: Vec<ChunkId>,
 }
 
 impl Flush {
-    /// Whether there is nothing to put and nothing to say.
+    /// Whether there is nothing to upload or commit.
     #[must_use]
     pub(crate) fn is_empty(&self) -> bool {
         self.slices.is_empty() && self.close.is_empty()
     }
 }
 
-/// A namespace's entries of one client request.
+/// The entries of one client request for one namespace.
 #[derive(PartialEq, Debug)]
 pub(crate) struct ClientBatch {
-    /// Whose.
+    /// The namespace.
     pub namespace: NamespaceId,
     /// The key, for exactly-once delivery.
     pub key: SliceKey,
-    /// What may come in.
+    /// The accepted entries.
     pub entries: Vec<Admitted>,
 }
 
@@ -65,7 +65,7 @@ struct OpenChunk {
     next_offset: u16,
     bytes: usize,
     opened_ns: i64,
-    /// The slice that grows, if this flush has one.
+    /// The slice being appended to in this flush, if any.
     growing: Option<GrowingSlice>,
 }
 
@@ -76,7 +76,7 @@ struct GrowingSlice {
     body_bytes: u64,
 }
 
-/// Future timestamps live in chunks of their own, so that they do not widen the time range of the others.
+/// Entries with future timestamps get separate chunks, so that they do not widen the time range of the others.
 type ChunkKey = (NamespaceId, bool);
 
 /// The open chunks of one writer.
@@ -91,25 +91,25 @@ pub(crate) struct Appender {
     pending_command_bytes: usize,
 }
 
-/// Bytes at most of a slice in the command that commits its flush: some numbers, and the key of its client batch.
+/// An upper bound on the size of a slice in the commit command: a few numbers and the key of its client batch.
 pub(super) fn command_bytes(key: &SliceKey) -> usize {
     const NUMBERS: usize = 96;
     NUMBERS + key.as_ref().map_or(0, |key| key.principal.len() + key.producer.len())
 }
 
 impl Appender {
-    /// Adds chunk ids that the metadata group gave to this writer's epoch.
+    /// Adds chunk ids that the metadata group allocated to this writer's epoch.
     pub(crate) fn add_chunk_ids(&mut self, first: ChunkId, count: u32) {
         self.ids.extend((first.0..first.0 + u64::from(count)).map(ChunkId));
     }
 
-    /// Chunk ids that are left.
+    /// The number of unused chunk ids.
     #[must_use]
     pub(crate) fn chunk_ids_left(&self) -> usize {
         self.ids.len()
     }
 
-    /// Chunk ids that appending a batch can need at most.
+    /// The maximum number of chunk ids that appending a batch can use.
     #[must_use]
     pub(crate) fn chunk_ids_needed(batch: &ClientBatch) -> usize {
         // One for each kind of chunk that is not open, and one for each time that a chunk fills by rows or by bytes.
@@ -123,13 +123,13 @@ impl Appender {
         self.pending_bytes
     }
 
-    /// Bytes of the command that commits the next flush: each slice is named in it.
+    /// The size of the command that commits the next flush, which lists every slice.
     #[must_use]
     pub(crate) fn pending_command_bytes(&self) -> usize {
         self.pending_command_bytes
     }
 
-    /// Whether the next flush has something.
+    /// Whether there is anything to flush.
     #[must_use]
     pub(crate) fn has_pending(&self) -> bool {
         !self.pending.is_empty() || !self.closed.is_empty() || self.open.values().any(|chunk| chunk.growing.is_some())
@@ -141,10 +141,10 @@ impl Appender {
         self.open.len()
     }
 
-    /// Appends a client batch: each entry gets its row address here (RA-1). The batch goes whole into one flush.
+    /// Appends a client batch and assigns each entry its row address (RA-1). A batch is never split across flushes.
     ///
     /// # Panics
-    /// When fewer chunk ids are left than [`chunk_ids_needed`](Self::chunk_ids_needed) said: a bug of the caller.
+    /// If fewer chunk ids are left than [`chunk_ids_needed`](Self::chunk_ids_needed) returned, which is a bug in the caller.
     pub(crate) fn append(&mut self, batch: &ClientBatch, now_ns: i64) {
         for admitted in &batch.entries {
             let row = row_of(admitted);
@@ -176,13 +176,13 @@ impl Appender {
         }
     }
 
-    /// Closes chunks that were opened before a time, so that they are sealed though they never fill.
+    /// Closes chunks opened before `time_ns`, so that chunks that never fill are still sealed.
     pub(crate) fn close_opened_before(&mut self, time_ns: i64) {
         let old: Vec<_> = self.open.iter().filter(|(_, chunk)| chunk.opened_ns < time_ns).map(|(key, _)| *key).collect();
         old.into_iter().for_each(|key| self.close(key));
     }
 
-    /// Takes what the next flush carries. Empty when there is nothing.
+    /// Takes the contents of the next flush, which may be empty.
     #[must_use]
     pub(crate) fn take_flush(&mut self) -> Flush {
         for chunk in self.open.values_mut() {
@@ -225,7 +225,7 @@ impl OpenChunk {
     }
 }
 
-/// An entry as a block of rows takes it.
+/// Converts an entry to the form that a row block accepts.
 pub(super) fn row_of(admitted: &Admitted) -> EntryRef<'_> {
     let entry = &admitted.entry;
     EntryRef {

@@ -22,7 +22,7 @@ fn appender() -> Appender {
     appender
 }
 
-/// RA-1: offsets of a chunk are given once, without holes, in order.
+/// RA-1: the offsets of a chunk are assigned once, in order and without gaps.
 fn assert_contiguous(flushes: &[Flush]) {
     let mut next: FxHashMap<ChunkId, u16> = FxHashMap::default();
     for slice in flushes.iter().flat_map(|flush| &flush.slices) {
@@ -94,7 +94,7 @@ fn chunks_are_closed_by_age_and_by_bytes() {
     assert_contiguous(&[flush]);
 }
 
-/// A bug once: only bodies were bounded, so that attributes could fill a block of rows past its limit, and the writer's thread died.
+/// Regression test: only bodies were counted, so attributes could overflow a row block and kill the writer thread.
 #[test]
 fn attributes_count_against_the_bytes_of_a_chunk() {
     let mut appender = appender();

@@ -1,4 +1,4 @@
-//! Why a write failed as a whole. Single entries that can't be taken are refusals, not errors.
+//! Errors that fail a whole write. Rejections of individual entries are not errors.
 
 use siltstone_core::ErrorKind;
 use siltstone_metadata_client::ClientError;
@@ -6,95 +6,95 @@ use siltstone_runtime::storage::StoreAway;
 use siltstone_runtime::task::TaskError;
 use siltstone_store::StoreError;
 
-/// Why none of a request's entries was acknowledged.
+/// A failed write. None of the request's entries was acknowledged.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum IngestError {
-    /// The object store did not take the batch.
-    #[error("write a batch to the object store: {0}")]
+    /// Uploading the batch failed.
+    #[error("failed to write a batch to the object store: {0}")]
     Store(#[from] StoreError),
-    /// The object store does not answer at all.
-    #[error("write: {0}; nothing of the request was taken in: send it again")]
+    /// The object store is unavailable.
+    #[error("write failed: {0}; no entries were stored, so retry the request")]
     StoreAway(#[from] StoreAway),
-    /// The object store answers, but has not taken the batch in time.
-    #[error("write a batch to the object store: it has not taken {bytes} bytes within {waited_ms} ms; nothing of them was taken in: send them again")]
+    /// The object store is responding, but the upload timed out.
+    #[error("failed to write a batch to the object store: {bytes} bytes timed out after {waited_ms} ms; no entries were stored, so retry the request")]
     StoreLate {
-        /// Those of the batch.
+        /// The size of the batch.
         bytes: usize,
-        /// How long it was waited for.
+        /// The time waited.
         waited_ms: u128,
     },
-    /// The metadata group did not take the commit, or its answer was lost.
-    #[error("commit a batch: {0}")]
+    /// The commit failed, or its response was lost.
+    #[error("failed to commit a batch: {0}")]
     Metadata(#[from] ClientError),
-    /// The writer begins anew; what it had not committed is not there.
-    #[error("write: the writer begins a new life after {cause}; send the request again (with the same key it is taken once)")]
+    /// The writer is restarting in a new epoch and has discarded its uncommitted entries.
+    #[error("write failed: the writer is restarting ({cause}); retry the request (with the same key it is stored only once)")]
     Restarted {
-        /// What happened.
+        /// The cause of the restart.
         cause: String,
-        /// What kind of thing that was.
+        /// The category of the cause.
         kind: ErrorKind,
     },
-    /// The group is away, and what became of a commit is known only once it is back.
+    /// The group is unavailable, so the outcome of a commit is unknown until it returns.
     #[error(
-        "write: whether the entries were taken in is not known, and will not be before the metadata group is back ({cause}); \
-         send the request again (with the same key it is taken once)"
+        "write outcome unknown: the entries may or may not be stored, which cannot be determined until the metadata group is back ({cause}); \
+         retry the request (with the same key it is stored only once)"
     )]
     OutcomeUnknown {
-        /// What happened.
+        /// The underlying error.
         cause: String,
     },
-    /// Entries without a key went to other members, and some exist or may exist.
-    #[error("write: some of the entries may have been taken in ({cause}); they have no key, so sending the request again may store those twice")]
+    /// Entries without a key were forwarded to other members, and some were or may have been stored.
+    #[error("write outcome unknown: some entries may have been stored ({cause}); they have no key, so a retry may create duplicates")]
     MaybeWritten {
-        /// What happened.
+        /// The underlying error.
         cause: String,
     },
-    /// Others wait already, for longer than a sender would that sends again what it has no answer to.
-    #[error("write: requests that came before take too long; nothing of this one was taken in: send it again in a moment")]
+    /// Earlier requests have already waited longer than a typical sender's retry timeout.
+    #[error("write failed: earlier requests are taking too long; no entries were stored, so retry the request in a moment")]
     Slow,
-    /// The server is going down.
-    #[error("write: the server is shutting down; send the request again to another, or later")]
+    /// The server is shutting down.
+    #[error("write failed: the server is shutting down; retry the request on another server, or later")]
     Stopping,
     /// A flush task panicked or was cancelled.
     #[error(transparent)]
     Task(#[from] TaskError),
-    /// A client key that can't be one.
-    #[error("write: {reason}")]
+    /// The client key is invalid.
+    #[error("invalid write request: {reason}")]
     Key {
-        /// What is wrong with it.
+        /// The reason.
         reason: &'static str,
     },
-    /// Nothing is known of the request's sequence any more.
+    /// The request's sequence is older than the deduplication window.
     #[error(
-        "write: sequence {sequence} lies 64 or more behind {newest}, the newest of this producer, so it is not known whether it came before: send it with \
-         a new sequence if it did not; a sender that never runs so far ahead of what is acknowledged may set in_order"
+        "write failed: sequence {sequence} is 64 or more behind {newest}, the newest of this producer, so it cannot be checked for duplicates; \
+         resend it with a new sequence if it was not sent before. A sender that never runs this far ahead of its acknowledgements can set in_order"
     )]
     TooFarBehind {
         /// The request's sequence.
         sequence: u64,
-        /// The newest one of its producer.
+        /// The producer's newest sequence.
         newest: u64,
     },
-    /// The request is too large for the memory that writes may take.
-    #[error("write: the request has {bytes} bytes, the limit is {bytes_max}; send smaller requests")]
+    /// The request exceeds the memory limit for writes.
+    #[error("write failed: the request has {bytes} bytes, the limit is {bytes_max}; send smaller requests")]
     TooLarge {
         /// Bytes of bodies and attributes.
         bytes: usize,
         /// The limit.
         bytes_max: usize,
     },
-    /// The request has entries of more namespaces than one commit can name.
-    #[error("write: the request has entries of {namespaces} namespaces, more than one commit can name; send them in several requests")]
+    /// The request has entries for more namespaces than fit in one commit.
+    #[error("write failed: the request has entries for {namespaces} namespaces, more than fit in one commit; split it into several requests")]
     TooManyNamespaces {
-        /// How many.
+        /// The number of namespaces.
         namespaces: usize,
     },
 }
 
 impl IngestError {
-    /// Whether entries whose flush ended so may exist, or come to exist.
+    /// Whether entries whose flush failed with this error may be committed, now or later.
     pub(super) const fn is_in_doubt(&self) -> bool {
-        // What is not on the store is not committed, and the group's word that it took nothing in holds for ever.
+        // A batch that was not uploaded is never committed, and a definite rejection by the group is final.
         !matches!(
             self,
             Self::Store(_)
@@ -104,18 +104,18 @@ impl IngestError {
         )
     }
 
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Store(error) => match error.kind() {
-                // Whatever became of the object, no entry of it exists. And OTLP's senders drop what is refused as throttled.
+                // Even if the object was written, its entries are not committed. Also, OTLP senders drop requests rejected as throttled.
                 kind if kind.is_retryable() => ErrorKind::Unavailable,
                 kind => kind,
             },
             Self::StoreAway(_) | Self::StoreLate { .. } => ErrorKind::Unavailable,
             Self::Metadata(error) => match error.kind() {
-                // A writer's epoch is its own affair: to the caller it is a server that begins anew.
+                // Epochs are internal to the writer. To the caller, the server is restarting.
                 ErrorKind::Fenced | ErrorKind::Conflict => ErrorKind::Unavailable,
                 kind => kind,
             },

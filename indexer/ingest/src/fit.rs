@@ -1,36 +1,36 @@
-//! Entries that are too long are cut, and say so: an error that comes with a long stack trace is worth more than its last lines.
+//! Truncates oversized entries instead of rejecting them, because an error with a long stack trace is still useful without its last lines.
 //!
-//! The attribute [`CUT`] names what was cut. Attributes that are too many go into [`OVERFLOW`], as JSON text. Pure. What is deliberately not here:
-//! what one message may have (`serve`).
+//! The attribute [`CUT`] lists what was truncated. Excess attributes are moved into [`OVERFLOW`] as JSON text. Not handled here: the size limit
+//! of a whole message (`serve`).
 
 use siltstone_core::{Entry, Value};
 use std::fmt::Write;
 
-/// Bytes of a body: one entry must fit a client batch, a gRPC message (4 MiB by default) and a human's patience.
+/// The maximum body size. An entry must fit into a client batch and a gRPC message (4 MiB by default), and remain readable.
 const BODY_BYTES_MAX: usize = 1 << 20;
 
-/// Attributes that an entry may have: OpenTelemetry's own default limit is 128; twice that leaves room for shippers that add theirs.
+/// The maximum number of attributes. OpenTelemetry's default limit is 128; twice that leaves room for those that shippers add.
 const ATTRIBUTES_MAX: usize = 256;
 
-/// Bytes of an attribute's name.
+/// The maximum length of an attribute name.
 const NAME_BYTES_MAX: usize = 512;
 
-/// Bytes of an attribute's text.
+/// The maximum length of a string attribute.
 const VALUE_BYTES_MAX: usize = 32 << 10;
 
-/// Bytes of all names and values of an entry's attributes together: as many as a body may have.
+/// The maximum total size of an entry's attribute names and values, equal to the body limit.
 const ATTRIBUTES_BYTES_MAX: usize = 1 << 20;
 
-/// Bytes of a deployment's, pod's or container's name: Kubernetes allows 253, a source cluster's name may stand before it.
+/// The maximum length of a deployment, pod or container name. Kubernetes allows 253 bytes, and a cluster name may be prefixed.
 const TAG_BYTES_MAX: usize = 512;
 
-/// The attribute that names what was cut, separated by commas.
+/// The attribute that lists the truncated fields, separated by commas.
 const CUT: &str = "siltstone.cut";
 
-/// The attribute that has what would be too many attributes: a JSON object, cut where it is too long itself.
+/// The attribute that holds excess attributes as a JSON object, which is itself truncated if too long.
 const OVERFLOW: &str = "siltstone.overflow";
 
-/// Cuts what is too long.
+/// Truncates an entry to the size limits.
 pub(super) fn fit(entry: &mut Entry) {
     let mut cut = Vec::new();
     if entry.body.len() > BODY_BYTES_MAX {
@@ -66,14 +66,14 @@ pub(super) fn fit(entry: &mut Entry) {
     }
 }
 
-/// Whether a text was too long.
+/// Truncates a text and returns whether it was too long.
 fn cut_text(text: &mut String, bytes_max: usize) -> bool {
     let is_long = text.len() > bytes_max;
     text.truncate(text.floor_char_boundary(bytes_max));
     is_long
 }
 
-/// The last place up to `end` that lies within no letter. What is no UTF-8 has no letters, and is cut where it must be.
+/// Returns the last UTF-8 character boundary at or before `end`. Invalid UTF-8 is cut at `end`.
 fn letter_boundary(bytes: &[u8], end: usize) -> usize {
     let is_start = |at: &usize| bytes[*at] & 0b1100_0000 != 0b1000_0000;
     (end.saturating_sub(3)..=end).rev().find(is_start).unwrap_or(end)
@@ -83,7 +83,7 @@ fn bytes_of((name, value): &(String, Value)) -> usize {
     name.len() + if let Value::Str(text) = value { text.len() } else { 8 }
 }
 
-/// Takes out what is too much. The names with the fewest dots stay: `verb` is asked for more often than `responseObject.spec.template.metadata.name`.
+/// Removes the excess attributes. Names with fewer dots are retained: `verb` is queried more often than `responseObject.spec.template.metadata.name`.
 fn take_overflow(attributes: &mut Vec<(String, Value)>) -> Vec<(String, Value)> {
     let mut places: Vec<usize> = (0..attributes.len()).collect();
     places.sort_by_key(|place| attributes[*place].0.bytes().filter(|byte| *byte == b'.').count());
@@ -102,7 +102,7 @@ fn take_overflow(attributes: &mut Vec<(String, Value)>) -> Vec<(String, Value)> 
 fn json_of(attributes: &[(String, Value)]) -> String {
     let mut text = String::from("{");
     for (name, value) in attributes {
-        // The rest would be cut anyway.
+        // The rest would be truncated anyway.
         if text.len() > VALUE_BYTES_MAX {
             break;
         }
@@ -115,7 +115,7 @@ fn json_of(attributes: &[(String, Value)]) -> String {
             Value::Bool(truth) => serde_json::Value::from(*truth),
         };
         let comma = if text.len() > 1 { ", " } else { "" };
-        // With spaces it is text that people read, whose words are found. Writing to a string never fails.
+        // The spaces keep the text readable and its words searchable. Writing to a string never fails.
         let _ = write!(text, "{comma}{}: {value}", serde_json::Value::from(name.as_str()));
     }
     text.push('}');

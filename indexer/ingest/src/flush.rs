@@ -1,7 +1,7 @@
-//! One flush: encode the batch, put it on the object store, commit it, tell which slices exist.
+//! One flush: encode the batch, upload it, commit it, and report the outcome of its slices.
 //!
-//! Entries exist by the commit alone. So a put that takes too long can be given up and its senders refused: nothing of them appears later, whatever
-//! becomes of the object. They hear of it before they give up by themselves, which the OpenTelemetry collector does after 5 s.
+//! Entries exist only once committed. A slow upload can therefore be abandoned and its requests failed: their entries never appear, even if the
+//! upload completes. Senders get the error before their own timeout, which is 5 s for the OpenTelemetry collector.
 
 use super::append::Flush;
 use super::error::IngestError;
@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// What flushes need.
+/// The dependencies of a flush.
 #[derive(Clone)]
 pub(super) struct Flusher {
     pub(super) store: Arc<dyn ObjectStore>,
@@ -40,42 +40,42 @@ pub(super) struct Flusher {
 #[derive(Debug)]
 pub(super) struct Flushed {
     pub(super) token: CommitToken,
-    /// Client batches that had come before.
+    /// Client batches that had already been committed.
     pub(super) duplicates: Vec<(NamespaceId, ClientKey)>,
-    /// Namespaces that were dropped meanwhile: what was to go there is nowhere.
+    /// Namespaces that were dropped concurrently. Their entries were discarded.
     pub(super) dropped: Vec<NamespaceId>,
 }
 
-/// The order of commits: batches are encoded and put side by side, but a chunk's offsets must be committed one after another.
+/// Orders commits. Batches are encoded and uploaded concurrently, but a chunk's offsets must be committed in sequence.
 pub(super) struct Turn {
-    /// How far the flush before is; `None` for the first.
+    /// The progress of the previous flush, or `None` for the first.
     before: Option<watch::Receiver<Progress>>,
     own: watch::Sender<Progress>,
 }
 
-/// How far a flush is.
+/// The progress of a flush.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Progress {
-    /// No commit of it was proposed.
+    /// No commit has been proposed.
     Preparing,
-    /// It may be committed, or come to be.
+    /// A commit may have been applied, or may still be.
     Committing,
     Committed,
 }
 
 impl Turn {
-    /// The turn after that of another flush, and what tells how far this one is.
+    /// Creates the turn that follows `before`, and a receiver for its progress.
     pub(super) fn after(before: Option<watch::Receiver<Progress>>) -> (Self, watch::Receiver<Progress>) {
         let (own, told) = watch::channel(Progress::Preparing);
         (Self { before, own }, told)
     }
 
-    /// Waits until the flush before is committed.
+    /// Waits until the previous flush is committed.
     async fn come(&self) -> Result<(), IngestError> {
         if let Some(mut before) = self.before.clone()
             && before.wait_for(|before| *before == Progress::Committed).await.is_err()
         {
-            return Err(IngestError::Restarted { cause: "the flush before failed".to_owned(), kind: ErrorKind::Unavailable });
+            return Err(IngestError::Restarted { cause: "the previous flush failed".to_owned(), kind: ErrorKind::Unavailable });
         }
         self.own.send_replace(Progress::Committing);
         Ok(())
@@ -93,7 +93,7 @@ struct Encoded {
 }
 
 impl Flusher {
-    /// Makes a flush's rows durable, then existent. Nothing is acknowledged before this returns (AK-1).
+    /// Uploads a flush's rows and then commits them. Nothing is acknowledged before this returns (AK-1).
     pub(super) async fn flush(&self, flush: Flush, epoch: Epoch, batch: BatchId, turn: Turn) -> Result<Flushed, IngestError> {
         if flush.slices.is_empty() {
             turn.come().await?;
@@ -106,7 +106,7 @@ impl Flusher {
         WorkContext::current().share_by_id(&self.metadata.manifest(), commit.slices.iter().map(|slice| (slice.namespace, slice.range.len.into())));
         self.pusher.push(&commit, &bytes);
         self.put(&keys::of_batch(&self.metadata.manifest(), epoch, batch), bytes).await?;
-        // Before the commit, so that no view ever has to read back what is in memory here.
+        // Insert before the commit, so that no view has to read back rows that are in memory here.
         for (slice, rows) in commit.slices.iter().zip(rows) {
             self.live.insert(batch, slice.range.offset, rows);
         }
@@ -126,18 +126,18 @@ impl Flusher {
         Ok(Flushed { token, duplicates, dropped })
     }
 
-    /// Puts a batch, or gives it up while its senders still wait.
+    /// Uploads a batch, or times out while its senders are still waiting.
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), IngestError> {
         let (begun, len) = (self.storage.put_begins(), bytes.len());
         let small = self.storage.put_max();
-        // A large one is given a second more for each MiB, while the store answers others.
+        // A large batch gets one extra second per MiB, as long as the store responds to other requests.
         let by_size = Duration::from_millis(len as u64 >> 10);
         let put = async {
             let mut first = self.store.put(key, bytes.clone());
             if let Ok(put) = tokio::time::timeout(small / 2 + by_size, &mut first).await {
                 return put;
             }
-            // Its connection may be dead though the store is not. The same bytes may be put twice.
+            // Hedge, because the connection may be dead while the store is up. Uploading the same bytes twice is safe.
             futures::future::select_ok([first, self.store.put(key, bytes.clone())]).await.map(|((), _)| ())
         };
         tokio::pin!(put);
@@ -154,7 +154,7 @@ impl Flusher {
         Ok(put?)
     }
 
-    /// Commits a flush without the slices of namespaces that were dropped since their entries came, which it takes out and names.
+    /// Commits a flush. Removes the slices of namespaces that were dropped since their entries arrived, and returns those namespaces.
     async fn commit_what_is_left(&self, commit: &mut CommitBatch) -> Result<(CommitToken, Vec<SliceOutcome>, Vec<NamespaceId>), ClientError> {
         let mut dropped = Vec::new();
         loop {
@@ -164,9 +164,9 @@ impl Flusher {
             }
             match self.commit(commit).await {
                 Ok((token, outcomes)) => return Ok((token, outcomes, dropped)),
-                // It changed nothing, and no copy of that command can be taken in later: a namespace's id never comes again.
+                // The command changed nothing, and no copy of it can be accepted later, because namespace ids are never reused.
                 Err(ClientError::Rejected(Rejection::UnknownNamespace { namespace })) => {
-                    tracing::info!(batch = commit.batch.id.0, %namespace, "a namespace was dropped meanwhile; the others are committed without it");
+                    tracing::info!(batch = commit.batch.id.0, %namespace, "namespace was dropped concurrently; committing the others without it");
                     let (gone, left) = std::mem::take(&mut commit.slices).into_iter().partition(|slice| slice.namespace == namespace);
                     commit.slices = left;
                     let gone: Vec<SliceCommit> = gone;
@@ -178,7 +178,7 @@ impl Flusher {
         }
     }
 
-    /// Commits, trying for a while. It fails as unavailable only where no try was taken in, so that the batch will never exist.
+    /// Commits with retries. Fails as unavailable only if no attempt can have been accepted, so that the batch will never exist.
     async fn commit(&self, commit: &CommitBatch) -> Result<(CommitToken, Vec<SliceOutcome>), ClientError> {
         let started = tokio::time::Instant::now();
         let mut may_be_taken_in = false;
@@ -186,11 +186,11 @@ impl Flusher {
             let outcome = self.metadata.commit_batch(commit.clone()).await;
             self.group.learn(&outcome);
             may_be_taken_in |= matches!(outcome, Err(ClientError::UnknownOutcome { .. }));
-            // What nobody took in can be refused for certain, and is before its senders give up.
+            // If no attempt can have been accepted, fail definitively before the senders time out.
             let is_hopeless = !may_be_taken_in && started.elapsed() >= self.patience.waited_out();
             match outcome {
                 Err(error) if !is_hopeless && self.patience.tries_again(&error, started) => {
-                    tracing::warn!(batch = commit.batch.id.0, %error, "the commit is tried again");
+                    tracing::warn!(batch = commit.batch.id.0, %error, "retrying the commit");
                     tokio::time::sleep(self.patience.retry()).await;
                 }
                 Err(ClientError::Unavailable { reason }) if may_be_taken_in => return Err(ClientError::UnknownOutcome { reason }),
@@ -211,7 +211,7 @@ fn encode(flush: Flush, epoch: Epoch, batch: BatchId) -> Encoded {
             namespace: slice.rows.namespace,
             chunk: slice.chunk,
             first_offset: slice.first_offset,
-            rows: u16::try_from(slice.rows.len()).expect("a slice lies within a chunk"),
+            rows: u16::try_from(slice.rows.len()).expect("a slice fits within a chunk"),
             range: CheckedRange { offset: range.offset, len: range.len, crc32c: range.crc32c },
             timestamp_min_ns,
             timestamp_max_ns,

@@ -1,7 +1,7 @@
-//! Whether the metadata group takes commands, as far as this writer's own have shown.
+//! The health of the metadata group, as observed through this writer's commands.
 //!
-//! A short absence, such as an election, is waited out. Past that, new requests are refused at once: their senders can buffer, and this process must
-//! not.
+//! A short outage, such as an election, is tolerated. After that, new requests are rejected immediately, because senders can buffer and this
+//! process must not.
 
 use parking_lot::Mutex;
 use siltstone_metadata_client::ClientError;
@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// What the last commands of a writer came to. Cheap to clone; clones share it. The writer tries on until the group is back, so trouble ends by
-/// itself.
+/// Tracks the outcomes of a writer's commands. Cheap to clone; clones share state. The writer keeps retrying, so the state recovers when the
+/// group does.
 #[derive(Clone, Debug)]
 pub(super) struct GroupHealth {
-    /// The last failure, and when the first came of those since the last success.
+    /// The latest error, and the time of the first failure since the last success.
     trouble: Arc<Mutex<Option<(ClientError, Instant)>>>,
     waited_out: Duration,
 }
@@ -23,13 +23,13 @@ impl GroupHealth {
         Self { trouble: Arc::default(), waited_out }
     }
 
-    /// Why no command succeeds, if none has for longer than is waited out.
+    /// Returns the latest error if commands have been failing for longer than the grace period.
     pub(super) fn trouble(&self) -> Option<ClientError> {
         let trouble = self.trouble.lock();
         trouble.as_ref().filter(|(_, since)| since.elapsed() >= self.waited_out).map(|(error, _)| error.clone())
     }
 
-    /// Learns from a command. A refusal by the group's machine is an answer, too.
+    /// Records the outcome of a command. A rejection by the state machine shows that the group is available.
     pub(super) fn learn<T>(&self, outcome: &Result<T, ClientError>) {
         let mut trouble = self.trouble.lock();
         *trouble = match outcome {

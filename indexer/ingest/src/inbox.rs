@@ -1,4 +1,4 @@
-//! The way to this process's writer, for entries that came here and for those that other members forward: bounded in memory and in time.
+//! The queue to this process's writer, for local and forwarded entries. It is bounded in memory and in waiting time.
 
 use super::append::{ClientBatch, row_of};
 use super::error::IngestError;
@@ -12,22 +12,22 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 
-/// Some bytes that an entry takes beside its texts.
+/// The approximate memory overhead of an entry.
 const ENTRY_BYTES: usize = 128;
 
-/// Admitted entries of one request on their way to a writer. Cheap to clone.
+/// The admitted entries of one request, ready for a writer. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Delivery {
-    /// By namespace; all with the same key, or none.
+    /// One batch per namespace. All have the same key, or none has one.
     pub(super) batches: Vec<Arc<ClientBatch>>,
-    /// They are made durable at once, without gathering more.
+    /// Whether to flush immediately instead of waiting for more entries.
     pub(super) is_urgent: bool,
-    /// What was not begun by then is refused. `None` for those who wait.
+    /// The request is rejected if it has not started by this deadline. `None` waits indefinitely.
     pub(super) until: Option<Instant>,
 }
 
 impl Delivery {
-    /// The memory that it takes, a body counted twice.
+    /// The memory that it uses. Bodies count twice.
     pub(super) fn bytes(&self) -> usize {
         self.batches.iter().flat_map(|batch| &batch.entries).map(|admitted| row_of(admitted).block_bytes() + ENTRY_BYTES).sum()
     }
@@ -37,7 +37,7 @@ impl Delivery {
     }
 }
 
-/// The writer ends when this is dropped.
+/// The sending side of the writer's queue. The writer stops when this is dropped.
 pub(super) struct Inbox {
     pub(super) messages: mpsc::Sender<Message>,
     pub(super) memory: Arc<Semaphore>,
@@ -45,12 +45,12 @@ pub(super) struct Inbox {
     pub(super) storage: StorageHealth,
     pub(super) group: GroupHealth,
     pub(super) pace: Pace,
-    /// How long a sender without a key waits.
+    /// The timeout for requests without a key.
     pub(super) answer_max: Duration,
 }
 
 impl Inbox {
-    /// Refuses what would wait in vain. A key makes a repeat harmless: whoever has one may wait behind others.
+    /// Rejects a request that would time out. A request with a key may wait behind others, because retrying it is harmless.
     pub(super) fn check(&self, has_key: bool) -> Result<(), IngestError> {
         self.storage.check()?;
         match self.group.trouble() {
@@ -71,9 +71,9 @@ impl Inbox {
         answer.await.map_err(|_| IngestError::Stopping)?
     }
 
-    /// Gives entries to the writer, and waits for what becomes of them.
+    /// Sends entries to the writer and waits for the outcome.
     pub(super) async fn write(&self, delivery: Delivery, tracking: Option<Tracking>) -> Result<Written, IngestError> {
-        // One that needs more than there is gets all of it, once it is alone.
+        // A request larger than the limit takes all permits and runs alone.
         let permits = u32::try_from(delivery.bytes().min(self.memory_bytes_max)).unwrap_or(u32::MAX);
         let Delivery { batches, is_urgent, until } = delivery;
         let (reply, answer) = oneshot::channel();
@@ -95,7 +95,7 @@ impl Inbox {
     }
 }
 
-/// Never ends without a time.
+/// Sleeps until the deadline, or forever if there is none.
 pub(super) async fn passed(until: Option<Instant>) {
     match until {
         Some(until) => tokio::time::sleep_until(until).await,

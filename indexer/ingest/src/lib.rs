@@ -1,7 +1,7 @@
-//! Entries in: admitted one by one, routed to their namespace, appended to open chunks, flushed as batches, committed, acknowledged.
+//! The write path. Entries are validated, routed by namespace, appended to open chunks, flushed as batches, committed and acknowledged.
 //!
 //! The flow is `admit` → `router` (→ `forward`, to another member) → `inbox` → `append` → `flush` and `push`, the last three driven by `writer`.
-//! [`Ingest`] is what services call. What is deliberately not here: wire formats of clients (`serve`), sealing (`seal`).
+//! Services call [`Ingest`]. Not handled here: client wire formats (`serve`) and sealing (`seal`).
 
 mod admit;
 mod append;

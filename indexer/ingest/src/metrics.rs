@@ -1,4 +1,4 @@
-//! Entries by what became of them, and the flushes that made them durable.
+//! Metrics of ingested entries and flushes.
 
 use crate::error::IngestError;
 use crate::service::Receipt;
@@ -8,7 +8,7 @@ use siltstone_metrics::MetricFamily;
 use siltstone_runtime::metrics::{PREFIX, SECONDS};
 use std::time::Duration;
 
-/// What was taken in, and what was not.
+/// Counts entries by outcome.
 pub struct IngestMetrics {
     accepted: IntCounter,
     duplicates: IntCounter,
@@ -26,27 +26,27 @@ impl Default for IngestMetrics {
         let named = |name: &str, help: &str| Opts::new(format!("{PREFIX}_{name}"), help);
         let counter = |name, help| IntCounter::with_opts(named(name, help)).expect("its name is a constant");
         let counters = |name, help, label: &str| IntCounterVec::new(named(name, help), &[label]).expect("its name and label are constants");
-        let results = counters("entries_total", "Entries that came with requests that were answered, by what became of them.", "result");
-        let flush = HistogramOpts::new(format!("{PREFIX}_flush_seconds"), "From the beginning of a flush until its entries were committed.");
-        let forwards = counters("forwards_total", "Parts of requests that were sent to the writer of another member, by result.", "result");
-        // A family without a sample is not served.
+        let results = counters("entries_total", "Entries in successful write requests, by result.", "result");
+        let flush = HistogramOpts::new(format!("{PREFIX}_flush_seconds"), "Time from the start of a flush to the commit of its entries.");
+        let forwards = counters("forwards_total", "Parts of requests forwarded to another member's writer, by result.", "result");
+        // A metric family without a sample is not exported.
         forwards.with_label_values(&["written"]);
         Self {
             forwards,
-            maybe_written: counter("uncertain_writes_total", "Requests that failed though some of their entries may have been taken in."),
+            maybe_written: counter("uncertain_writes_total", "Failed write requests of which some entries may have been stored."),
             accepted: results.with_label_values(&["accepted"]),
             duplicates: results.with_label_values(&["duplicate"]),
             results,
             body_bytes: counter("body_bytes_total", "Bytes of the bodies of accepted entries."),
-            refusals: counters("refused_entries_total", "Entries that were refused, by reason.", "reason"),
+            refusals: counters("refused_entries_total", "Rejected entries, by reason.", "reason"),
             flush_seconds: Histogram::with_opts(flush.buckets(SECONDS.to_vec())).expect("its name is a constant"),
-            flush_failures: counter("flush_failures_total", "Flushes that failed: what they carried was not acknowledged."),
+            flush_failures: counter("flush_failures_total", "Failed flushes. Their entries were not acknowledged."),
         }
     }
 }
 
 impl IngestMetrics {
-    /// A request was answered.
+    /// Records the outcome of a write request.
     pub fn learn(&self, outcome: &Result<Receipt, IngestError>) {
         self.maybe_written.inc_by(u64::from(matches!(outcome, Err(IngestError::MaybeWritten { .. } | IngestError::OutcomeUnknown { .. }))));
         let Ok(receipt) = outcome else { return };
@@ -61,12 +61,12 @@ impl IngestMetrics {
         }
     }
 
-    /// A forward has ended.
+    /// Records the result of a forward.
     pub(crate) fn forwarded(&self, result: &str) {
         self.forwards.with_label_values(&[result]).inc();
     }
 
-    /// A flush has ended.
+    /// Records a completed flush.
     pub(crate) fn flushed(&self, took: Duration, is_committed: bool) {
         self.flush_seconds.observe(took.as_secs_f64());
         self.flush_failures.inc_by(u64::from(!is_committed));

@@ -1,7 +1,7 @@
-//! How long requests wait for an answer at present.
+//! Tracks the current write latency.
 //!
-//! Senders give up after 5 s (the OpenTelemetry collector) or 10 s (its SDKs) and send the same again. Without a key it is then there twice. So a
-//! request without one is refused before it is handed over, when those before it show that its answer would come too late.
+//! Senders time out after 5 s (the OpenTelemetry collector) or 10 s (its SDKs) and retry, which duplicates entries that have no key. A request
+//! without a key is therefore rejected up front if earlier requests show that its response would be too late.
 
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The requests that were handed over and have no answer. Cheap to clone; clones share it.
+/// The requests handed to the writer that have no response yet. Cheap to clone; clones share state.
 #[derive(Clone, Default)]
 pub(super) struct Pace {
     waiting: Arc<Mutex<Waiting>>,
@@ -21,19 +21,19 @@ struct Waiting {
     next: u64,
 }
 
-/// A request that waits until this is dropped.
+/// Marks a request as pending until dropped.
 pub(super) struct Wait {
     pace: Pace,
     place: (Instant, u64),
 }
 
 impl Pace {
-    /// How long the request waits that has waited longest.
+    /// The age of the oldest pending request.
     pub(super) fn longest(&self) -> Duration {
         self.waiting.lock().since.first().map_or(Duration::ZERO, |(since, _)| since.elapsed())
     }
 
-    /// A request waits from now on.
+    /// Registers a pending request.
     pub(super) fn begin(&self) -> Wait {
         let mut waiting = self.waiting.lock();
         let place = (Instant::now(), waiting.next);

@@ -1,4 +1,4 @@
-//! Which writers a namespace's entries meet at: one, so that its chunks fill, and more as its rate grows. Pure.
+//! Chooses the writers of a namespace: one, so that its chunks fill, and more as its rate grows. Pure functions.
 
 use rustc_hash::{FxBuildHasher, FxHashMap};
 use siltstone_core::{Epoch, NamespaceId, WriterId};
@@ -8,20 +8,20 @@ use std::hash::BuildHasher;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A namespace gets one more writer for each so many bytes of bodies a second. At this rate a writer fills both of its batches a second, so that a
-/// further writer adds few puts.
+/// A namespace gets one more writer for each multiple of this rate of body bytes. At this rate a writer fills both of its batches per second, so
+/// another writer adds few uploads.
 const WRITER_BYTES_PER_SECOND: f64 = (8 << 20) as f64;
 
-/// A rate is measured over so long at least.
+/// The minimum window over which a rate is measured.
 const RATE_WINDOW: Duration = Duration::from_secs(5);
 
-/// The writer id of a member. The low bits of an epoch count within a life of the group. The top bit keeps it apart from writer 1, which every
-/// process is that works alone or is of the first release.
+/// Returns the writer id of a member. The low bits of an epoch are a counter within one incarnation of the group. The top bit distinguishes the
+/// id from writer 1, which standalone processes and those of the first release use.
 pub const fn writer_of(member: Epoch) -> WriterId {
     WriterId(member.0 as u32 | 1 << 31)
 }
 
-/// How many writers namespaces need. Rates are read from the manifest, so that all members come to about the same without talking.
+/// The number of writers that each namespace needs. Rates come from the manifest, so all members roughly agree without coordination.
 #[derive(Default)]
 pub(super) struct WriterCounts {
     samples: FxHashMap<NamespaceId, Sample>,
@@ -42,7 +42,7 @@ impl WriterCounts {
         let sample = self.samples.entry(namespace).or_insert(Sample { at: now, body_bytes, writers: 1 });
         let elapsed = now.duration_since(sample.at);
         if elapsed >= RATE_WINDOW {
-            // Where retention has removed more than came, the window tells nothing.
+            // If retention removed more than arrived, the window gives no rate.
             let rate = body_bytes.checked_sub(sample.body_bytes).map(|bytes| bytes as f64 / elapsed.as_secs_f64());
             let writers = rate.map_or(sample.writers, |rate| 1 + (rate / WRITER_BYTES_PER_SECOND) as usize);
             *sample = Sample { at: now, body_bytes, writers };
@@ -51,8 +51,8 @@ impl WriterCounts {
     }
 }
 
-/// Which of a namespace's writers gets a request that came to `me`. A producer stays with one, whichever member it calls, so that its rows keep
-/// their order. Other entries stay where they are if they may.
+/// Chooses the writer for a request that arrived at `me`. A producer always gets the same writer, whichever member it calls, so that its rows
+/// stay in order. Other entries are written locally if possible.
 pub(super) fn choose(writers: &[Epoch], me: Epoch, key: Option<&ClientKey>) -> Epoch {
     let hash = match key {
         Some(key) => FxBuildHasher.hash_one(&key.producer),

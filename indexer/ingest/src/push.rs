@@ -1,7 +1,7 @@
-//! Slices go from their writer to the members that will read them: those that serve the namespace's live rows, seal it and embed it.
+//! Pushes slices from a writer to the members that will read them: those that serve the namespace's live rows, seal it and embed it.
 //!
-//! They travel while the batch is put, so that they are there before a manifest names them. Nobody waits for a push and none is repeated: whoever
-//! lacks a slice reads it from the batch.
+//! Slices are pushed during the upload, so that they arrive before a manifest references them. Pushes are neither awaited nor retried: a member
+//! that lacks a slice reads it from the batch.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -20,13 +20,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// Bytes of pushes without an answer at most: a member that hangs must not cost the writer its memory.
+/// The maximum bytes of unacknowledged pushes, so that a hanging member cannot exhaust the writer's memory.
 const IN_FLIGHT_BYTES_MAX: usize = 16 << 20;
 
 #[derive(Serialize, Deserialize)]
 struct PushedSlices<'a> {
     batch: BatchId,
-    /// As they are in the batch: compressed, and under a checksum.
+    /// Encoded as in the batch: compressed and checksummed.
     slices: Vec<(CheckedRange, Cow<'a, serde_bytes::Bytes>)>,
 }
 
@@ -42,7 +42,7 @@ impl SlicePusher {
         Self { cluster, in_flight: Arc::new(Semaphore::new(IN_FLIGHT_BYTES_MAX)) }
     }
 
-    /// Begins to push the slices of a batch, with one call for each member.
+    /// Starts pushing the slices of a batch, with one call per member.
     pub(super) fn push(&self, commit: &CommitBatch, batch: &[u8]) {
         let mut pushes = BTreeMap::new();
         for slices in commit.slices.chunk_by(|one, next| one.namespace == next.namespace) {
@@ -59,7 +59,7 @@ impl SlicePusher {
             tokio::spawn(async move {
                 let pushed = async { cluster.call(&reader, Method::Slices, request?).await };
                 if let Err(error) = pushed.await {
-                    tracing::debug!(member = &*reader.address, %error, "push slices");
+                    tracing::debug!(member = &*reader.address, %error, "failed to push slices");
                 }
                 drop(permit);
             });
@@ -76,7 +76,7 @@ impl SlicePusher {
     }
 }
 
-/// Keeps what writers push. Whoever reads a slice checks its namespace against the manifest (NS-1).
+/// Stores the slices that writers push. Readers check a slice's namespace against the manifest (NS-1).
 pub fn receive_slices(cluster: &Cluster, live: &Arc<LiveRows>) {
     serve_with(cluster, Method::Slices, live, |live, request| async move {
         let stored = tokio::task::spawn_blocking(move || keep(&live, &request)).await;

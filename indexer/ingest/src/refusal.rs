@@ -1,24 +1,24 @@
-//! Why an entry is not taken, while others of the same request are.
+//! Rejections of individual entries. The other entries of the request are still accepted.
 //!
-//! What is deliberately not here: its size. What is too long is cut (`fit`).
+//! Size is not a reason for rejection: oversized entries are truncated (`fit`).
 
 use siltstone_core::{Entry, VectorFault};
 use siltstone_format::manifest::{Retention, VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX};
 use std::fmt;
 
-/// Letters of a namespace's name that are repeated to whoever sent it: all of a real one.
+/// The maximum number of characters of a namespace name echoed to the sender. Every valid name fits.
 const NAME_SHOWN: usize = 512;
 
-/// An entry that was refused.
+/// A rejected entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Refusal {
     /// Its position in the request.
     pub index: usize,
     /// The reason.
     pub reason: Reason,
-    /// The namespace that it names; empty if it names none.
+    /// Its namespace, or empty if it has none.
     pub namespace: String,
-    /// The workload that it is of; empty if unknown.
+    /// Its workload, or empty if unknown.
     pub deployment: String,
 }
 
@@ -28,40 +28,40 @@ impl Refusal {
     }
 }
 
-/// A name as it is repeated: it may be a text of any length.
+/// Truncates a name for echoing, since the input may have any length.
 pub(super) fn shown(name: &str) -> String {
     name.chars().take(NAME_SHOWN).collect()
 }
 
-/// A reason to refuse one entry.
+/// The reason for rejecting an entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Reason {
-    /// No namespace: it is never defaulted or guessed.
+    /// The entry has no namespace. A namespace is never defaulted or guessed.
     MissingNamespace,
-    /// The caller may not write there.
+    /// The caller has no permission to write to the namespace.
     NotAllowed(String),
-    /// Not a name that a namespace can have.
+    /// The namespace name is invalid.
     InvalidNamespace(String, String),
-    /// The namespace does not exist, and is not created by writing to it.
+    /// The namespace does not exist, and automatic creation is disabled.
     UnknownNamespace(String),
-    /// The namespace was dropped while the entry was on its way.
+    /// The namespace was dropped while the entry was in flight.
     NamespaceDropped(String),
-    /// This many vectors.
+    /// The entry has too many vectors; holds their number.
     TooManyVectors(usize),
-    /// The bytes of a vector field's name: none, or too many.
+    /// A vector field's name is empty or too long; holds its length in bytes.
     VectorFieldName(usize),
-    /// A vector field, and what is wrong with its vector.
+    /// The vector field and the fault of its vector.
     Vector(String, VectorFault),
-    /// A vector field, how many numbers the vector has, and how many those of its namespace have.
+    /// The vector field, the vector's dimension, and the field's dimension in the namespace.
     VectorDimension(String, usize, u16),
-    /// A vector field that is one too many for the namespace.
+    /// The vector field would exceed the namespace's limit.
     TooManyVectorFields(String),
-    /// A namespace, and how long its entries are kept: this one would be removed at once.
+    /// The namespace and its retention. The entry would expire immediately.
     OlderThanRetention(String, Retention),
 }
 
 impl Reason {
-    /// A short name for counters and scripts.
+    /// A stable code for metrics and scripts.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
@@ -84,25 +84,25 @@ impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::MissingNamespace => {
-                f.write_str("the entry has no namespace: set it at the source (Kubernetes shippers do), or give one for the whole input")
+                f.write_str("the entry has no namespace: set it at the source (Kubernetes shippers do), or specify one for the whole input")
             }
-            Self::NotAllowed(name) => write!(f, "the caller may not write to namespace {name:?}"),
-            Self::InvalidNamespace(name, why) => write!(f, "{name:?} is no name for a namespace: {why}"),
+            Self::NotAllowed(name) => write!(f, "permission denied: the caller cannot write to namespace {name:?}"),
+            Self::InvalidNamespace(name, why) => write!(f, "invalid namespace name {name:?}: {why}"),
             Self::UnknownNamespace(name) => {
-                write!(f, "namespace {name:?} does not exist, and this server does not create namespaces by writing to them")
+                write!(f, "namespace {name:?} does not exist, and this server does not create namespaces automatically")
             }
-            Self::NamespaceDropped(name) => write!(f, "namespace {name:?} was dropped while the entry was on its way, with all that was in it"),
+            Self::NamespaceDropped(name) => write!(f, "namespace {name:?} was dropped, with all its data, while the entry was in flight"),
             Self::TooManyVectors(count) => write!(f, "the entry has {count} vectors, the limit is {VECTOR_FIELDS_MAX}"),
-            Self::VectorFieldName(bytes) => write!(f, "a vector field's name has {bytes} bytes: give it 1 to {VECTOR_FIELD_LEN_MAX}"),
-            Self::Vector(field, fault) => write!(f, "the vector {field:?} cannot be taken: {fault}"),
+            Self::VectorFieldName(bytes) => write!(f, "a vector field name has {bytes} bytes: expected 1 to {VECTOR_FIELD_LEN_MAX}"),
+            Self::Vector(field, fault) => write!(f, "invalid vector {field:?}: {fault}"),
             Self::VectorDimension(field, found, dimension) => {
-                write!(f, "the vector {field:?} has {found} numbers, those of this namespace have {dimension}: give it a field of its own")
+                write!(f, "the vector {field:?} has {found} dimensions, but the field has {dimension} in this namespace: use a separate field")
             }
             Self::TooManyVectorFields(field) => {
-                write!(f, "the vector field {field:?} is one too many: a namespace has at most {VECTOR_FIELDS_MAX}")
+                write!(f, "cannot add vector field {field:?}: a namespace can have at most {VECTOR_FIELDS_MAX}")
             }
             Self::OlderThanRetention(name, retention) => {
-                write!(f, "the entry is older than namespace {name:?} keeps entries ({retention}): set a longer retention for it first")
+                write!(f, "the entry is older than the retention of namespace {name:?} ({retention}): set a longer retention first")
             }
         }
     }

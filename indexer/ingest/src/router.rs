@@ -1,7 +1,7 @@
-//! Splits a request among the writers of its namespaces, and tries others where one fails. The last resort is this process's own writer: any
-//! writer may take any namespace.
+//! Splits a request among the writers of its namespaces and fails over to others. The last resort is the local writer, since any writer can
+//! accept any namespace.
 //!
-//! What is deliberately not here: how many writers a namespace has (`placement`), and whether a failed forward may be repeated (`forward`).
+//! Not handled here: the number of writers per namespace (`placement`), and whether a failed forward can be retried (`forward`).
 
 use super::append::ClientBatch;
 use super::error::IngestError;
@@ -21,10 +21,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// After so many members have failed a request, the rest of it is written here.
+/// After this many members have failed, the rest of the request is written locally.
 const FAILED_MEMBERS_MAX: usize = 2;
 
-/// Brings entries to writers.
+/// Routes entries to writers.
 pub(super) struct Router {
     inbox: Arc<Inbox>,
     forwarder: Forwarder,
@@ -32,12 +32,12 @@ pub(super) struct Router {
     writers: Mutex<WriterCounts>,
 }
 
-/// What became of one writer's part of a request.
+/// The outcome of one writer's part of a request.
 enum Attempt {
     Written(Written),
-    /// This member did not take it, and another may.
+    /// This member did not accept the part, and it can be sent to another.
     Resend(Epoch, Delivery),
-    /// This process's writer did not take it, and may later.
+    /// The local writer did not accept the part, but may later.
     Refused(IngestError, Delivery),
     Failed(IngestError),
 }
@@ -62,12 +62,12 @@ impl Router {
                     attempts.extend(self.split(me, part, &failed_members).into_iter().map(attempt));
                 }
                 Attempt::Refused(error, part) => refused.push((error, part)),
-                // A doubt about one part is a doubt about the request.
+                // If the outcome of one part is unknown, so is that of the request.
                 Attempt::Failed(error) => failure = failure.filter(|first| first.kind() == ErrorKind::Unknown).or(Some(error)),
             }
         }
         let (errors, parts): (Vec<_>, Vec<_>) = refused.into_iter().unzip();
-        // Only requests without a key have a deadline, and only they suffer from being taken in part.
+        // Only requests without a key have a deadline, and only they are harmed by a partial write.
         let Some(until) = until.filter(|_| written.accepted > 0) else { return failure.or(errors.into_iter().next()).map_or(Ok(written), Err) };
         let rest = match failure {
             Some(error) => Err(error),
@@ -75,11 +75,11 @@ impl Router {
             None => self.write_rest(parts.into_iter().flat_map(|part| part.batches).collect(), until).await,
         };
         let accepted = written.accepted;
-        written.add(rest.map_err(|error| IngestError::MaybeWritten { cause: format!("{accepted} were, and for the others this failed: {error}") })?);
+        written.add(rest.map_err(|error| IngestError::MaybeWritten { cause: format!("{accepted} were stored, and the rest failed: {error}") })?);
         Ok(written)
     }
 
-    /// A refusal would make the sender repeat the part that exists, so the rest is tried for twice the usual time.
+    /// An error would make the sender repeat the stored part, so the rest is retried for twice the usual timeout.
     async fn write_rest(&self, batches: Vec<Arc<ClientBatch>>, until: Instant) -> Result<Written, IngestError> {
         let until = until + self.inbox.answer_max;
         loop {
@@ -90,7 +90,7 @@ impl Router {
         }
     }
 
-    /// The parts of a delivery and their members; `None` is this one.
+    /// Splits a delivery by target member. `None` is the local writer.
     fn split(&self, me: Epoch, delivery: Delivery, failed: &[Epoch]) -> Vec<(Option<Member>, Delivery)> {
         if failed.len() >= FAILED_MEMBERS_MAX {
             return vec![(None, delivery)];
@@ -120,7 +120,7 @@ impl Router {
         let (result, attempt) = match self.forwarder.forward(&to, &part).await {
             Ok(written) => ("written", Attempt::Written(written)),
             Err(ForwardError::Resend(cause)) => {
-                tracing::debug!(member = &*to.address, cause, "forwarded entries go to another writer");
+                tracing::debug!(member = &*to.address, cause, "resending forwarded entries to another writer");
                 ("resent", Attempt::Resend(to.id, part))
             }
             Err(ForwardError::Unknown(cause)) => ("unknown", Attempt::Failed(IngestError::MaybeWritten { cause })),
@@ -130,7 +130,7 @@ impl Router {
     }
 }
 
-/// Whether the writer has certainly not taken entries without a key, and may the next time.
+/// Whether the error is transient and the writer has definitely not stored the entries.
 fn is_passing(error: &IngestError) -> bool {
     error.kind() == ErrorKind::Unavailable && !matches!(error, IngestError::Stopping)
 }

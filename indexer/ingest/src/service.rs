@@ -1,4 +1,4 @@
-//! What services call: a request's entries in, a receipt out.
+//! The entry point of the write path: takes the entries of a request and returns a receipt.
 
 use super::admit::{Admitted, Arrival, admit};
 use super::append::{ClientBatch, command_bytes};
@@ -29,17 +29,17 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 
-/// How ingest works.
+/// Ingest configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct IngestConfig {
-    /// The writer.
+    /// Writer configuration.
     pub writer: WriterConfig,
-    /// Whether writing to a name that is unknown creates the namespace.
+    /// Whether writing to an unknown namespace creates it.
     pub auto_create_namespaces: bool,
-    /// Bytes of requests that may be on their way at once. More wait, which slows their sender; those without a key only for some seconds.
+    /// The maximum bytes of in-flight requests. Further requests wait, which applies backpressure; those without a key wait only a few seconds.
     pub memory_bytes_max: usize,
-    /// A request without a key is refused when its answer would take longer. The OpenTelemetry collector waits for 5 s, its SDKs for 10 s; then they
-    /// send the same again, and it would be there twice.
+    /// A request without a key is rejected if its response would take longer than this. The OpenTelemetry collector retries after 5 s and its
+    /// SDKs after 10 s, which would create duplicates.
     pub answer_ms_max: u64,
 }
 
@@ -49,34 +49,34 @@ impl Default for IngestConfig {
     }
 }
 
-/// What a client says to have its request taken exactly once.
+/// The idempotency key of a request, for exactly-once delivery.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RequestKey {
-    /// The name of who produces.
+    /// The producer's name.
     pub producer: String,
     /// Ascending from 1.
     pub sequence: u64,
-    /// Whether the client promises that it never sent a sequence 64 or more ahead of one that was not acknowledged: then all that lies so far behind
-    /// the newest came once. Otherwise nothing is known of it, and it is an error.
+    /// Whether the client guarantees that it never sends a sequence 64 or more ahead of an unacknowledged one. If so, a sequence that far behind
+    /// the newest is a duplicate. Otherwise it cannot be checked and is an error.
     pub is_in_order: bool,
 }
 
-/// What became of a request's entries.
+/// The outcome of a write request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Receipt {
-    /// Covers the accepted entries; `None` when there were none.
+    /// Covers the accepted entries, or `None` if there were none.
     pub token: Option<CommitToken>,
-    /// Entries that exist now.
+    /// The number of entries stored.
     pub accepted: u64,
-    /// Entries that an earlier copy had brought.
+    /// The number of entries already stored by an earlier copy of the request.
     pub duplicates: u64,
-    /// Entries that were not taken, in order.
+    /// The rejected entries, in request order.
     pub refusals: Vec<Refusal>,
-    /// What the accepted entries are.
+    /// The accepted entries by namespace.
     pub parts: Vec<AcceptedPart>,
 }
 
-/// What was accepted of one namespace.
+/// The accepted entries of one namespace.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AcceptedPart {
     /// Its name.
@@ -85,7 +85,7 @@ pub struct AcceptedPart {
     pub entries: u64,
     /// Bytes of their bodies.
     pub body_bytes: u64,
-    /// Those without a timestamp of their own.
+    /// Entries without their own timestamp.
     pub timestamps_observed: u64,
 }
 
@@ -95,16 +95,16 @@ pub struct Ingest {
     inner: Arc<Inner>,
 }
 
-/// What a request has for one namespace.
+/// The entries of a request for one namespace.
 struct Part {
     namespace: NamespaceId,
-    /// What its receipt says of it, once it is accepted.
+    /// Its part of the receipt, if accepted.
     accepted: AcceptedPart,
-    /// Where its entries stand in the request.
+    /// The positions of its entries in the request.
     positions: Vec<usize>,
 }
 
-/// Dimensions of vector fields that this request learnt.
+/// The dimensions of the vector fields declared during this request.
 type Dimensions = FxHashMap<(NamespaceId, String), u16>;
 
 struct Inner {
@@ -115,21 +115,21 @@ struct Inner {
     router: Router,
     counters: Arc<IngestMetrics>,
     usage: Usage,
-    /// The key of a batch that there never is.
+    /// The key of a batch that is never committed.
     spare_key: ObjectKey,
 }
 
-/// Requests that wait for the writer's thread at most; their bytes are bounded by memory, this bounds their number.
+/// The maximum number of requests queued for the writer thread. Their bytes are bounded separately.
 const INBOX_LEN: usize = 1_024;
 
-/// Bytes of one request at most, a body counted twice, whatever memory there is: what is larger can be sent in parts.
+/// The maximum size of a request, with bodies counted twice, regardless of the memory limit. Larger requests must be split.
 pub const REQUEST_BYTES_MAX: usize = 128 << 20;
 
 impl Ingest {
-    /// Registers a new life of the writer, whose lease the keeper renews, and starts its thread.
+    /// Registers a new epoch for the writer and starts its thread. The keeper renews the lease.
     ///
     /// # Errors
-    /// [`IngestError::Metadata`] when the group can't be reached.
+    /// [`IngestError::Metadata`] if the group is unreachable.
     pub async fn start(
         mut config: IngestConfig,
         retired_kept: Duration,
@@ -160,14 +160,14 @@ impl Ingest {
             counters: counters.clone(),
         };
         let (writer, context) = (Writer::new(config.writer, parts), usage.background(WorkKind::Ingest));
-        // A thread of its own: splitting a megabyte of bodies takes milliseconds, too long for a task among others.
+        // A dedicated thread, because splitting a megabyte of bodies takes milliseconds, which is too long for an async task.
         std::thread::Builder::new()
             .name("siltstone-writer".to_owned())
             .spawn(move || {
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
                 match runtime {
                     Ok(runtime) => runtime.block_on(context.scope(writer.run())),
-                    Err(error) => tracing::error!(%error, "start the writer's runtime"),
+                    Err(error) => tracing::error!(%error, "failed to start the writer's runtime"),
                 }
             })
             .map_err(|_| IngestError::Stopping)?;
@@ -186,10 +186,10 @@ impl Ingest {
         Ok(Self { inner: Arc::new(Inner { config, metadata, clock, inbox, router, counters: counters.clone(), usage: usage.clone(), spare_key }) })
     }
 
-    /// Takes a request's entries. Returns when those that were admitted are durable and visible.
+    /// Writes the entries of a request. Returns when the admitted entries are durable and visible.
     ///
     /// # Errors
-    /// [`IngestError`]: then none of the entries was acknowledged, and the whole request may be sent again.
+    /// [`IngestError`]. No entry was acknowledged, and the whole request can be retried.
     pub async fn write<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I) -> Result<Receipt, IngestError>
     where
         I: IntoIterator<Item = Arrival>,
@@ -197,7 +197,7 @@ impl Ingest {
         self.write_with(scope, key, arrivals, false).await
     }
 
-    /// As [`write`](Self::write), for the last request of a source: it is made durable at once, without gathering more.
+    /// Like [`write`](Self::write), but flushes immediately. Use it for the last request of a source.
     pub async fn write_and_flush<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I) -> Result<Receipt, IngestError>
     where
         I: IntoIterator<Item = Arrival>,
@@ -248,7 +248,7 @@ impl Ingest {
         }
         let written = self.hand_over(batches, is_last, until).await?;
         if written.duplicates > 0 {
-            // The manifest may have been behind when it was asked before.
+            // The manifest may have been stale during the earlier check.
             check_known()?;
         }
         let duplicates = written.duplicates + known.map_or(0, |known| known.duplicates);
@@ -264,23 +264,23 @@ impl Ingest {
         Ok(Receipt { token: Some(written.token), accepted: written.accepted, duplicates, refusals, parts })
     }
 
-    /// A key that nothing is ever committed under, for asking the store whether it takes writes.
+    /// A key that is never committed, for probing whether the store accepts writes.
     pub fn spare_key(&self) -> &ObjectKey {
         &self.inner.spare_key
     }
 
-    /// Why nothing is taken in at present, if nothing is: the object store or the metadata group.
+    /// Returns the object store or metadata group outage that currently blocks writes, if any.
     #[must_use]
     pub fn trouble(&self) -> Option<StorageTrouble> {
         self.inner.inbox.trouble()
     }
 
-    /// Closes every open chunk and waits until all that came before is committed.
+    /// Closes every open chunk and waits until all earlier writes are committed.
     pub async fn close_all(&self) -> Result<CommitToken, IngestError> {
         self.inner.inbox.close_all().await
     }
 
-    /// Sorts entries by namespace. Names that are new are created, or their entries refused.
+    /// Groups entries by namespace. An unknown namespace is created, or its entries are rejected.
     async fn route(
         &self,
         admitted: Vec<(usize, Admitted)>,
@@ -289,7 +289,7 @@ impl Ingest {
     ) -> Result<(Vec<ClientBatch>, Vec<Part>), IngestError> {
         let (manifest, now_ns) = (self.inner.metadata.manifest(), self.inner.clock.now_ns());
         let mut batches: Vec<ClientBatch> = Vec::new();
-        // What would be removed at once is refused, so that its sender knows. By batch.
+        // The retention and cutoff of each batch. Entries that would expire immediately are rejected, so that the sender knows.
         let mut kept: Vec<(Retention, i64)> = Vec::new();
         let mut dimensions = Dimensions::default();
         let mut parts: Vec<Part> = Vec::new();
@@ -332,13 +332,13 @@ impl Ingest {
                 Err(reason) => refusals.push(Refusal::new(index, &admitted.entry, reason.clone())),
             }
         }
-        // Of some namespaces every entry may have been refused.
+        // All entries of a namespace may have been rejected.
         batches.retain(|batch| !batch.entries.is_empty());
         parts.retain(|part| part.accepted.entries > 0);
         Ok((batches, parts))
     }
 
-    /// All vectors of a field of a namespace have one dimension: that of the first that came. A field that is new is declared here.
+    /// Checks vector dimensions. The first vector written to a field fixes its dimension in the namespace. New fields are declared here.
     async fn reason_against_dimensions(
         &self,
         manifest: &Manifest,
@@ -376,7 +376,7 @@ impl Ingest {
             return Ok(Ok(namespace.id));
         }
         if !is_namespace_name(name) {
-            let why = "1 to 253 of a-z, 0-9, '-', '.', '_', a letter or digit at both ends, perhaps a cluster and '/' before it";
+            let why = "expected 1 to 253 of a-z, 0-9, '-', '.', '_', a letter or digit at both ends, and an optional 'cluster/' prefix";
             return Ok(Err(Reason::InvalidNamespace(name.chars().take(64).collect(), why.to_owned())));
         }
         if !self.inner.config.auto_create_namespaces {
@@ -385,7 +385,7 @@ impl Ingest {
         Ok(Ok(self.inner.metadata.create_namespace(name).await?))
     }
 
-    /// Whether it is known of a sequence, in each of these namespaces, if it came.
+    /// Checks that the sequence is within the deduplication window in each of these namespaces.
     fn check_known(&self, key: &ClientKey, namespaces: &[NamespaceId]) -> Result<(), IngestError> {
         let manifest = self.inner.metadata.manifest();
         let producer = ProducerKey { principal: key.principal.clone(), producer: key.producer.clone() };
@@ -396,7 +396,7 @@ impl Ingest {
         }
     }
 
-    /// What the manifest knows to have come before need not be written to be refused (AK-2). The manifest may be behind: then the commit decides.
+    /// Filters out batches that the manifest already knows as duplicates (AK-2). If the manifest is stale, the commit detects the rest.
     fn without_known_duplicates(&self, batches: Vec<ClientBatch>) -> (Vec<ClientBatch>, Option<Written>) {
         let Some(key) = batches.iter().find_map(|batch| batch.key.clone()) else {
             return (batches, None);
@@ -412,7 +412,7 @@ impl Ingest {
         (new, (!known.is_empty()).then(|| Written { duplicates, ..Written::nothing(manifest.token()) }))
     }
 
-    /// Gives entries to their writers, not later than `until`, and waits for what becomes of them.
+    /// Sends entries to their writers before the deadline `until` and waits for the outcome.
     async fn hand_over(&self, batches: Vec<ClientBatch>, is_last: bool, until: Option<Instant>) -> Result<Written, IngestError> {
         if batches.iter().map(|batch| command_bytes(&batch.key)).sum::<usize>() > COMMAND_BYTES {
             return Err(IngestError::TooManyNamespaces { namespaces: batches.len() });
@@ -427,10 +427,10 @@ impl Ingest {
 
 fn check_key(key: &RequestKey) -> Result<(), IngestError> {
     if key.producer.is_empty() || key.producer.len() > NAME_LEN_MAX {
-        return Err(IngestError::Key { reason: "a producer's name has 1 to 1,024 bytes" });
+        return Err(IngestError::Key { reason: "a producer name must have 1 to 1,024 bytes" });
     }
     if key.sequence == 0 {
-        return Err(IngestError::Key { reason: "a producer's sequences begin at 1" });
+        return Err(IngestError::Key { reason: "sequence numbers must start at 1" });
     }
     Ok(())
 }

@@ -1,8 +1,8 @@
-//! The writer: one thread that appends, and a few flushes on their way.
+//! The writer: one thread that appends entries, with a few flushes in flight.
 //!
-//! A flush begins at once after a pause, and [`WriterConfig::flush_interval_ms`] after the one before where entries trickle; sooner as bytes gather.
-//! An idle writer puts nothing. What is deliberately not here: admission (`admit`), addresses (`append`), the flush itself (`flush`),
-//! new lives (`restart`).
+//! After an idle period a flush starts immediately. At a low rate it starts [`WriterConfig::flush_interval_ms`] after the previous one, and
+//! sooner as bytes accumulate. An idle writer uploads nothing. Not handled here: admission (`admit`), row addresses (`append`), the flush itself
+//! (`flush`) and restarts (`restart`).
 
 mod restart;
 
@@ -29,18 +29,18 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-/// How a writer works.
+/// Writer configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct WriterConfig {
-    /// Which writer this is where the process works alone: one life at a time (EP-1). A member of a cluster is named after its identity.
+    /// The writer id of a standalone process. An id has one epoch at a time (EP-1). A cluster member derives the id from its member id.
     pub writer: WriterId,
-    /// The shortest time between the beginnings of two flushes that are not forced by bytes: at most so many puts are paid for.
+    /// The minimum interval between flushes that are not triggered by size. This bounds the cost of uploads.
     pub flush_interval_ms: u64,
-    /// A flush begins before its time when so many bytes of bodies wait.
+    /// A flush starts early when this many body bytes are pending.
     pub flush_bytes: usize,
-    /// A chunk is closed, though not full, when it was opened so long ago.
+    /// A chunk is closed at this age even if it is not full.
     pub chunk_age_ms_max: u64,
-    /// How long it tries what does not succeed; then it begins a new life.
+    /// The retry policy. When it is exhausted, the writer restarts in a new epoch.
     pub patience: Patience,
 }
 
@@ -50,31 +50,31 @@ impl Default for WriterConfig {
     }
 }
 
-/// Ids are fetched in blocks of this many: a round trip to the metadata group is rare, and what a dying writer loses is little.
+/// The number of ids allocated per request. This keeps round trips to the metadata group rare and wastes few ids when a writer dies.
 const ID_BLOCK: u32 = 256;
 
-/// Flushes that are encoded and put side by side; their commits wait for each other. Four hide the latency of a put and a sync behind the next batch.
+/// The number of flushes encoded and uploaded concurrently. They commit in order. Four are enough to hide the latency of an upload and a sync.
 const FLUSHES_AT_ONCE: usize = 4;
 
-/// A flush begins, and no more is taken in before it, when the command that commits it has so many bytes. A log takes 4 MB; a request that comes
-/// last may add two times as much again, with entries of now and of the future in each namespace.
+/// When the commit command reaches this size, a flush starts and no more requests join it. The log accepts 4 MB, and the last request can add
+/// twice this size, with current and future entries in every namespace.
 pub(super) const COMMAND_BYTES: usize = 1 << 20;
 
-/// Chunks are not looked through for old ones more often than this.
+/// The minimum interval between checks for old chunks.
 const AGE_CHECK_MIN: Duration = Duration::from_millis(50);
 
-/// What became of a request.
+/// The outcome of a write.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Written {
-    /// Covers every accepted entry, and those that an earlier copy brought.
+    /// Covers all accepted entries, including those stored by an earlier copy.
     pub token: CommitToken,
-    /// Entries that exist now.
+    /// The number of entries stored.
     pub accepted: u64,
-    /// Entries that an earlier copy of the request had brought (AK-2).
+    /// The number of entries already stored by an earlier copy of the request (AK-2).
     pub duplicates: u64,
-    /// Where the accepted entries are: a request is accepted or had before namespace by namespace.
+    /// The namespaces with accepted entries. Duplicates are detected per namespace.
     pub namespaces: Vec<NamespaceId>,
-    /// Namespaces of the request that were dropped while it was on its way: its entries there are nowhere.
+    /// Namespaces that were dropped while the request was in flight. Their entries were discarded.
     pub dropped: Vec<NamespaceId>,
 }
 
@@ -83,7 +83,7 @@ impl Written {
         Self { token, accepted: 0, duplicates: 0, namespaces: Vec::new(), dropped: Vec::new() }
     }
 
-    /// Adds what became of other namespaces of the same request.
+    /// Adds the outcome for other namespaces of the same request.
     pub(super) fn add(&mut self, other: Self) {
         self.token.index = self.token.index.max(other.token.index);
         self.accepted = self.accepted.saturating_add(other.accepted);
@@ -93,28 +93,28 @@ impl Written {
     }
 }
 
-/// Lets a member that has forwarded entries find in the manifest what became of them.
+/// Lets a member that forwarded entries look up their outcome in the manifest.
 pub(super) struct Tracking {
-    /// They are taken under this epoch alone, so that its fence ends them wherever they wait.
+    /// The entries are accepted only in this epoch, so fencing it cancels them wherever they are queued.
     pub(super) epoch: Option<Epoch>,
-    /// Hears which batch they are in. Dropped where they are refused.
+    /// Receives the id of their batch. Dropped if they are rejected.
     pub(super) appended: oneshot::Sender<BatchId>,
 }
 
 /// One request to the writer.
 pub(super) struct WriteJob {
-    /// By namespace; all with the same key, or none.
+    /// One batch per namespace. All have the same key, or none has one.
     pub(super) batches: Vec<Arc<ClientBatch>>,
     pub(super) reply: oneshot::Sender<Result<Written, IngestError>>,
-    /// Memory that the request may take until it is answered.
+    /// The memory reserved for the request until it completes.
     pub(super) permit: OwnedSemaphorePermit,
-    /// What was not begun by then is refused. `None` for those who wait.
+    /// The request is rejected if it has not started by this deadline. `None` waits indefinitely.
     pub(super) until: Option<Instant>,
     pub(super) tracking: Option<Tracking>,
 }
 
 impl WriteJob {
-    /// The job, if its sender waits for it still. Others send it again: a copy that came in late would be there twice.
+    /// Returns the job if its sender is still waiting. Otherwise the sender retries, and a late write would create duplicates.
     fn in_time(self) -> Option<Self> {
         if self.until.is_some_and(|until| until < Instant::now()) {
             let _ = self.reply.send(Err(IngestError::Slow));
@@ -127,9 +127,9 @@ impl WriteJob {
 
 pub(super) enum Message {
     Write(WriteJob),
-    /// Nothing follows soon: the next flush need not wait.
+    /// No more entries are expected soon, so flush without delay.
     Flush,
-    /// Flush what there is, closing every open chunk.
+    /// Flush everything and close all open chunks.
     CloseAll(oneshot::Sender<Result<CommitToken, IngestError>>),
 }
 
@@ -151,7 +151,7 @@ struct OnItsWay {
 
 pub(super) struct Writer {
     config: WriterConfig,
-    /// Closed once nobody can write any more.
+    /// Closed when all senders are dropped.
     inbox: mpsc::Receiver<Message>,
     flusher: Flusher,
     clock: Arc<dyn Clock>,
@@ -164,24 +164,24 @@ pub(super) struct Writer {
     batch_ids: std::ops::Range<u64>,
     waiting: Vec<Waiting>,
     closers: Vec<oneshot::Sender<Result<CommitToken, IngestError>>>,
-    /// Keys of requests that are appended and not yet answered: a second copy waits for the outcome of the first.
+    /// The keys of appended requests that have no response yet. A second copy waits for the outcome of the first.
     keys: FxHashSet<ClientKey>,
     parked: Vec<WriteJob>,
-    /// Flushes that are not committed yet, in the order of their commits.
+    /// Uncommitted flushes, in commit order.
     on_its_way: VecDeque<OnItsWay>,
-    /// How far the newest of them is.
+    /// The progress of the newest flush.
     newest: Option<watch::Receiver<Progress>>,
     last_flush: Option<Instant>,
-    /// Somebody said that nothing follows soon.
+    /// A sender requested an immediate flush.
     is_flush_wanted: bool,
-    /// When chunks are looked through for old ones. A time that stands: other work must not put it off.
+    /// The next check for old chunks. An absolute time, so that other work cannot postpone it.
     age_check_at: Instant,
-    /// Why it began anew.
+    /// Throttles the logging of restart causes.
     restarts: Repeats,
     counters: Arc<IngestMetrics>,
 }
 
-/// Where a writer lives.
+/// The dependencies of a writer.
 pub(super) struct WriterParts {
     pub(super) flusher: Flusher,
     pub(super) clock: Arc<dyn Clock>,
@@ -222,19 +222,19 @@ impl Writer {
         }
     }
 
-    /// Works until the channel is closed and all that came is answered.
+    /// Runs until the channel is closed and every request has a response.
     pub(super) async fn run(mut self) {
         let mut is_open = true;
         while is_open || self.has_work() {
             let flush_at = self.flush_at();
-            // Past this, appending would only move memory from the channel to here.
+            // Beyond this, appending would only move memory from the channel to the appender.
             let has_room = self.appender.pending_bytes() < 2 * self.config.flush_bytes && self.appender.pending_command_bytes() < COMMAND_BYTES;
             let may_take = is_open && has_room;
             tokio::select! {
                 biased;
                 outcome = finished(&mut self.on_its_way) => self.settle(outcome).await,
                 () = passed(flush_at) => self.begin_flush().await,
-                // Before the messages, which may never pause.
+                // Checked before the messages, which may never pause.
                 () = tokio::time::sleep_until(self.age_check_at), if self.appender.open_chunks() > 0 => self.close_old_chunks(),
                 message = self.inbox.recv(), if may_take => match message {
                     Some(message) => self.take(message).await,
@@ -248,9 +248,9 @@ impl Writer {
         !self.on_its_way.is_empty() || self.appender.has_pending() || !self.waiting.is_empty() || !self.parked.is_empty() || !self.closers.is_empty()
     }
 
-    /// When the next flush should begin; `None` while nothing waits, or as many as may be are on their way.
+    /// Returns when the next flush should start, or `None` if nothing is pending or the maximum number of flushes is in flight.
     ///
-    /// The time between two flushes shrinks as bytes gather: trickles cost two puts a second at most, floods one put for each full batch.
+    /// The interval shrinks as bytes accumulate: a low rate costs at most two uploads per second, and a high rate one per full batch.
     fn flush_at(&self) -> Option<Instant> {
         let has_something = self.appender.has_pending() || !self.closers.is_empty();
         if self.on_its_way.len() >= FLUSHES_AT_ONCE || !has_something {
@@ -282,7 +282,7 @@ impl Writer {
         }
     }
 
-    /// While nothing waits, nobody loses anything by a new life; what waits learns of the fence from its commit.
+    /// Restarts an idle writer whose epoch has ended, which loses nothing. Pending requests detect the fence when they commit.
     async fn renew_if_over(&mut self) {
         let epoch = self.held.epoch();
         if (self.held.is_over() || self.flusher.metadata.manifest().is_fenced(epoch)) && !self.has_work() {
@@ -298,7 +298,7 @@ impl Writer {
         }
         self.renew_if_over().await;
         if job.tracking.as_ref().is_some_and(|tracking| tracking.epoch != Some(self.held.epoch())) {
-            let _ = job.reply.send(Err(IngestError::Restarted { cause: "a fence".to_owned(), kind: ErrorKind::Unavailable }));
+            let _ = job.reply.send(Err(IngestError::Restarted { cause: "its epoch was fenced".to_owned(), kind: ErrorKind::Unavailable }));
             return;
         }
         let key = job.batches.iter().find_map(|batch| batch.key.clone());
@@ -315,7 +315,7 @@ impl Writer {
             let _ = job.reply.send(Err(error.clone()));
             return self.restart(&error, Vec::new()).await;
         }
-        // The group may have kept it waiting.
+        // Allocating ids may have taken a while.
         let Some(job) = job.in_time() else { return };
         let now_ns = self.clock.now_ns();
         let manifest = self.flusher.metadata.manifest();
@@ -340,7 +340,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Makes sure that the next flush has an id.
+    /// Ensures that the next flush has a batch id.
     async fn provide_batch_id(&mut self) -> Result<(), IngestError> {
         if self.batch_ids.is_empty() {
             let first =
@@ -363,7 +363,7 @@ impl Writer {
             closers.into_iter().for_each(|closer| drop(closer.send(Ok(token))));
             return;
         }
-        let batch = BatchId(self.batch_ids.next().expect("a block of ids was just made sure of"));
+        let batch = BatchId(self.batch_ids.next().expect("a block of ids was just allocated"));
         let (flusher, epoch) = (self.flusher.clone(), self.held.epoch());
         let (turn, progress) = Turn::after(self.newest.take());
         self.newest = Some(progress.clone());
@@ -378,7 +378,7 @@ impl Writer {
     }
 
     async fn settle(&mut self, outcome: Result<Flushed, IngestError>) {
-        let OnItsWay { batch, waiting, closers, .. } = self.on_its_way.pop_front().expect("a flush that has ended was on its way");
+        let OnItsWay { batch, waiting, closers, .. } = self.on_its_way.pop_front().expect("a finished flush was in flight");
         match outcome {
             Ok(flushed) => {
                 self.acknowledge(waiting, closers, &flushed);
@@ -426,7 +426,7 @@ fn written(counts: &[(NamespaceId, u64)], key: Option<&ClientKey>, flushed: &Flu
     written
 }
 
-/// Ids that an unknown outcome loses are never used: asking again is safe.
+/// Retries an id allocation. This is safe because ids lost to an unknown outcome are never used.
 async fn retried<T, F, Fut>(patience: &Patience, group: &GroupHealth, mut ask: F) -> Result<T, ClientError>
 where
     F: FnMut() -> Fut,
@@ -442,12 +442,12 @@ where
         }
     }
     let outcome = ask().await;
-    // New requests are refused until a success is known, and then nobody else would ask.
+    // Record the last outcome too: new requests are rejected until a success is recorded, so no other command would be sent.
     group.learn(&outcome);
     outcome
 }
 
-/// The end of the flush whose commit comes first.
+/// Waits for the oldest in-flight flush.
 async fn finished(on_its_way: &mut VecDeque<OnItsWay>) -> Result<Flushed, IngestError> {
     match on_its_way.front_mut() {
         Some(on_its_way) => (&mut on_its_way.task).await.map_err(|error| IngestError::Task(error.into()))?,

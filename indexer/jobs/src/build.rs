@@ -61,7 +61,7 @@ pub struct Build {
 }
 
 impl Build {
-    /// Registers a new life of each job, and starts them.
+    /// Registers a new epoch for each job and starts the jobs.
     pub async fn start(config: BuildConfig, runtime: &Runtime, metrics: &JobMetrics, tasks: &mut JoinSet<()>) -> Result<Self, ClientError> {
         let job = |name| JobLife::begin(runtime, metrics, Role::Build, name);
         let (seal_job, merge_job, gc_job) = (job("seal").await?, job("merge").await?, job("gc").await?);
@@ -84,7 +84,7 @@ impl Build {
         Ok(Self { sealer, merger, rebuilder, expirer, vector_indexer, collector })
     }
 
-    /// Seals all that some namespaces have, removes what is too old of it, builds old segments anew, merges and indexes the rest.
+    /// Seals all chunks of the assigned namespaces, removes expired data, rebuilds outdated segments, then merges and indexes the rest.
     pub async fn settle(&self, assignment: &Assignment, usage: &Usage) -> Result<(), BuildError> {
         usage.background(WorkKind::Seal).scope(self.sealer.seal_all(assignment)).await?;
         usage.background(WorkKind::Expire).scope(self.expirer.expire_all(assignment)).await?;

@@ -1,6 +1,6 @@
-//! The life of a background job: its epoch, and the ids that it may use under it.
+//! The epoch of a background job and the ids allocated under it.
 //!
-//! What is deliberately not here: what jobs do (`seal`, `merge`, `gc`), and how they commit objects (`commit`).
+//! Not handled here: the jobs themselves (`seal`, `merge`, `gc`) and committing objects (`commit`).
 
 use crate::metrics::JobMetrics;
 use prometheus::IntCounter;
@@ -17,14 +17,14 @@ use std::ops::Range;
 use std::sync::Arc;
 use tokio::sync::{Mutex, MutexGuard};
 
-/// Ids are fetched in blocks of this many.
+/// The number of ids allocated per request.
 const ID_BLOCK: u32 = 256;
 
-/// A job under its present epoch. Jobs of one name fence each other: only the newest changes anything (EP-1).
+/// A job and its current epoch. Jobs with the same name fence each other, so only the newest can change anything (EP-1).
 pub struct JobLife {
     metadata: Arc<dyn MetadataClient>,
     keeper: Arc<EpochKeeper>,
-    /// With the identity of its process, where that is a member of a cluster: members never fence each other's jobs.
+    /// Includes the member id if the process is in a cluster, so that members never fence each other's jobs.
     name: String,
     assignment: Assignment,
     patience: Patience,
@@ -36,12 +36,12 @@ pub struct JobLife {
 struct State {
     held: HeldEpoch,
     ids: Range<u64>,
-    /// The answer to a later registration was lost: the newest epoch may be our own.
+    /// The response to a later registration was lost, so the newest epoch may be our own.
     is_in_doubt: bool,
 }
 
 impl JobLife {
-    /// Registers a new life of a role's job, whose lease the keeper renews.
+    /// Registers a new epoch for a job of a role. The keeper renews its lease.
     pub async fn begin(runtime: &Runtime, metrics: &JobMetrics, role: Role, job: &str) -> Result<Arc<Self>, ClientError> {
         let (metadata, keeper, rivals, patience) = (runtime.metadata.clone(), runtime.keeper.clone(), runtime.rivals.clone(), runtime.patience);
         let name = runtime.cluster.id().map_or_else(|| job.to_owned(), |member| format!("{job}@{}", member.0));
@@ -51,12 +51,12 @@ impl JobLife {
         Ok(Arc::new(Self { metadata, keeper, name, assignment, patience, rivals, commits: metrics.of_job(job), state }))
     }
 
-    /// The namespaces that the job works on by itself.
+    /// The namespaces that the job processes in the background.
     pub const fn assignment(&self) -> &Assignment {
         &self.assignment
     }
 
-    /// The state, under a new epoch where the last is known to be over, as after a long pause of the process.
+    /// Locks the state, first registering a new epoch if the current one is known to have ended, for example after a long process pause.
     async fn living(&self) -> Result<MutexGuard<'_, State>, ClientError> {
         let mut state = self.state.lock().await;
         if state.held.is_over() || self.metadata.manifest().is_fenced(state.held.epoch()) {
@@ -65,7 +65,7 @@ impl JobLife {
         Ok(state)
     }
 
-    /// Begins a new life after one that is over.
+    /// Registers a new epoch after the previous one has ended.
     async fn renew(&self, state: &mut State) -> Result<(), ClientError> {
         if !state.is_in_doubt {
             self.rivals.look(&self.metadata.manifest(), &EpochOwner::Job(self.name.clone()), state.held.epoch());
@@ -76,24 +76,24 @@ impl JobLife {
         Ok(())
     }
 
-    /// The metadata group that gave the epoch.
+    /// The metadata group that issued the epoch.
     #[must_use]
     pub fn metadata(&self) -> &Arc<dyn MetadataClient> {
         &self.metadata
     }
 
-    /// An object of the job exists now.
+    /// Counts an object that the job has committed.
     pub(crate) fn note_commit(&self) {
         self.commits.inc();
     }
 
-    /// How long the job tries.
+    /// The retry policy of the job.
     #[must_use]
     pub fn patience(&self) -> &Patience {
         &self.patience
     }
 
-    /// The present epoch and `count` ids that it may use.
+    /// Returns the current epoch and `count` ids allocated under it.
     pub async fn ids(&self, count: usize) -> Result<(Epoch, Vec<u64>), ClientError> {
         let mut state = self.living().await?;
         let mut ids = Vec::with_capacity(count);
@@ -102,7 +102,7 @@ impl JobLife {
                 let block = ID_BLOCK.max(u32::try_from(count - ids.len()).unwrap_or(u32::MAX));
                 let first = match self.metadata.allocate_ids(state.held.epoch(), block).await {
                     Err(error) if error.kind() == ErrorKind::Fenced => {
-                        // Another process took the job over, and lost it or is gone: whoever asks last works.
+                        // Another process took over the job and has since lost it or exited. The last process to register wins.
                         self.renew(&mut state).await?;
                         ids.clear();
                         continue;
@@ -116,13 +116,14 @@ impl JobLife {
         Ok((state.held.epoch(), ids))
     }
 
-    /// The present epoch.
+    /// Returns the current epoch.
     pub async fn epoch(&self) -> Result<Epoch, ClientError> {
         Ok(self.living().await?.held.epoch())
     }
 
-    /// Ages are told by state time, which no wrong clock of one process can move far. It follows the group's commands, and stands still where nobody
-    /// writes: `idle`, a command that changes nothing, brings it to the clock of the group's leader, by an hour each time at most.
+    /// Advances state time to the present. Ages are measured in state time, which one process with a wrong clock cannot move far. It advances
+    /// only with commands, so an idle group needs `idle`, a no-op command. Each call of it moves state time toward the leader's clock by at most
+    /// an hour.
     pub async fn catch_up<F>(&self, idle: F) -> Result<(), ClientError>
     where
         F: Fn(Epoch) -> CommandBody + Send + Sync,
@@ -139,8 +140,8 @@ impl JobLife {
         }
     }
 
-    /// Begins anew where a command's outcome says that the epoch is fenced: another process took the job over, and is gone or will be fenced by this.
-    /// Whoever asks last works.
+    /// Registers a new epoch if a command failed because the current one is fenced. The process that took over the job has either exited or is
+    /// fenced in turn: the last process to register wins.
     pub async fn renew_if_fenced<T>(&self, outcome: &Result<T, ClientError>) -> Result<(), ClientError> {
         if outcome.as_ref().is_err_and(|error| error.kind() == ErrorKind::Fenced) {
             let mut state = self.state.lock().await;

@@ -1,7 +1,7 @@
-//! Which namespaces a job of this process works on.
+//! Assigns namespaces to the background jobs of this process.
 //!
-//! Each namespace belongs to the first member with the job's role, in rendezvous order. That saves work and is no lock: where two members disagree
-//! about who is there, both build, one commit loses its compare-and-swap, and its object is garbage (MF-1).
+//! Each namespace belongs to the first member with the job's role, in rendezvous order. The assignment avoids duplicate work but is not a lock:
+//! if two members disagree about membership, both build, one commit loses its compare-and-swap, and its object becomes garbage (MF-1).
 
 use crate::cluster::{Cluster, Member};
 use crate::roles::Role;
@@ -12,14 +12,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Work for the whole cluster is placed as if it were this namespace's. No namespace has the id.
+/// The placement key for cluster-wide work. No real namespace has this id.
 pub const CLUSTER_WIDE: NamespaceId = NamespaceId(0);
 
-/// Some namespaces.
+/// The set of namespaces that a job works on.
 pub enum Assignment {
-    /// Those for which this process is the first with a role: all, where it works alone.
+    /// The namespaces for which this process ranks first among the members with a role. A standalone process gets all of them.
     Placed(Cluster, Role),
-    /// Those that a member has asked for, whoever they belong to.
+    /// The namespaces that a member requested explicitly, regardless of their owner.
     Listed(FxHashSet<NamespaceId>),
 }
 
@@ -31,12 +31,12 @@ impl Assignment {
         }
     }
 
-    /// Those of a manifest's namespaces that are among them.
+    /// Returns the namespaces of a manifest that are in this assignment.
     pub fn of<'m>(&self, manifest: &'m Manifest) -> impl Iterator<Item = &'m Arc<NamespaceManifest>> {
         manifest.namespaces.values().filter(|namespace| self.contains(namespace.id))
     }
 
-    /// Tells when they may be others.
+    /// Subscribes to possible changes of the assignment.
     pub fn changes(&self) -> Reassignments {
         match self {
             Self::Placed(cluster, _) => Reassignments(Some(cluster.changes())),
@@ -45,7 +45,7 @@ impl Assignment {
     }
 }
 
-/// Wakes a job when members come or go. A member that stops answering changes no manifest until its lease has run out.
+/// Wakes a job when members join or leave. An unresponsive member does not change the manifest until its lease expires.
 pub struct Reassignments(Option<watch::Receiver<()>>);
 
 impl Reassignments {
@@ -59,12 +59,12 @@ impl Reassignments {
     }
 }
 
-/// The members with a role, in the order in which a namespace falls to them.
+/// Returns the members with a role, in order of preference for a namespace.
 pub fn candidates(cluster: &Cluster, role: Role, namespace: NamespaceId) -> Vec<Member> {
     cluster.ranked(role, u64::from(namespace.0))
 }
 
-/// Sorts namespaces by the member that they belong to. Empty where nobody has the role.
+/// Groups namespaces by the member that owns them. The result is empty if no member has the role.
 pub fn by_owner(cluster: &Cluster, role: Role, namespaces: &[NamespaceId]) -> Vec<(Member, Vec<NamespaceId>)> {
     let mut owners = BTreeMap::new();
     for namespace in namespaces {

@@ -1,22 +1,22 @@
-//! Where lies what a manifest names: under the life of the group that gave its maker's epoch. A restored group thus reads what its predecessors put,
-//! and puts its own beside it.
+//! Object keys for manifest records. A key includes the incarnation of the metadata group that issued the creator's epoch, so a restored group
+//! reads its predecessors' objects and writes its own under a separate prefix.
 
 use siltstone_core::{BatchId, Epoch, ObjectId};
 use siltstone_format::manifest::Manifest;
 use siltstone_store::ObjectKey;
 use siltstone_store::paths::ObjectPath;
 
-/// A batch's key.
+/// Returns the key of a batch.
 pub fn of_batch(manifest: &Manifest, epoch: Epoch, batch: BatchId) -> ObjectKey {
     ObjectPath::Batch { incarnation: manifest.incarnation_of(epoch), epoch, batch }.key()
 }
 
-/// An object's key.
+/// Returns the key of an object.
 pub fn of_object(manifest: &Manifest, epoch: Epoch, object: ObjectId) -> ObjectKey {
     ObjectPath::Object { incarnation: manifest.incarnation_of(epoch), epoch, object }.key()
 }
 
-/// The key of an object that the manifest names: the epoch in it is that of its maker, which the manifest keeps with the object.
+/// Returns the key of an object in the manifest, using the creator's epoch that the manifest records for it.
 pub(crate) fn of_named_object(manifest: &Manifest, object: ObjectId) -> ObjectKey {
     of_object(manifest, manifest.objects.get(&object).map_or_else(Default::default, |known| known.record.epoch), object)
 }

@@ -1,4 +1,4 @@
-//! Models by the group's records: loaded once, kept while the process lives.
+//! Loads the models registered with the metadata group and caches them for the lifetime of the process.
 
 use parking_lot::Mutex;
 use siltstone_core::{ErrorKind, ModelId};
@@ -8,38 +8,38 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Why a model is not to be had.
+/// A failure to load or run a model.
 #[derive(Debug, thiserror::Error)]
 pub enum ModelError {
-    /// Its files, or a run.
+    /// Reading its files or running it failed.
     #[error(transparent)]
     Embed(#[from] EmbedError),
-    /// The files are another model's than the record says.
+    /// The files contain a different model than the registered one.
     #[error(
-        "load the model {wanted} from {source_path:?}: the files there are the model {found}; put the right ones there, or remove the model and add it anew"
+        "failed to load model {wanted} from {source_path:?}: the files contain model {found}; restore the right files, or remove and re-add the model"
     )]
     Another {
-        /// The model of the record.
+        /// The registered model.
         wanted: ModelId,
         /// The model that was found.
         found: ModelId,
-        /// Where.
+        /// The path of the files.
         source_path: String,
     },
-    /// Its vectors have another dimension than the record says.
-    #[error("load the model {model}: its vectors have {found} numbers, not {wanted} as the group knows; remove it and add it anew")]
+    /// The model's dimension differs from the registered one.
+    #[error("failed to load model {model}: its vectors have {found} dimensions, but {wanted} are registered; remove and re-add the model")]
     Dimension {
         /// The model.
         model: ModelId,
-        /// What the record says.
+        /// The registered dimension.
         wanted: u16,
-        /// What the model says.
+        /// The actual dimension.
         found: usize,
     },
 }
 
 impl ModelError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -56,13 +56,13 @@ pub struct Models {
 }
 
 impl Models {
-    /// The model that ships with the program.
+    /// The model embedded in the binary.
     #[must_use]
     pub fn built_in() -> &'static StaticModel {
         StaticModel::built_in()
     }
 
-    /// The model of a record, loaded if it is not. Blocks while it loads.
+    /// Returns the model of a record, loading it on first use. Blocks while loading.
     pub fn get(&self, record: &ModelRecord) -> Result<Arc<dyn Embedder>, ModelError> {
         if let Some(loaded) = self.loaded.lock().get(&record.id) {
             return Ok(loaded.clone());
@@ -78,7 +78,7 @@ impl Models {
         Ok(model)
     }
 
-    /// Drops models that the group no longer knows.
+    /// Unloads models that are no longer registered.
     pub fn retain<F>(&self, is_known: F)
     where
         F: Fn(&ModelId) -> bool,
@@ -87,14 +87,14 @@ impl Models {
     }
 }
 
-/// Opens a model's folder; its name is the folder's.
+/// Opens a model directory. The model is named after the directory.
 pub fn open(folder: &Path) -> Result<Transformer, EmbedError> {
     let name: String = folder.file_name().map_or_else(String::new, |name| name.to_string_lossy().into_owned());
     let name: String = name.chars().map(|char| if char.is_ascii_alphanumeric() || "._-".contains(char) { char } else { '-' }).take(60).collect();
     Transformer::open(if name.is_empty() { "model" } else { &name }, folder)
 }
 
-/// The built-in model, which lives as long as the program.
+/// A handle to the static built-in model.
 struct BuiltIn;
 
 impl Embedder for BuiltIn {

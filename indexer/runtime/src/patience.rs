@@ -1,17 +1,17 @@
-//! How long roles wait and try when the metadata group or the object store does not answer as it should.
+//! The retry policy for failed requests to the metadata group and the object store.
 
 use siltstone_metadata_client::ClientError;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long roles wait and try.
+/// Timeouts and retry delays for roles.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Patience {
-    /// A command whose outcome is unknown is repeated, the very same, for this long; then its epoch is fenced.
+    /// How long a command with an unknown outcome is retried, unchanged, before its epoch is fenced.
     pub unknown_outcome_ms_max: u64,
-    /// The pause between two tries of a command.
+    /// The delay between attempts of a command.
     pub retry_ms: u64,
-    /// The pause of a background job after a round that failed.
+    /// The delay of a background job after a failed round.
     pub failure_ms: u64,
 }
 
@@ -26,13 +26,12 @@ impl Patience {
         Duration::from_millis(self.unknown_outcome_ms_max)
     }
 
-    /// Whether a command that was first tried at `started` is repeated after this error: its outcome is unknown, or the group is away
-    /// and may come back.
+    /// Whether to retry a command first attempted at `started`: its outcome is unknown, or the group is temporarily unavailable.
     pub fn tries_again(&self, error: &ClientError, started: Instant) -> bool {
         error.kind().is_retryable() && !error.is_final() && started.elapsed() < self.unknown_outcome_max()
     }
 
-    /// Gives a command to the group, and again while that is away: for commands that do no harm twice.
+    /// Runs an idempotent command, retrying while the group is unavailable.
     pub async fn repeat<T, F, R>(&self, command: F) -> Result<T, ClientError>
     where
         F: Fn() -> R,
@@ -47,7 +46,7 @@ impl Patience {
         }
     }
 
-    /// How long a group that does not answer is waited for before new work is refused: an election takes some seconds.
+    /// How long to wait for an unresponsive group before rejecting new work. An election takes a few seconds.
     pub const fn waited_out(&self) -> Duration {
         Duration::from_millis(self.unknown_outcome_ms_max / 6)
     }

@@ -1,11 +1,11 @@
-//! What roles need to answer calls of other members.
+//! Helpers for serving calls from other members.
 
 use crate::cluster::{Cluster, Method, PeerError};
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
 use std::fmt::Display;
 
-/// Answers a method by an async function that gets a clone of `state` with each request.
+/// Registers an async handler for a method. The handler receives a clone of `state` with each request.
 pub fn serve_with<T, F, R>(cluster: &Cluster, method: Method, state: &T, handler: F)
 where
     T: Clone + Send + Sync + 'static,
@@ -16,7 +16,7 @@ where
     cluster.serve(method, move |request| Box::pin(handler(state.clone(), request)));
 }
 
-/// An error as the calling member hears it.
+/// Converts an error into the form that is sent to the calling member.
 pub fn refused(kind: ErrorKind, error: &dyn Display) -> PeerError {
     PeerError::Refused { kind, message: error.to_string() }
 }

@@ -1,4 +1,4 @@
-//! What went wrong in the background, for whoever asks for the status. The log has it too.
+//! Recent background errors, for status reports. They are also logged.
 
 use crate::repeats::Repeats;
 use parking_lot::Mutex;
@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Problems that are kept; a person reads no more.
+/// The maximum number of problems retained.
 const KEPT: usize = 20;
 
-/// A problem that has not come again for so long is over: background work is tried again every minute or more often.
+/// A problem that has not recurred for this long is considered resolved. Background work is retried at least once a minute.
 const OVER_AFTER: Duration = Duration::from_secs(600);
 
-/// The latest problems.
+/// The most recent background errors.
 #[derive(Clone)]
 pub struct Problems {
     inner: Arc<Inner>,
@@ -44,19 +44,19 @@ impl Problems {
         Self { inner: Arc::new(Inner { latest: Mutex::default(), logged: Repeats::new(), over_after }) }
     }
 
-    /// Notes a problem. One that repeats is counted, not listed again, and one that does not is forgotten after ten minutes.
+    /// Records a problem. Repeats are counted instead of listed again, and a problem expires ten minutes after its last occurrence.
     pub fn note(&self, error: &dyn Display) {
         self.add(error.to_string(), false);
     }
 
-    /// Notes a problem that stays until the process ends: time does not mend it.
+    /// Records a problem that does not resolve by itself. It never expires.
     pub fn note_lasting(&self, error: &dyn Display) {
         self.add(error.to_string(), true);
     }
 
     fn add(&self, text: String, is_lasting: bool) {
         if let Some(times) = self.inner.logged.worth_a_line(&text) {
-            tracing::error!(error = text, times, "in the background");
+            tracing::error!(error = text, times, "background task failed");
         }
         let mut latest = self.inner.latest.lock();
         let known = latest.iter().position(|known| known.text == text).and_then(|at| latest.remove(at));
@@ -65,7 +65,7 @@ impl Problems {
         latest.truncate(KEPT);
     }
 
-    /// The latest problems that are not over, newest first, each with how often and when it last came.
+    /// Returns the unresolved problems, newest first, each with its count and the time since it last occurred.
     #[must_use]
     pub fn latest(&self) -> Vec<String> {
         let mut latest = self.inner.latest.lock();

@@ -1,9 +1,9 @@
-//! Which of many alike messages are worth a line in the log.
+//! Rate limiting for repeated log messages.
 
 use parking_lot::Mutex;
 use siltstone_core::pattern::{PatternHash, Split, split};
 
-/// Tells a message from the one before by its pattern, so that other numbers and keys do not make it another one.
+/// Compares each message with the previous one by pattern, so that messages that differ only in numbers or keys count as repeats.
 #[derive(Debug, Default)]
 pub struct Repeats {
     last: Mutex<Option<(PatternHash, u64)>>,
@@ -14,7 +14,7 @@ impl Repeats {
         Self { last: Mutex::new(None) }
     }
 
-    /// How often this message has come in a row, when that is worth a line: the first time, the tenth, the hundredth and so on.
+    /// Returns the number of consecutive occurrences of this message if it should be logged: the 1st, 10th, 100th and so on.
     pub fn worth_a_line(&self, message: &str) -> Option<u64> {
         let mut parts = Split::default();
         split(message.as_bytes(), &mut parts);

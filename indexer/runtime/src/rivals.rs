@@ -1,7 +1,7 @@
-//! Notices that another process does the work of this one. Both would go on for ever, and each new life of one fences the other's (EP-1).
-//! Only processes that work alone can meet so: members of a cluster have names of their own.
+//! Duplicate writer detection. Two processes that do the same work keep fencing each other's epochs indefinitely (EP-1). This can only happen to
+//! standalone processes, because cluster members have unique names.
 //!
-//! What is deliberately not here: who gives way. Whoever registers last works; a rollout ends such a time by itself.
+//! This module only reports the conflict. The last process to register wins, and during a rollout the conflict resolves by itself.
 
 use crate::problems::Problems;
 use parking_lot::Mutex;
@@ -11,14 +11,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A process that has not taken over for so long is gone; the next one is another.
+/// After this long without a takeover, the other process is considered gone and the next takeover starts a new conflict.
 const GONE_AFTER: Duration = Duration::from_secs(600);
 
-/// Tells of processes that take over the work of this one. Cheap to clone; clones share it.
+/// Reports processes that take over the work of this one. Cheap to clone; clones share state.
 #[derive(Clone, Default)]
 pub struct Rivals {
     problems: Problems,
-    /// State time of the first takeover, and when the last was seen.
+    /// The state time of the first takeover, and when the last one was seen.
     met: Arc<Mutex<Option<(i64, Instant)>>>,
 }
 
@@ -27,7 +27,7 @@ impl Rivals {
         Self { problems, met: Arc::default() }
     }
 
-    /// Looks why an epoch of this process is over: its lease may have run out, or somebody else registered for the same work.
+    /// Checks why an epoch of this process ended, and reports it if another process registered for the same work. An expired lease is not reported.
     pub fn look(&self, manifest: &Manifest, owner: &EpochOwner, held: Epoch) {
         let newest = match owner {
             EpochOwner::Writer(writer) => manifest.writers.get(writer),
@@ -41,12 +41,12 @@ impl Rivals {
     }
 }
 
-/// The same for all work of a process, so that it is one problem.
+/// The message is the same for all jobs of a process, so that they count as one problem.
 fn message(since_ms: i64) -> String {
     let since = jiff::Timestamp::from_millisecond(since_ms).map_or_else(|_| format!("{since_ms} ms"), |since| since.to_string());
     format!(
-        "another process has taken over the work of this one since {since}: both write under the same metadata group, and each refuses what the other \
-         began. During a rollout this passes; otherwise stop one of the two"
+        "another process has taken over the work of this one since {since}: both write to the same metadata group and fence each other's \
+         writes. This is temporary during a rollout; otherwise stop one of the two"
     )
 }
 

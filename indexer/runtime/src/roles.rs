@@ -1,33 +1,33 @@
-//! What a process may do of a cluster's work: its roles, as configurations write them.
+//! The roles of a process and their names in configuration.
 //!
-//! What is deliberately not here: which roles go together (`siltstone-node`).
+//! Not handled here: which combinations of roles are valid (`siltstone-node`).
 
 use siltstone_core::ErrorKind;
 use std::fmt;
 use std::str::FromStr;
 
-/// A part of a cluster's work that a process does or leaves to others.
+/// A share of the cluster's work that a process can be configured to do.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Role {
-    /// A member of the metadata group runs inside. The indexer only knows its name.
+    /// Runs a member of the metadata group in the process. The indexer only knows the name of this role.
     Metadata,
-    /// Entries are taken in.
+    /// Ingests entries.
     Ingest,
-    /// Chunks are sealed, segments merged, vectors of entries indexed, garbage is deleted.
+    /// Seals chunks, merges segments, indexes entry vectors and collects garbage.
     Build,
-    /// Queries are answered.
+    /// Executes queries.
     Search,
-    /// Patterns get vectors.
+    /// Embeds patterns.
     Embed,
-    /// Hard searches of other members are done here, as a worker of the GPU pool.
+    /// Runs expensive vector searches for other members, as a worker of the GPU pool.
     Gpu,
 }
 
 impl Role {
-    /// All, in the order in which they are written.
+    /// All roles, in display order.
     pub const ALL: [Self; 6] = [Self::Metadata, Self::Ingest, Self::Build, Self::Search, Self::Embed, Self::Gpu];
 
-    /// As configurations write it.
+    /// The name used in configuration.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -40,14 +40,14 @@ impl Role {
         }
     }
 
-    /// What it does, for whoever asked for that in vain.
+    /// The operation that needs this role, as a verb phrase for error messages.
     const fn work(self) -> &'static str {
         match self {
-            Self::Metadata => "keep the manifest",
-            Self::Ingest => "take entries in",
-            Self::Build => "seal, merge and collect",
-            Self::Search => "answer a query",
-            Self::Embed => "make vectors of patterns",
+            Self::Metadata => "store the manifest",
+            Self::Ingest => "ingest entries",
+            Self::Build => "seal, merge or collect garbage",
+            Self::Search => "run a query",
+            Self::Embed => "embed patterns",
             Self::Gpu => "search vectors for other indexers",
         }
     }
@@ -57,29 +57,29 @@ impl Role {
     }
 }
 
-/// Why a text names no roles, or why something is not done here.
+/// An invalid list of roles, or an operation that needs a role that this process does not have.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RoleError {
-    /// The text has a word that is no role.
-    #[error("read roles {text:?}: {word:?} is none of them; they are {}, several with commas", Roles::from_iter(Role::ALL))]
+    /// The list contains an unknown role.
+    #[error("invalid roles {text:?}: unknown role {word:?}; expected a comma-separated list of {}", Roles::from_iter(Role::ALL))]
     Unknown {
-        /// The text.
+        /// The whole list.
         text: String,
-        /// The word.
+        /// The unknown role.
         word: String,
     },
-    /// It takes a role that this process does not have.
-    #[error("{}: this process does not have the role {}, it has {roles}; ask one that has it", role.work(), role.as_str())]
+    /// The operation needs a role that this process does not have.
+    #[error("cannot {}: this process does not have the role {} (its roles: {roles}); use a server that has it", role.work(), role.as_str())]
     Absent {
-        /// The role that it takes.
+        /// The required role.
         role: Role,
-        /// Those that are here.
+        /// The roles of this process.
         roles: Roles,
     },
 }
 
 impl RoleError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
@@ -97,25 +97,25 @@ impl Roles {
     /// Every role that a cluster needs: all but [`Role::Gpu`].
     pub const ALL: Self = Self((1 << Role::ALL.len()) - 1).without(Role::Gpu);
 
-    /// Whether this one is among them.
+    /// Whether the set contains `role`.
     #[must_use]
     pub const fn has(self, role: Role) -> bool {
         self.0 & role.bit() != 0
     }
 
-    /// The others.
+    /// Returns the set without `role`.
     #[must_use]
     pub const fn without(self, role: Role) -> Self {
         Self(self.0 & !role.bit())
     }
 
-    /// Whether there is none.
+    /// Whether the set is empty.
     #[must_use]
     pub const fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// Refuses what takes a role that is not among them.
+    /// Returns an error if the set does not contain `role`.
     pub const fn check(self, role: Role) -> Result<(), RoleError> {
         if self.has(role) { Ok(()) } else { Err(RoleError::Absent { role, roles: self }) }
     }

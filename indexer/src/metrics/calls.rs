@@ -1,4 +1,4 @@
-//! Calls by kind: how long they took, and how they failed.
+//! Latency and failure metrics by request type.
 
 use prometheus::core::Collector;
 use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, Opts};
@@ -7,7 +7,7 @@ use siltstone_runtime::metrics::{PREFIX, SECONDS};
 use std::time::Duration;
 use tonic::Code;
 
-/// The methods that are told apart, as their paths end, and how they are called here. All others are `other`.
+/// Maps path suffixes to values of the `call` label. All other paths are `other`.
 const KINDS: [(&str, &str); 16] = [
     ("siltstone.v1.Ingest/Write", "write"),
     ("LogsService/Export", "otlp"),
@@ -27,7 +27,7 @@ const KINDS: [(&str, &str); 16] = [
     ("siltstone.v1.Search/Explain", "explain"),
 ];
 
-/// Calls that were answered.
+/// Metrics of completed calls.
 pub struct CallMetrics {
     seconds: HistogramVec,
     failures: IntCounterVec,
@@ -35,9 +35,9 @@ pub struct CallMetrics {
 
 impl Default for CallMetrics {
     fn default() -> Self {
-        let help = "From a call's arrival until its answer, or the beginning of its answer for tails.";
+        let help = "Time from the arrival of a call to its response, or to the start of the response for tails.";
         let seconds = HistogramOpts::new(format!("{PREFIX}_call_seconds"), help).buckets(SECONDS.to_vec());
-        let failures = Opts::new(format!("{PREFIX}_call_failures_total"), "Calls that failed, by gRPC's code.");
+        let failures = Opts::new(format!("{PREFIX}_call_failures_total"), "Failed calls, by gRPC status code.");
         Self {
             seconds: HistogramVec::new(seconds, &["call"]).expect("its name and label are constants"),
             failures: IntCounterVec::new(failures, &["call", "code"]).expect("its name and labels are constants"),
@@ -46,7 +46,7 @@ impl Default for CallMetrics {
 }
 
 impl CallMetrics {
-    /// A call to this path has ended, or its answer begins.
+    /// Records a call that has completed or has started streaming its response.
     pub fn learn(&self, path: &str, code: Code, took: Duration) {
         let kind = KINDS.iter().find(|(end, _)| path.ends_with(end)).map_or("other", |(_, kind)| kind);
         self.seconds.with_label_values(&[kind]).observe(took.as_secs_f64());

@@ -1,11 +1,11 @@
-//! What is known anyway, at the moment of a scrape: rows that wait to be sealed, what is held in memory.
+//! Gauges computed from existing state at scrape time: unsealed rows and memory usage.
 
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_format::manifest::{ChunkState, Manifest};
 use siltstone_metrics::Families;
 use siltstone_runtime::read::Held;
 
-/// Chunks that are not sealed.
+/// Totals over unsealed chunks.
 #[derive(Default)]
 struct Unsealed {
     open: u64,
@@ -31,27 +31,27 @@ impl Unsealed {
     }
 }
 
-/// The whole group's unsealed rows, which each process sees alike.
+/// Adds the cluster-wide row gauges. Every process reports the same values.
 pub(crate) fn row_families(families: &mut Families, manifest: &Manifest, now_ms: i64) {
     let unsealed = Unsealed::of(manifest);
-    families.gauge("manifest_index", "The place of the metadata group's log that this process knows.", manifest.version.0 as f64);
+    families.gauge("manifest_index", "Latest log position of the metadata group seen by this process.", manifest.version.0 as f64);
     families.gauge("live_rows", "Rows of the cluster that are not sealed yet.", unsealed.rows as f64);
-    families.gauge("live_body_bytes", "Bytes of the bodies of those rows.", unsealed.body_bytes as f64);
+    families.gauge("live_body_bytes", "Body bytes of the cluster's unsealed rows.", unsealed.body_bytes as f64);
     let chunks = [("open", unsealed.open as f64), ("closed", unsealed.closed as f64)];
-    families.gauges("live_chunks", "Chunks of the cluster that are not sealed yet: open, or closed and waiting for that.", "state", chunks);
+    families.gauges("live_chunks", "Unsealed chunks of the cluster, by state: open, or closed and waiting to be sealed.", "state", chunks);
     let age_ms = unsealed.opened_at_ms.map_or(0, |opened| now_ms.saturating_sub(opened).max(0));
-    families.gauge("oldest_live_chunk_age_seconds", "How long ago the oldest of those chunks was opened.", age_ms as f64 / 1e3);
+    families.gauge("oldest_live_chunk_age_seconds", "Age of the oldest unsealed chunk.", age_ms as f64 / 1e3);
     let (rows, chunks) = manifest
         .namespaces
         .values()
         .fold((0, 0), |(rows, chunks), namespace| (rows + namespace.totals.rows, chunks + namespace.totals.chunks_sealed));
     let fill_ratio = if chunks == 0 { 1.0 } else { rows.saturating_sub(unsealed.rows) as f64 / (chunks as f64 * CHUNK_ROWS_MAX as f64) };
-    families.gauge("chunk_fill_ratio", "Rows of the cluster's sealed chunks, as a share of what they could hold.", fill_ratio);
+    families.gauge("chunk_fill_ratio", "Rows of the cluster's sealed chunks, as a fraction of their capacity.", fill_ratio);
 }
 
-/// What is kept in memory, and how much that may be.
+/// Adds the gauges for memory usage and limits.
 pub(crate) fn memory_families(families: &mut Families, held: &[(&'static str, Held)]) {
     let values = |of: fn(&Held) -> u64| held.iter().map(move |(name, held)| (*name, of(held) as f64));
-    families.gauges("held_bytes", "Bytes in memory, by what they are kept for; queries count what they hold open.", "of", values(|held| held.bytes));
-    families.gauges("held_bytes_max", "How many that may be.", "of", values(|held| held.bytes_max));
+    families.gauges("held_bytes", "Bytes held in memory, by purpose. For queries, the data that they hold open.", "of", values(|held| held.bytes));
+    families.gauges("held_bytes_max", "Limit on the bytes held in memory, by purpose.", "of", values(|held| held.bytes_max));
 }

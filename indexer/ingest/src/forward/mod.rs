@@ -1,10 +1,11 @@
-//! Entries go to the writer of another member, and their sender learns what became of them even if that member dies.
+//! Forwards entries to another member's writer and determines their outcome even if that member dies.
 //!
-//! - With a key, the writer answers after the commit. Without an answer they may be sent elsewhere: the group takes one copy (AK-2).
-//! - Without a key, they are for one epoch of the writer. It answers at once with the batch that they are in, and the manifest tells the rest. A
-//!   writer that falls silent is fenced, after which that batch either exists or never will (EP-1).
+//! - With a key, the writer responds after the commit. If there is no response, the entries can be resent, because the group deduplicates them
+//!   (AK-2).
+//! - Without a key, the entries are bound to one epoch of the writer. It responds immediately with their batch id, and the manifest shows whether
+//!   that is committed. An unresponsive writer is fenced, after which the batch either exists or never will (EP-1).
 //!
-//! What is deliberately not here: which member gets them, and who is tried next (`router`).
+//! Not handled here: choosing the member and failing over (`router`).
 
 mod outcome;
 mod wire;
@@ -30,23 +31,23 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
-/// A writer that leaves in order commits what it has within a flush interval and a put. A fence before that would fail its other senders.
+/// A writer that shuts down gracefully commits within one flush interval plus an upload. Fencing it earlier would fail its other requests.
 const LAST_FLUSH: Duration = Duration::from_secs(1);
 
-/// What is larger fills a batch by itself, and is written where it arrived.
+/// A larger request fills a batch by itself and is written locally.
 pub(super) const FORWARD_BYTES_MAX: usize = 12 << 20;
 
-/// Decoded entries take about so many times the bytes of their message.
+/// The approximate ratio of decoded size to message size.
 const DECODED_GROWTH: usize = 3;
 
-/// Why forwarded entries are not acknowledged.
+/// A failure to forward entries.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ForwardError {
-    /// Sending them to another writer doubles nothing.
-    #[error("forward entries: {0}")]
+    /// The entries can be resent to another writer without creating duplicates.
+    #[error("failed to forward entries: {0}")]
     Resend(String),
-    /// They may exist, and have no key.
-    #[error("forward entries: {0}")]
+    /// The entries have no key and may have been stored.
+    #[error("failed to forward entries: {0}")]
     Unknown(String),
 }
 
@@ -65,9 +66,9 @@ pub(super) struct Forwarder {
     pub(super) cluster: Cluster,
     pub(super) metadata: Arc<dyn MetadataClient>,
     pub(super) patience: Patience,
-    /// How long the manifest remembers a batch whose rows were sealed.
+    /// How long the manifest retains a batch after its rows are sealed.
     pub(super) retired_kept: Duration,
-    /// The batch that each writer has named last. What is sent to it later can be in no earlier one.
+    /// The last batch that each writer reported. Entries sent later cannot be in an earlier batch.
     pub(super) named_batches: Mutex<FxHashMap<Epoch, BatchId>>,
 }
 
@@ -77,7 +78,7 @@ impl Forwarder {
             return self.forward_keyed(to, delivery).await;
         }
         let outcome = timeout(self.patience.unknown_outcome_max(), self.forward_unkeyed(to, delivery)).await;
-        outcome.unwrap_or_else(|_| Err(ForwardError::unknown("the metadata group does not tell what became of them")))
+        outcome.unwrap_or_else(|_| Err(ForwardError::unknown("timed out waiting for the metadata group to report their outcome")))
     }
 
     async fn call(&self, to: &Member, delivery: &Delivery, epoch: Option<Epoch>) -> Result<Bytes, PeerError> {
@@ -86,7 +87,7 @@ impl Forwarder {
 
     async fn forward_keyed(&self, to: &Member, delivery: &Delivery) -> Result<Written, ForwardError> {
         let written: Written = self.call(to, delivery, None).await.and_then(|answer| cluster::decode(&answer)).map_err(ForwardError::resend)?;
-        // Whoever writes here and then asks here finds what was written, as with this process's own writer.
+        // Wait for the commit to be visible here, for the same read-your-writes guarantee as with the local writer.
         let known = timeout(self.patience.waited_out(), self.metadata.wait_for_commit(written.token)).await;
         known.map_err(ForwardError::resend)?.map_err(ForwardError::resend)?;
         Ok(written)
@@ -96,7 +97,7 @@ impl Forwarder {
         let (before, sent_at) = (self.metadata.manifest(), Instant::now());
         let epoch = before.writers.get(&writer_of(to.id)).copied();
         let earliest = epoch.and_then(|epoch| self.named_batches.lock().get(&epoch).copied()).unwrap_or(BatchId(0));
-        // A writer that is fenced takes nothing of this, but registers anew for the next.
+        // A fenced writer rejects this request, but registers a new epoch for the next.
         let answer = self.call(to, delivery, epoch).await;
         let epoch = epoch.ok_or_else(|| ForwardError::resend("the writer is fenced"))?;
         let batch: Option<BatchId> = match answer {
@@ -107,7 +108,7 @@ impl Forwarder {
         if let Some(batch) = batch {
             self.named_batches.lock().retain(|epoch, _| !before.is_fenced(*epoch));
             self.named_batches.lock().insert(epoch, batch);
-            // Where all of a batch's namespaces were dropped, it is never committed.
+            // A batch is never committed if all of its namespaces were dropped.
             let is_done = |manifest: &Manifest| {
                 is_committed(manifest, epoch, batch) || delivery.batches.iter().all(|batch| manifest.namespace(batch.namespace).is_none())
             };
@@ -116,7 +117,7 @@ impl Forwarder {
             let after = tokio::select! {
                 biased;
                 manifest = decided => manifest.map_err(ForwardError::unknown)?,
-                // It may be this process that was paused. Then its manifest is behind, and the writer is well.
+                // This process may be the one that was paused, in which case its manifest is stale and the writer is healthy.
                 () = self.gone(to) => match self.metadata.linearizable_manifest().await {
                     Ok(manifest) if is_done(&manifest) => manifest,
                     _ => self.fence(epoch).await.map_err(ForwardError::unknown)?,
@@ -126,22 +127,22 @@ impl Forwarder {
                 return Ok(written(delivery, &after));
             }
         } else if has_committed_between(&before, &self.fence(epoch).await.map_err(ForwardError::unknown)?, epoch, earliest) {
-            return Err(ForwardError::Unknown(format!("the indexer at {} has committed a batch and not said what is in it", to.address)));
+            return Err(ForwardError::Unknown(format!("the indexer at {} committed a batch without reporting its contents", to.address)));
         }
         if sent_at.elapsed() >= self.retired_kept {
-            return Err(ForwardError::unknown("their batch may have been sealed and collected meanwhile"));
+            return Err(ForwardError::unknown("their batch may have been sealed and garbage-collected in the meantime"));
         }
         Err(ForwardError::resend("the writer was fenced before it committed them"))
     }
 
-    /// Waits until a member has left, or does not answer.
+    /// Waits until a member leaves or becomes unreachable.
     async fn gone(&self, member: &Member) {
         tokio::time::sleep(LAST_FLUSH).await;
         let mut changes = self.cluster.changes();
         while self.cluster.members(Role::Ingest).contains(member) && changes.changed().await.is_ok() {}
     }
 
-    /// Ends an epoch. The manifest then has all that it will ever commit.
+    /// Fences an epoch. The returned manifest contains everything that the epoch will ever commit.
     async fn fence(&self, epoch: Epoch) -> Result<Manifest, ClientError> {
         if !self.metadata.manifest().is_fenced(epoch) {
             self.patience.repeat(|| self.metadata.fence_epoch(epoch)).await?;
@@ -163,12 +164,12 @@ fn written(delivery: &Delivery, manifest: &Manifest) -> Written {
     written
 }
 
-/// Takes what other members forward. It is written here, whoever this process takes for its writer: nothing goes in circles.
+/// Serves forwarded entries. They are always written locally, regardless of placement, so they cannot loop.
 pub(super) fn serve(cluster: &Cluster, inbox: Arc<Inbox>, metadata: Arc<dyn MetadataClient>) {
     serve_with(cluster, Method::Forward, &(inbox, metadata), |(inbox, metadata), request| receive(inbox, metadata.manifest(), request));
 }
 
-/// The writer takes for granted that a batch has entries, and that vectors have the dimension of their field.
+/// Checks the writer's preconditions: the batch is not empty, and its vectors have the dimension of their field.
 fn is_appendable(batch: &ClientBatch, manifest: &Manifest) -> bool {
     let dimension = |field: &str| Some(usize::from(manifest.namespace(batch.namespace)?.vector_fields.get(field)?.dimension));
     let mut vectors = batch.entries.iter().map(|admitted| &admitted.entry.vectors);
@@ -179,13 +180,13 @@ fn is_appendable(batch: &ClientBatch, manifest: &Manifest) -> bool {
 }
 
 async fn receive(inbox: Arc<Inbox>, manifest: Manifest, request: Bytes) -> Result<Bytes, PeerError> {
-    // Their sender has counted them against its memory, and this process has not: they must not wait here.
+    // The entries count against the sender's memory limit and not yet against ours, so they must not queue here.
     if inbox.memory.available_permits() < (DECODED_GROWTH * request.len()).min(inbox.memory_bytes_max) {
-        return Err(refused(ErrorKind::Throttled, &"take forwarded entries: the writer has no memory free"));
+        return Err(refused(ErrorKind::Throttled, &"rejected forwarded entries: the writer is at its memory limit"));
     }
     let (delivery, epoch) = wire::decode(&request)?;
     if !(1..=FORWARD_BYTES_MAX).contains(&delivery.bytes()) || !delivery.batches.iter().all(|batch| is_appendable(batch, &manifest)) {
-        return Err(refused(ErrorKind::InvalidInput, &"take forwarded entries: they are none, too many, or have vectors of no known field"));
+        return Err(refused(ErrorKind::InvalidInput, &"rejected forwarded entries: empty, too large, or with invalid vectors"));
     }
     drop((request, manifest));
     inbox.check(delivery.has_key()).map_err(|error| refused(error.kind(), &error))?;
@@ -193,13 +194,13 @@ async fn receive(inbox: Arc<Inbox>, manifest: Manifest, request: Bytes) -> Resul
         return cluster::encode(&inbox.write(delivery, None).await.map_err(|error| refused(error.kind(), &error))?);
     }
     let (appended, batch) = oneshot::channel();
-    // It goes on after the answer, so that the wait for its commit counts in the writer's pace.
+    // The task continues after the response, so that the wait for the commit counts toward the writer's latency.
     let write = tokio::spawn(async move { inbox.write(delivery, Some(Tracking { epoch, appended })).await });
     match batch.await {
         Ok(batch) => cluster::encode(&batch),
         Err(_) => Err(match write.await {
             Ok(Err(error)) => refused(error.kind(), &error),
-            _ => refused(ErrorKind::Unavailable, &"take forwarded entries: the writer has ended"),
+            _ => refused(ErrorKind::Unavailable, &"rejected forwarded entries: the writer has stopped"),
         }),
     }
 }

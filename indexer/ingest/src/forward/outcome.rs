@@ -1,4 +1,4 @@
-//! What became of forwarded entries without a key, as the manifest tells it. Pure.
+//! Determines the outcome of forwarded entries without a key from the manifest. Pure functions.
 
 use siltstone_core::{BatchId, Epoch};
 use siltstone_format::manifest::{Fate, Manifest};
@@ -7,8 +7,8 @@ pub(super) fn is_committed(manifest: &Manifest, epoch: Epoch, batch: BatchId) ->
     matches!(manifest.batch_fate(epoch, batch), Fate::Named | Fate::Retired { .. })
 }
 
-/// Whether a writer has committed `first` or a later batch between two manifests. Its id would be one that the writer had left, or that was given
-/// out since.
+/// Whether a writer committed `first` or a later batch between two manifests. Such a batch has an id that the writer still held, or one allocated
+/// since.
 pub(super) fn has_committed_between(before: &Manifest, after: &Manifest, epoch: Epoch, first: BatchId) -> bool {
     let left = before.epochs.get(&epoch).into_iter().flat_map(|record| record.ids.iter()).flat_map(|(id, count)| id..id + count);
     left.chain(before.counters.id..after.counters.id).any(|id| id >= first.0 && is_committed(after, epoch, BatchId(id)))

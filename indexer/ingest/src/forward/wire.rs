@@ -1,4 +1,4 @@
-//! Forwarded entries as bytes. They were admitted where they arrived.
+//! The wire format of forwarded entries, which the forwarding member has already admitted.
 
 use crate::admit::Admitted;
 use crate::append::ClientBatch;
@@ -18,7 +18,7 @@ struct ForwardRequest<'a> {
     epoch: Option<Epoch>,
     key: Option<ClientKey>,
     is_urgent: bool,
-    /// Clocks of two machines can't be compared.
+    /// A duration instead of a deadline, because the clocks of two machines cannot be compared.
     time_left_ms: Option<u32>,
     batches: Vec<(NamespaceId, Vec<WireEntry<'a>>)>,
 }
@@ -58,7 +58,7 @@ impl<'a> WireEntry<'a> {
     }
 }
 
-/// A request for the writer whose epoch the sender knows as `epoch`.
+/// Encodes a request. `epoch` is the target writer's epoch as known to the sender.
 pub(super) fn encode(delivery: &Delivery, epoch: Option<Epoch>) -> Result<Bytes, PeerError> {
     cluster::encode(&ForwardRequest {
         epoch,

@@ -1,7 +1,7 @@
-//! A writer's new life, and what those hear who wait for the old one.
+//! Restarts a writer in a new epoch and responds to the requests of the old one.
 //!
-//! The old epoch is fenced by the new one, so that nothing of it can come into existence later (EP-1). Most requests are known not to be there before
-//! that. One whose commit was under way may be: its sender waits for the fence, and then hears what is true.
+//! The new epoch fences the old one, so nothing from it can be committed later (EP-1). Most requests are already known to have failed. A request
+//! whose commit was in progress waits for the fence and then gets its actual outcome.
 
 use super::{Message, OnItsWay, Waiting, Writer, written};
 use crate::append::Appender;
@@ -12,24 +12,24 @@ use siltstone_format::manifest::{EpochOwner, Fate};
 use siltstone_metadata_client::MetadataClientExt;
 use tokio::time::Instant;
 
-/// Requests whose batch may be committed.
+/// Requests whose batch may have been committed.
 pub(super) struct Doubted {
     pub(super) batch: BatchId,
     pub(super) waiting: Vec<Waiting>,
 }
 
 impl Writer {
-    /// Begins a new life: what was not committed is gone, and its senders are told.
+    /// Starts a new epoch. Uncommitted entries are discarded, and their senders get an error.
     pub(super) async fn restart(&mut self, cause: &IngestError, mut doubted: Vec<Doubted>) {
         let former = self.held.epoch();
         if let Some(times) = self.restarts.worth_a_line(&cause.to_string()) {
-            tracing::error!(error = %cause, epoch = former.0, times, "the writer begins a new life");
+            tracing::error!(error = %cause, epoch = former.0, times, "restarting the writer in a new epoch");
         }
         self.rivals.look(&self.flusher.metadata.manifest(), &EpochOwner::Writer(self.config.writer), former);
         self.newest = None;
         for OnItsWay { batch, task, progress, waiting, closers } in std::mem::take(&mut self.on_its_way) {
             task.abort();
-            // Until it has ended it may begin to commit. It may also have been done before it heard of this.
+            // The task can start committing until it has stopped, and may have finished before the abort.
             if let Ok(Ok(flushed)) = task.await {
                 self.acknowledge(waiting, closers, &flushed);
                 continue;
@@ -47,7 +47,7 @@ impl Writer {
             kind @ (ErrorKind::Exhausted | ErrorKind::PermissionDenied) => kind,
             _ => ErrorKind::Unavailable,
         };
-        let error = IngestError::Restarted { cause: format!("this failed: {cause}"), kind };
+        let error = IngestError::Restarted { cause: cause.to_string(), kind };
         self.answer_all(&error);
         let unknown = IngestError::OutcomeUnknown { cause: cause.to_string() };
         let begun = Instant::now();
@@ -59,11 +59,11 @@ impl Writer {
                     self.held = self.keeper.hold(epoch);
                     break;
                 }
-                // Without a group, or with nobody left who would be told, there is no need for a fence: the next process registers, and so fences.
+                // No fence is needed if the group is gone or no senders remain. The next process fences the epoch when it registers.
                 Err(error) if error.is_final() || self.inbox.is_closed() => return refuse(doubted, &unknown),
                 Err(error) => {
-                    tracing::warn!(%error, "register the writer");
-                    // They do not wait for ever.
+                    tracing::warn!(%error, "failed to register the writer");
+                    // In-doubt requests do not wait forever.
                     if begun.elapsed() >= self.config.patience.unknown_outcome_max() {
                         refuse(std::mem::take(&mut doubted), &unknown);
                     }
@@ -72,12 +72,12 @@ impl Writer {
                 }
             }
         }
-        // It holds the registration, so it holds whatever the former epoch has done.
+        // This manifest includes the registration, and therefore everything that the previous epoch committed.
         let manifest = self.flusher.metadata.manifest();
         for Doubted { batch, waiting } in doubted {
             let exists = matches!(manifest.batch_fate(former, batch), Fate::Named | Fate::Retired { .. });
             for Waiting { counts, key, reply, .. } in waiting {
-                // Under a key, a repeat says what is new and what was there.
+                // A request with a key gets an error, and its retry reports which entries are new and which are duplicates.
                 let answer = match exists && key.is_none() {
                     true => Ok(written(&counts, None, &Flushed { token: manifest.token(), duplicates: Vec::new(), dropped: Vec::new() })),
                     false => Err(error.clone()),
@@ -87,7 +87,7 @@ impl Writer {
         }
     }
 
-    /// While the group is away, what came in before that was known is refused: nothing of it was begun.
+    /// While the group is unavailable, rejects the requests queued before the outage was detected. None of them has started.
     fn refuse_inbox(&mut self) {
         while let Some(error) = self.flusher.group.trouble() {
             match self.inbox.try_recv() {
@@ -99,7 +99,7 @@ impl Writer {
         }
     }
 
-    /// Tells all whose entries are certainly not there.
+    /// Fails all requests whose entries are definitely not stored.
     fn answer_all(&mut self, error: &IngestError) {
         self.waiting.drain(..).for_each(|waiting| drop(waiting.reply.send(Err(error.clone()))));
         self.closers.drain(..).for_each(|closer| drop(closer.send(Err(error.clone()))));

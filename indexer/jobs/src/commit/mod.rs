@@ -1,12 +1,12 @@
-//! An object is put on the store, then committed: what sealing, merging, indexing and embedding share.
+//! Uploads an object and commits it. Shared by sealing, merging, indexing and embedding.
 //!
-//! The command is a compare-and-swap. It is repeated, the very same, while its outcome is unknown; then one rule says what is forgiven, whichever job
-//! asks: that what the object was built on is gone.
-//! - A namespace was dropped: its part falls away, and the others are proposed again. The object keeps bytes that nothing names.
-//! - Anything else, be it that somebody was first or that a model was removed: nothing is committed, and the job plans anew from the newer manifest.
+//! The command is a compare-and-swap. It is retried unchanged while its outcome is unknown. For every job, the only rejection that is not an
+//! error is that the object's inputs no longer exist:
+//! - If a namespace was dropped, its part is removed and the others are proposed again. The object keeps some unreferenced bytes.
+//! - In any other case, such as a concurrent commit or a removed model, nothing is committed and the job plans again from the newer manifest.
 //!
-//! What is deliberately not here: what lies in an object, and what a job does once it is committed (each job's folder); batches, whose commits have
-//! an order and a patience of their own (`ingest`).
+//! Not handled here: the contents of objects and the steps after a commit (each job's module), and batches, whose commits have their own ordering
+//! and retry policy (`ingest`).
 
 mod part;
 
@@ -23,19 +23,19 @@ use siltstone_runtime::patience::Patience;
 use siltstone_store::{ObjectStore, StoreError};
 use std::sync::Arc;
 
-/// Why an object is not committed.
+/// A failure to commit an object.
 #[derive(Debug, thiserror::Error)]
 pub enum CommitError {
-    /// The object store does not take it.
+    /// The upload to the object store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The metadata group does not take the commit, or gives no ids.
+    /// The metadata group failed to apply the commit or to allocate ids.
     #[error(transparent)]
     Metadata(#[from] ClientError),
 }
 
 impl CommitError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -45,7 +45,7 @@ impl CommitError {
     }
 }
 
-/// An object that is being made, and the ids for what lies in it.
+/// An object under construction, with ids for its contents.
 pub(crate) struct NewObject {
     epoch: Epoch,
     id: ObjectId,
@@ -58,22 +58,22 @@ impl NewObject {
         self.id
     }
 
-    /// An id that was not used.
+    /// Returns an unused id.
     pub(crate) fn next_id(&mut self) -> u64 {
         next_of(&mut self.ids)
     }
 
-    /// Adds a section; where it lies.
+    /// Adds a section and returns its byte range.
     pub(crate) fn add(&mut self, kind: SectionKind, bytes: &[u8]) -> CheckedRange {
         self.writer.add(kind, bytes)
     }
 }
 
 fn next_of(ids: &mut std::vec::IntoIter<u64>) -> u64 {
-    ids.next().expect("a job asks for as many ids as it uses")
+    ids.next().expect("a job allocates as many ids as it uses")
 }
 
-/// Makes and commits objects for one job.
+/// Builds and commits objects for one job.
 pub(crate) struct Committer {
     job: Arc<JobLife>,
     store: Arc<dyn ObjectStore>,
@@ -84,7 +84,7 @@ impl Committer {
         Self { job, store }
     }
 
-    /// An empty object of the job's present epoch, with ids for so many things in it.
+    /// Starts an empty object in the job's current epoch, with ids for `things` items.
     pub(crate) async fn begin(&self, things: usize) -> Result<NewObject, CommitError> {
         let (epoch, ids) = self.job.ids(1 + things).await?;
         let mut ids = ids.into_iter();
@@ -92,7 +92,7 @@ impl Committer {
         Ok(NewObject { epoch, id, ids, writer: ObjectWriter::new(ObjectKind::Object) })
     }
 
-    /// Puts an object, and commits what it changes in each namespace. Whether that is so now; if not, what it was built on is gone.
+    /// Uploads an object and commits its changes to each namespace. Returns false if nothing was committed because its inputs no longer exist.
     pub(crate) async fn commit<P>(&self, manifest: &Manifest, object: NewObject, mut parts: Vec<P>) -> Result<bool, CommitError>
     where
         P: ObjectPart,
@@ -100,7 +100,7 @@ impl Committer {
         let NewObject { epoch, id, writer, .. } = object;
         let finished = writer.finish();
         let record = ObjectRecord { id, epoch, len_bytes: finished.bytes.len() as u64, footer: finished.footer };
-        // MF-1: it is readable before any command names it.
+        // MF-1: the object is readable before any command references it.
         self.store.put(&keys::of_object(manifest, epoch, id), finished.bytes.into()).await?;
         while !parts.is_empty() {
             let command = P::command(epoch, record, parts.clone());
@@ -112,16 +112,16 @@ impl Committer {
                     self.job.note_commit();
                     return Ok(true);
                 }
-                // A refusal changed nothing, and no copy of that command can be accepted later: a namespace's id never comes again. So the object
-                // may be named by another command, which has the other parts.
+                // The rejected command changed nothing, and no copy of it can be accepted later, because namespace ids are never reused. It is
+                // therefore safe to reference the object from a new command with the remaining parts.
                 Err(ClientError::Rejected(Rejection::UnknownNamespace { namespace })) => {
-                    tracing::info!(object = id.0, %namespace, "a namespace was dropped meanwhile; the others are committed without it");
+                    tracing::info!(object = id.0, %namespace, "namespace was dropped concurrently; committing the others without it");
                     let manifest = metadata.manifest();
                     let is_left = |part: NamespaceId| part != namespace && manifest.namespaces.contains_key(&part);
                     parts.retain(|part| is_left(part.namespace()));
                 }
                 Err(error) if matches!(error.kind(), ErrorKind::Conflict | ErrorKind::NotFound) => {
-                    tracing::info!(object = id.0, %error, "what an object was built on is gone meanwhile");
+                    tracing::info!(object = id.0, %error, "object not committed: its inputs no longer exist");
                     return Ok(false);
                 }
                 Err(error) => return Err(error.into()),
@@ -131,7 +131,7 @@ impl Committer {
     }
 }
 
-/// Repeats the very same command while its outcome is unknown, for a while; then the last try's outcome.
+/// Retries the same command while its outcome is unknown, up to the timeout. Returns the outcome of the last attempt.
 async fn repeated<T, F, Fut>(patience: &Patience, mut propose: F) -> Result<T, ClientError>
 where
     F: FnMut() -> Fut,

@@ -1,15 +1,15 @@
-//! What the commands that name an object have in common: parts, one a namespace.
+//! The common shape of commands that commit an object: one part per namespace.
 
 use siltstone_core::{Epoch, NamespaceId};
 use siltstone_format::command::{CommandBody, CommitIndexes, CommitMerge, CommitSeal, CommitVectors, IndexPart, MergePart, SealPart, VectorPart};
 use siltstone_format::manifest::ObjectRecord;
 
-/// What an object changes in one namespace.
+/// The changes that an object makes to one namespace.
 pub(crate) trait ObjectPart: Clone + Send + Sync {
     /// The namespace.
     fn namespace(&self) -> NamespaceId;
 
-    /// The command that names the object, with these parts.
+    /// Builds the command that commits the object with these parts.
     fn command(epoch: Epoch, object: ObjectRecord, parts: Vec<Self>) -> CommandBody;
 }
 

@@ -1,4 +1,4 @@
-//! What is known of one namespace and model: which patterns have a vector, and where patterns were looked for.
+//! Embedding state for one namespace and model: which patterns have a vector, and which segments and slices have been scanned.
 
 use super::{EmbedJobError, Readers};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -11,16 +11,16 @@ use std::sync::Arc;
 /// A pattern without a vector, and its bytes.
 pub(super) type Wanted = (PatternHash, Arc<[u8]>);
 
-/// A memory of the manifest; it can be thrown away.
+/// A cache derived from the manifest. It can be discarded at any time.
 #[derive(Default)]
 pub(super) struct Known {
-    /// The namespace as it was when nothing was left to do.
+    /// The version of the namespace at which no work was left.
     up_to_date: Option<Arc<NamespaceManifest>>,
     sets: FxHashSet<VectorSetId>,
     patterns: FxHashSet<PatternHash>,
-    /// How many patterns had a vector when they were last forgotten.
+    /// The number of patterns that had a vector when `patterns` was last cleared.
     patterns_before: usize,
-    /// Where every pattern had a vector, or is among `missing`.
+    /// Scanned segments. Each of their patterns has a vector or is in `missing`.
     segments: FxHashSet<SegmentId>,
     slices: FxHashSet<(BatchId, u64)>,
     missing: FxHashMap<PatternHash, Arc<[u8]>>,
@@ -33,13 +33,13 @@ impl Known {
 
     pub(super) fn note_up_to_date(&mut self, namespace: &Arc<NamespaceManifest>) {
         if namespace.chunks.is_empty() {
-            // It may be idle for long, as thousands are. Its sets are read again when it changes.
+            // Free the memory, since thousands of namespaces may be idle for a long time. The sets are reloaded when the namespace changes.
             *self = Self { patterns_before: self.patterns.len(), segments: std::mem::take(&mut self.segments), ..Self::default() };
         }
         self.up_to_date = Some(namespace.clone());
     }
 
-    /// Learns which patterns have a vector from sets that came since. Sets that went were joined, or went with their model.
+    /// Loads new vector sets to learn which patterns have a vector. Sets that disappeared were merged, or removed with their model.
     pub(super) async fn learn_sets(
         &mut self,
         sources: &Readers,
@@ -63,14 +63,14 @@ impl Known {
             self.sets.insert(record.id);
         }
         if self.patterns.len() < std::mem::take(&mut self.patterns_before) {
-            // Some vectors are gone: their patterns are looked for again.
+            // Some vectors are gone, so scan for their patterns again.
             self.segments.clear();
             self.slices.clear();
         }
         Ok(())
     }
 
-    /// The patterns that have no vector, by rising hash.
+    /// Returns the patterns that have no vector, sorted by hash.
     pub(super) async fn wanted(
         &mut self,
         sources: &Readers,

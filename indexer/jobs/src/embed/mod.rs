@@ -1,8 +1,8 @@
-//! Patterns get vectors: one a namespace, model and pattern, made once, put on the object store, committed.
+//! Pattern embedding. Each pattern is embedded once per namespace and model, and the vectors are uploaded and committed.
 //!
-//! The job follows the manifest: of each namespace that changed it looks at the segments and slices that it has not seen, and embeds the patterns
-//! that have no vector. What it knows is a memory of the manifest's vector sets, so it goes on after a crash where the last commit left it. What is
-//! deliberately not here: models (`siltstone-embedder`), and which pattern is like which (`query`).
+//! The job watches the manifest. For each changed namespace it scans new segments and slices and embeds the patterns that have no vector. Its
+//! state is derived from the manifest's vector sets, so after a crash it resumes from the last commit. Not handled here: the models
+//! (`siltstone-embedder`) and similarity search (`query`).
 
 mod known;
 mod progress;
@@ -34,16 +34,16 @@ use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// How patterns get vectors.
+/// Embedding configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct EmbedConfig {
-    /// Patterns that go into one model call.
+    /// The number of patterns per model call.
     pub batch_patterns: usize,
-    /// Patterns of one commit at most.
+    /// The maximum number of patterns per commit.
     pub commit_patterns_max: usize,
-    /// A commit comes at the latest after so much work: what a slow model has done is not done again after a crash.
+    /// The maximum time between commits, which limits the work of a slow model that is repeated after a crash.
     pub commit_ms_max: u64,
-    /// Sets of one namespace and model that are joined when there are so many.
+    /// The vector sets of a namespace and model are merged when there are this many.
     pub sets_max: usize,
 }
 
@@ -53,28 +53,28 @@ impl Default for EmbedConfig {
     }
 }
 
-/// Why a round gave no vectors.
+/// A failed embedding round.
 #[derive(Debug, thiserror::Error)]
 pub enum EmbedJobError {
     /// Patterns or vectors can't be read.
-    #[error("embed patterns: {0}")]
+    #[error("failed to embed patterns: {0}")]
     View(#[from] ViewError),
-    /// The model.
-    #[error("embed patterns: {0}")]
+    /// The model failed to load or run.
+    #[error("failed to embed patterns: {0}")]
     Model(#[from] ModelError),
-    /// The model's vectors.
-    #[error("embed patterns: {0}")]
+    /// The model's vectors are invalid.
+    #[error("failed to embed patterns: {0}")]
     Vectors(#[from] PatternVectorsError),
-    /// The object is not committed.
-    #[error("embed patterns: {0}")]
+    /// The commit failed.
+    #[error("failed to embed patterns: {0}")]
     Commit(#[from] CommitError),
-    /// The metadata group does not take the built-in model.
-    #[error("embed patterns: {0}")]
+    /// Registering the built-in model with the metadata group failed.
+    #[error("failed to embed patterns: {0}")]
     Metadata(#[from] ClientError),
 }
 
 impl EmbedJobError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -87,7 +87,7 @@ impl EmbedJobError {
     }
 }
 
-/// Embeds what is new.
+/// The background job that embeds new patterns.
 pub struct EmbedJob {
     config: EmbedConfig,
     job: Arc<JobLife>,
@@ -95,11 +95,11 @@ pub struct EmbedJob {
     sources: Readers,
     models: Arc<Models>,
     known: Mutex<BTreeMap<(NamespaceId, ModelId), Known>>,
-    /// Patterns that wait, where it was looked.
+    /// The number of patterns without a vector, for each namespace and model scanned so far.
     waiting: parking_lot::Mutex<BTreeMap<(NamespaceId, ModelId), u64>>,
 }
 
-/// A set that is to be committed.
+/// A vector set to be committed.
 struct NewSet {
     namespace: NamespaceId,
     vectors: PatternVectors,
@@ -123,7 +123,7 @@ impl EmbedJob {
         Ok(embedder)
     }
 
-    /// Embeds as patterns come, until the group stops.
+    /// Embeds patterns as they arrive, until the metadata client shuts down.
     pub async fn run(self: Arc<Self>, problems: Problems) {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
@@ -144,7 +144,7 @@ impl EmbedJob {
         }
     }
 
-    /// How far a model's vectors of some namespaces are, as of the last look at each.
+    /// Returns a model's progress in the given namespaces, as of the last scan of each.
     #[must_use]
     pub fn progress(&self, model: &ModelId, namespaces: &[NamespaceId]) -> EmbedProgress {
         let waiting = self.waiting.lock();
@@ -152,19 +152,19 @@ impl EmbedJob {
         EmbedProgress { patterns_waiting: of_namespaces.iter().flatten().sum(), is_complete: of_namespaces.iter().all(|waiting| *waiting == Some(0)) }
     }
 
-    /// Patterns that are known to have no vector of some model.
+    /// The number of patterns known to lack a vector, summed over all models.
     pub fn patterns_waiting(&self) -> u64 {
         self.waiting.lock().values().sum()
     }
 
-    /// Embeds until every pattern of some namespaces has a vector of each model.
+    /// Embeds until every pattern in the assigned namespaces has a vector for each model.
     pub async fn embed_all(&self, assignment: &Assignment) -> Result<(), EmbedJobError> {
         self.ensure_built_in().await?;
         while self.round(assignment).await? {}
         Ok(())
     }
 
-    /// The built-in model is there from the start, and serves until another does.
+    /// Registers the built-in model and makes it the serving model if there is none.
     async fn ensure_built_in(&self) -> Result<(), EmbedJobError> {
         let metadata = self.job.metadata();
         let manifest = metadata.manifest();
@@ -179,18 +179,18 @@ impl EmbedJob {
         Ok(())
     }
 
-    /// Embeds for at most one commit. Whether there was anything to do. What fails for one namespace or model stops no other: the rest is committed
-    /// first.
+    /// Embeds at most one commit's worth of patterns and returns whether there was any work. A failure in one namespace or model does not block
+    /// the others, which are committed first.
     async fn round(&self, assignment: &Assignment) -> Result<bool, EmbedJobError> {
         let mut known = self.known.lock().await;
-        // Read under the lock: an older one would lack what the round before has committed, and that would be made twice.
+        // Read under the lock. An older manifest would lack the previous round's commit, and that work would be repeated.
         let manifest = self.job.metadata().manifest();
-        // What is known of a namespace that has gone to another member would grow stale.
+        // Drop the state of namespaces that moved to another member, because it would become stale.
         let namespaces: BTreeMap<_, _> = assignment.of(&manifest).map(|namespace| (namespace.id, namespace)).collect();
         self.waiting.lock().retain(|(namespace, model), _| namespaces.contains_key(namespace) && manifest.models.contains_key(model));
         known.retain(|(namespace, model), _| namespaces.contains_key(namespace) && manifest.models.contains_key(model));
         self.models.retain(|model| manifest.models.contains_key(model));
-        // The model that serves comes first: queries wait for it.
+        // The serving model goes first because queries wait for it.
         let mut models: Vec<_> = manifest.models.values().collect();
         models.sort_by_key(|model| model.state != ModelState::Serving);
         let started = Instant::now();
@@ -223,8 +223,8 @@ impl EmbedJob {
         }
     }
 
-    /// Embeds the patterns of a namespace that have no vector, as many as there is room and time for, and joins sets where there are many. Whether
-    /// none is left.
+    /// Embeds the patterns of a namespace that have no vector, up to the size and time limits, and merges its sets if there are too many. Returns
+    /// whether all patterns are done.
     async fn embed_namespace(
         &self,
         manifest: &Manifest,
@@ -305,7 +305,7 @@ fn record_of(vectors: &PatternVectors, id: VectorSetId, object: ObjectId, range:
     }
 }
 
-/// The vectors of a batch, on a thread that may be busy.
+/// Embeds a batch on a blocking thread.
 async fn embed(embedder: Arc<dyn Embedder>, batch: &[Wanted]) -> Result<Vec<(siltstone_core::pattern::PatternHash, Vec<f32>)>, EmbedJobError> {
     let texts: Vec<String> = batch.iter().map(|(_, bytes)| pattern_text(bytes)).collect();
     let dimension = embedder.dimension();

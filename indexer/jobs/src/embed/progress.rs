@@ -1,4 +1,4 @@
-//! How far a model's vectors are in the whole cluster. Only the member that embeds a namespace knows which of its patterns wait.
+//! Cluster-wide embedding progress. Only the member that embeds a namespace knows which of its patterns are pending.
 
 use super::EmbedJob;
 use futures::future::join_all;
@@ -10,12 +10,12 @@ use siltstone_runtime::peer_handler::serve_with;
 use siltstone_runtime::roles::Role;
 use std::sync::Arc;
 
-/// How far a model's vectors are.
+/// The embedding progress of a model.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct EmbedProgress {
     /// Patterns that are known to have no vector.
     pub patterns_waiting: u64,
-    /// None is, and every one of the namespaces was looked at.
+    /// Whether every namespace has been scanned and no pattern is pending.
     pub is_complete: bool,
 }
 
@@ -26,7 +26,7 @@ struct ProgressRequest {
 }
 
 impl EmbedProgress {
-    /// Tells other members how far a job is.
+    /// Serves the job's progress to other members.
     pub fn serve(cluster: &Cluster, job: &Arc<EmbedJob>) {
         serve_with(cluster, Method::EmbedProgress, job, |job, request| async move {
             let ProgressRequest { model, namespaces } = cluster::decode(&request)?;
@@ -34,7 +34,7 @@ impl EmbedProgress {
         });
     }
 
-    /// Asks whoever embeds these namespaces. It is not complete while one of them does not answer.
+    /// Queries the members that embed these namespaces. The result is incomplete if one of them does not respond.
     pub async fn gather(cluster: &Cluster, local: Option<&EmbedJob>, model: &ModelId, namespaces: &[NamespaceId]) -> Self {
         let here = |namespaces: &[NamespaceId]| local.map_or_else(Self::default, |job| job.progress(model, namespaces));
         let owners = by_owner(cluster, Role::Embed, namespaces);

@@ -1,9 +1,9 @@
-//! Entries that are older than their namespace's retention go, chunk by chunk, with their bytes (RT-1).
+//! Retention. Entries older than their namespace's retention are removed chunk by chunk, along with their bytes (RT-1).
 //!
-//! A chunk goes once its newest entry is too old. What holds such chunks and others, be it a pack or a segment, is split first, so that packs and
-//! segments go as a whole, by one small command a namespace. That names the retention that it follows, and is refused where somebody changed it
-//! meanwhile. Whoever asks sees all of an entry or nothing: rows, counts and vectors go with one version of the manifest. What is deliberately not
-//! here: deleting the objects (`gc`), after which bytes are gone, too.
+//! A chunk expires when its newest entry does. A pack or segment that holds both expired and unexpired chunks is split first, so that whole packs
+//! and segments can be removed with one small command per namespace. The command names the retention setting it is based on and is rejected if
+//! that has changed. Removal is atomic for queries: rows, counts and vectors disappear in one manifest version. Not handled here: deleting the
+//! objects (`gc`), which frees the bytes.
 
 mod plan;
 mod split;
@@ -28,12 +28,12 @@ use split::Splitter;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How old entries are removed.
+/// Expiry configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct ExpireConfig {
-    /// The time between two looks at what is too old. A retention that was changed is looked at immediately.
+    /// The interval between expiry checks. A changed retention triggers a check immediately.
     pub round_ms: u64,
-    /// Chunks of one segment where one is split: what its builder holds in memory.
+    /// The maximum number of chunks per output segment of a split, which bounds the builder's memory.
     pub unit_chunks_max: usize,
 }
 
@@ -43,7 +43,7 @@ impl Default for ExpireConfig {
     }
 }
 
-/// Removes what is too old.
+/// The background job that removes expired entries.
 pub struct Expirer {
     config: ExpireConfig,
     job: Arc<JobLife>,
@@ -54,7 +54,7 @@ pub struct Expirer {
 }
 
 impl Expirer {
-    /// An expirer. It holds up `merger` where that would join again what it splits.
+    /// Creates an expirer. It pauses `merger`, which would otherwise merge the split parts again.
     #[must_use]
     pub fn new(
         config: ExpireConfig,
@@ -69,13 +69,13 @@ impl Expirer {
         Self { config, job, splitter, indexes: readers.indexes.clone(), merger, clock }
     }
 
-    /// Removes what gets too old, until the group stops. Idle as long as no retention is set.
+    /// Removes entries as they expire, until the metadata client shuts down. Idle while no retention is set.
     pub async fn run(self: Arc<Self>, problems: Problems) {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
             let retentions = changes_of(&manifests.borrow_and_update());
             if let Err(error) = self.expire_all(self.job.assignment()).await {
-                problems.note(&format_args!("remove old entries: {error}"));
+                problems.note(&format_args!("failed to remove expired entries: {error}"));
             }
             let changed = manifests.wait_for(|manifest| changes_of(manifest) != retentions);
             let round = if retentions.is_empty() { Duration::MAX } else { Duration::from_millis(self.config.round_ms) };
@@ -86,10 +86,10 @@ impl Expirer {
         }
     }
 
-    /// Removes all that is too old now.
+    /// Removes everything that has expired.
     ///
     /// # Errors
-    /// [`SealError`]; what was removed before stays so, and the next round goes on.
+    /// [`SealError`]. Completed removals remain in effect, and the next round continues from there.
     pub(crate) async fn expire_all(&self, assignment: &Assignment) -> Result<(), SealError> {
         let metadata = self.job.metadata();
         let manifest = metadata.manifest();
@@ -102,15 +102,15 @@ impl Expirer {
         if due.is_empty() {
             return Ok(());
         }
-        // It also tells whether the group takes such commands at all, before anything is split for them.
+        // This also checks that the group accepts expiry commands before anything is split.
         self.job.catch_up(|epoch| removal(epoch, Vec::new())).await.map_err(CommitError::from)?;
         let mut outcome = Ok(());
         for namespace in due {
             match usage::shared_step(&manifest, [(namespace, 1)]).scope(self.expire(namespace)).await {
                 Ok(()) => {}
-                // The store or the group is away, for the others as well.
+                // The store or the group is unavailable, which affects all namespaces.
                 Err(error) if error.kind().is_retryable() => return Err(error),
-                // What can't be read in one namespace holds up no other.
+                // Unreadable data in one namespace must not block the others.
                 Err(error) => outcome = outcome.and(Err(error)),
             }
         }
@@ -118,13 +118,13 @@ impl Expirer {
     }
 
     async fn expire(&self, namespace: NamespaceId) -> Result<(), SealError> {
-        // What is split would be joined again before it goes.
+        // The merger would otherwise merge the split parts before they are removed.
         let _pause = self.merger.pause().await;
         while self.step(namespace).await? {}
         Ok(())
     }
 
-    /// Does the next thing in a namespace. Whether there was one and it is done; where somebody else was first, the next round looks again.
+    /// Runs the next step for a namespace and returns whether one was completed. After a conflicting commit, the next round plans again.
     async fn step(&self, id: NamespaceId) -> Result<bool, SealError> {
         let manifest = self.job.metadata().manifest();
         let Some(namespace) = manifest.namespace(id) else { return Ok(false) };
@@ -143,13 +143,13 @@ impl Expirer {
         match outcome {
             Ok(_) => {}
             Err(error) if matches!(error.kind(), ErrorKind::Conflict | ErrorKind::NotFound) => {
-                tracing::info!(namespace = %part.namespace, %error, "what is too old was changed meanwhile");
+                tracing::info!(namespace = %part.namespace, %error, "expiry skipped: the data or its retention changed concurrently");
                 return Ok(false);
             }
             Err(error) => return Err(error.into()),
         }
         let namespace = manifest.namespace(part.namespace).map_or("", |namespace| &namespace.name);
-        tracing::info!(namespace, packs = part.packs.len(), before_ns = part.before_ns, "entries that are older than the retention were removed");
+        tracing::info!(namespace, packs = part.packs.len(), before_ns = part.before_ns, "removed expired entries");
         self.splitter.packs.forget(&part.packs);
         self.splitter.segments.forget(&part.segments);
         self.indexes.forget(&part.indexes);
@@ -161,7 +161,7 @@ fn removal(epoch: Epoch, parts: Vec<ExpiryPart>) -> CommandBody {
     CommandBody::CommitExpiry(CommitExpiry { epoch, parts })
 }
 
-/// The positions of the last changes of all retentions: others, where one was changed.
+/// Returns the log position of the last change of each retention setting, to detect changes.
 fn changes_of(manifest: &Manifest) -> Vec<CommitIndex> {
     manifest.retentions().map(|setting| setting.changed_at).collect()
 }

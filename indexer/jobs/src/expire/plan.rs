@@ -1,4 +1,4 @@
-//! What is to be done next, so that what is too old in a namespace can go. Pure.
+//! Plans the next step toward removing the expired data of a namespace. Pure functions.
 
 use rustc_hash::FxHashSet;
 use siltstone_core::{ChunkId, CommitIndex};
@@ -8,21 +8,21 @@ use std::sync::Arc;
 
 const NS_PER_MS: i64 = 1_000_000;
 
-/// Entries go in so many steps a retention: packs and segments that a step cuts through are written anew, and an entry stays for this part of the
-/// retention longer at most.
+/// The number of cutoff steps per retention period. Packs and segments that span a step are rewritten, and an entry outlasts its retention by at
+/// most one step.
 const STEPS: i64 = 10;
 
-/// Up to when entries of a namespace are too old, and the retentions that say so.
+/// The expiry time of a namespace and the retention settings it is based on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Cutoff {
-    /// What is older goes: the retention before now, or up to a step earlier. It stands still between two steps.
+    /// Older entries are expired. This is the current time minus the retention, rounded down to a step.
     pub before_ns: i64,
     own_retention: CommitIndex,
     common_retention: CommitIndex,
 }
 
 impl Cutoff {
-    /// That of a namespace at a time; `None` where entries stay for ever.
+    /// Returns the cutoff of a namespace at `now_ms`, or `None` if its retention is unlimited.
     #[must_use]
     pub fn of(manifest: &Manifest, namespace: &NamespaceManifest, now_ms: i64) -> Option<Self> {
         let keep_ns = manifest.retention_of(&namespace.name).ns()?;
@@ -36,19 +36,19 @@ impl Cutoff {
     }
 }
 
-/// The next thing to do in a namespace.
+/// The next expiry step for a namespace.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ExpiryStep {
-    /// Some chunks of this pack are too old and others are not: it becomes two.
+    /// Splits a pack that has both expired and unexpired chunks.
     SplitPack(Arc<PackRecord>),
-    /// The same of a segment.
+    /// Splits a segment that has both expired and unexpired chunks.
     SplitSegment(Arc<SegmentRecord>),
-    /// All that is too old can go as a whole.
+    /// Removes the expired data, which is now in packs and segments of its own.
     Remove(ExpiryPart),
 }
 
 impl ExpiryStep {
-    /// `None` where nothing is too old. Only sealed chunks go: open ones are closed and sealed within a day.
+    /// Returns `None` if nothing has expired. Only sealed chunks expire; open chunks are closed and sealed within a day.
     #[must_use]
     pub fn next(namespace: &NamespaceManifest, cutoff: &Cutoff) -> Option<Self> {
         let is_old = |newest_ns: i64| newest_ns < cutoff.before_ns;

@@ -47,7 +47,7 @@ fn namespace(packs: &[&[(u64, i64)]], segments: &[&[u64]], indexes: &[&[u64]]) -
     namespace
 }
 
-/// At which hour entries are too old, 1,000 hours after the epoch.
+/// The cutoff in hours, at 1,000 hours after the Unix epoch.
 fn cutoff_hour(retentions: &[(Option<&str>, Retention)]) -> Option<i64> {
     Cutoff::of(&manifest(retentions), &namespace(&[], &[], &[]), 1_000 * HOUR_MS).map(|cutoff| cutoff.before_ns / HOUR_NS)
 }

@@ -1,4 +1,4 @@
-//! Packs and segments of which only a part is too old become two, as merges of one: the same chunks in other places.
+//! Splits partly expired packs and segments in two. A split is committed as a merge with one input, since it only relocates chunks.
 
 use super::{Cutoff, ExpireConfig};
 use crate::commit::Committer;
@@ -11,7 +11,7 @@ use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, Segmen
 use siltstone_runtime::read::{Packs, Segments};
 use std::sync::Arc;
 
-/// Splits what lies on both sides of a cutoff.
+/// Splits packs and segments that span a cutoff.
 pub(super) struct Splitter {
     pub(super) config: ExpireConfig,
     pub(super) committer: Committer,
@@ -20,7 +20,7 @@ pub(super) struct Splitter {
 }
 
 impl Splitter {
-    /// Whether it is done; else what was to be split is gone.
+    /// Returns false if the pack no longer exists at commit time.
     pub(super) async fn split_pack(
         &self,
         manifest: &Manifest,
@@ -44,7 +44,7 @@ impl Splitter {
         Ok(is_done)
     }
 
-    /// As [`split_pack`](Self::split_pack). Its parts are made from rows, in several segments each: they are merged as any others.
+    /// Like [`split_pack`](Self::split_pack). Each side is rebuilt from rows, possibly as several segments, which are later merged as usual.
     pub(super) async fn split_segment(
         &self,
         manifest: &Manifest,
@@ -72,7 +72,7 @@ fn part_of(namespace: NamespaceId) -> MergePart {
     MergePart { namespace, segments_in: Vec::new(), segments_out: Vec::new(), packs_in: Vec::new(), packs_out: Vec::new() }
 }
 
-/// The chunks that are too old, and the others; each by rising id.
+/// Returns the expired and the unexpired chunks, each sorted by id.
 fn sides(chunks: impl Iterator<Item = PlacedChunk>, cutoff: &Cutoff) -> [Vec<PlacedChunk>; 2] {
     let (mut old, mut young): (Vec<_>, Vec<_>) = chunks.partition(|(chunk, _)| chunk.timestamp_max_ns < cutoff.before_ns);
     for side in [&mut old, &mut young] {

@@ -1,9 +1,9 @@
-//! Deletes what nobody can read any more (MF-1): what was retired long enough ago, and what no manifest names and no command can name.
+//! Garbage collection (MF-1). Deletes objects that were retired long enough ago, and orphans that no manifest references and no command can commit.
 //!
-//! An object's key carries the epoch of its maker. An object that no manifest names is deleted only after that epoch was fenced in the log, so that
-//! no late command can name it. What a former life of the group put there is left alone, whether anything names it or not: a backup may.
+//! An object's key includes its creator's epoch. An orphan is deleted only after that epoch is fenced in the log, so that no late command can
+//! reference it. Objects of earlier incarnations of the group are never deleted, because a backup may reference them.
 //!
-//! What is deliberately not here: who retires what (the metadata group).
+//! Not handled here: retiring objects (the metadata group).
 
 use crate::job::JobLife;
 use siltstone_core::{BatchId, Clock, ErrorKind, Incarnation, ObjectId};
@@ -19,18 +19,19 @@ use siltstone_store::{ObjectKey, ObjectStore, StoreError};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Records that one command removes, once their objects are deleted. Few enough for a log that takes commands of 4 MB, and what a round that is cut
-/// short has deleted is not deleted again.
+/// The maximum number of records that one command removes after their objects are deleted. This fits the log's 4 MB command limit, and saves the
+/// progress of an interrupted round.
 const FORGOTTEN_AT_ONCE: usize = 10_000;
 
-/// When garbage is collected.
+/// Garbage collection configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct GcConfig {
-    /// What was retired is kept for so long (G): views that began before may still read it.
+    /// The grace period (G) for retired objects, during which older views may still read them.
     pub keep_ms: i64,
     /// The time between two rounds.
     pub round_ms: u64,
-    /// Rounds between two lists of the whole store. A list finds what died between put and commit; it costs a request a thousand objects.
+    /// The number of rounds between full listings of the store. A listing finds objects that were uploaded but never committed, and costs one
+    /// request per thousand objects.
     pub rounds_per_list: u32,
 }
 
@@ -40,22 +41,22 @@ impl Default for GcConfig {
     }
 }
 
-/// Why a round did not end.
+/// A failed garbage collection round.
 #[derive(Debug, thiserror::Error)]
 pub enum GcError {
-    /// The object store does not let us list or delete.
-    #[error("collect garbage: {0}")]
+    /// Listing or deleting objects failed.
+    #[error("failed to collect garbage: {0}")]
     Store(#[from] StoreError),
-    /// The metadata group does not answer.
-    #[error("collect garbage: {0}")]
+    /// A request to the metadata group failed.
+    #[error("failed to collect garbage: {0}")]
     Metadata(#[from] ClientError),
-    /// A later life of the group owns the store, and reads what this one would delete.
-    #[error("collect garbage: {0}")]
+    /// A later incarnation of the group owns the store and reads the objects that this one would delete.
+    #[error("failed to collect garbage: {0}")]
     Owner(#[from] OwnerError),
 }
 
 impl GcError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -66,12 +67,12 @@ impl GcError {
     }
 }
 
-/// What a round deleted.
+/// The number of objects that a round deleted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Collected {
-    /// Batches and objects whose time was over.
+    /// Retired batches and objects whose grace period had ended.
     pub retired: u64,
-    /// Objects that nothing named, of epochs that are over.
+    /// Unreferenced objects of fenced epochs.
     pub orphans: u64,
 }
 
@@ -84,13 +85,14 @@ pub struct GarbageCollector {
 }
 
 impl GarbageCollector {
-    /// A collector.
+    /// Creates a collector.
     #[must_use]
     pub fn new(config: GcConfig, job: Arc<JobLife>, store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>) -> Self {
         Self { config, job, store, clock }
     }
 
-    /// Collects round by round, while no other member does. Two at once only delete the same twice. Never ends by itself.
+    /// Collects periodically while this member owns cluster-wide work. Two concurrent collectors only repeat each other's deletes. Runs until
+    /// dropped.
     pub async fn run(self: Arc<Self>, problems: Problems) {
         let mut reassignments = self.job.assignment().changes();
         for round in 0_u32.. {
@@ -107,19 +109,19 @@ impl GarbageCollector {
         }
     }
 
-    /// One round.
+    /// Runs one round.
     ///
     /// # Errors
-    /// [`GcError`]; what was deleted before it stays deleted, and the next round goes on.
+    /// [`GcError`]. Completed deletes remain in effect, and the next round continues from there.
     pub async fn collect(&self, with_list: bool) -> Result<Collected, GcError> {
         let mut manifest = self.job.metadata().linearizable_manifest().await?;
         match check_owner(self.store.as_ref(), manifest.incarnation).await {
-            // A group without an object store of its own claims none.
+            // A group without its own object store does not claim one.
             Ok(()) | Err(OwnerError::Unclaimed { .. }) => {}
             Err(error) => return Err(error.into()),
         }
         if !self.is_due(&manifest, manifest.state_time_ms) && self.is_due(&manifest, self.clock.now_ms()) {
-            // Nobody writes any more, and what was retired last would stay.
+            // State time stops without writes, so the last retired objects would never become due.
             self.job.catch_up(|epoch| CommandBody::ForgetRetired { epoch, batches: Vec::new(), objects: Vec::new() }).await?;
             manifest = self.job.metadata().manifest();
         }
@@ -133,14 +135,14 @@ impl GarbageCollector {
         Ok(Collected { retired, orphans })
     }
 
-    /// Whether anything that was retired may be deleted at this time.
+    /// Whether any retired object can be deleted at `now_ms`.
     fn is_due(&self, manifest: &Manifest, now_ms: i64) -> bool {
         let before_ms = now_ms.saturating_sub(self.config.keep_ms);
         manifest.batches_retired_before(before_ms).next().is_some() || manifest.objects_retired_before(before_ms).next().is_some()
     }
 
-    /// Bytes first, records after: a crash between leaves a record whose object is gone, and the next round forgets it. Of what a former life made,
-    /// only the record goes.
+    /// Deletes objects first and their records second. A crash in between leaves a record without an object, which the next round removes. For
+    /// objects of earlier incarnations, only the record is removed.
     async fn collect_retired(&self, manifest: &Manifest) -> Result<u64, GcError> {
         let before_ms = manifest.state_time_ms - self.config.keep_ms;
         let batches: Vec<_> = manifest.batches_retired_before(before_ms).collect();
@@ -173,7 +175,7 @@ impl GarbageCollector {
         let mut deleted = 0;
         loop {
             let page = self.store.list(&prefix, after.as_ref()).await?;
-            // The manifest is read after the list: what was committed meanwhile is named in it.
+            // Read the manifest after listing, so that it includes everything committed in the meantime.
             let manifest = self.job.metadata().linearizable_manifest().await?;
             for object in &page.objects {
                 if is_garbage(&manifest, &object.key) {
@@ -193,7 +195,7 @@ fn is_garbage(manifest: &Manifest, key: &ObjectKey) -> bool {
     let fate = match ObjectPath::parse(key) {
         Ok(ObjectPath::Batch { incarnation, epoch, batch }) if incarnation == manifest.incarnation => manifest.batch_fate(epoch, batch),
         Ok(ObjectPath::Object { incarnation, epoch, object }) if incarnation == manifest.incarnation => manifest.object_fate(epoch, object),
-        // Not ours to judge.
+        // Not a batch or object of this incarnation.
         _ => return false,
     };
     fate == Fate::Garbage

@@ -1,7 +1,7 @@
-//! Segments and packs of one size become one: only structures and locations are rewritten, never addresses (RA-1), and every answer stays the
-//! same (RK-1). Segments of an earlier version of the index are built anew (`rebuild`), and not joined.
+//! Merges segments and packs of similar size. Only structures and locations are rewritten, never row addresses (RA-1), and query results do not
+//! change (RK-1). Segments of an older index version are rebuilt (`rebuild`) instead of merged.
 //!
-//! What is deliberately not here: which parts of a namespace are live (the manifest), deleting what was replaced (`gc`).
+//! Not handled here: tracking the live parts of a namespace (the manifest) and deleting replaced objects (`gc`).
 
 mod pack;
 mod plan;
@@ -29,7 +29,7 @@ use siltstone_store::ObjectStore;
 use std::sync::Arc;
 use tokio::sync::{Mutex, MutexGuard};
 
-/// Joins what the plans say, namespace by namespace.
+/// The background job that merges, one namespace at a time.
 pub struct Merger {
     config: MergeConfig,
     job: Arc<JobLife>,
@@ -40,14 +40,14 @@ pub struct Merger {
 }
 
 impl Merger {
-    /// A merger.
+    /// Creates a merger.
     #[must_use]
     pub fn new(config: MergeConfig, job: Arc<JobLife>, store: Arc<dyn ObjectStore>, packs: Arc<Packs>, segments: Arc<Segments>) -> Self {
         let committer = Committer::new(job.clone(), store);
         Self { config, job, committer, packs, segments, round: Mutex::new(()) }
     }
 
-    /// Merges as segments come, until the group stops.
+    /// Merges segments as they arrive, until the metadata client shuts down.
     pub async fn run(self: Arc<Self>, problems: Problems) {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
@@ -56,7 +56,7 @@ impl Merger {
                 Ok(true) => continue,
                 Ok(false) => {}
                 Err(error) => {
-                    problems.note(&format_args!("merge: {error}"));
+                    problems.note(&format_args!("failed to merge: {error}"));
                     tokio::time::sleep(self.job.patience().failure()).await;
                 }
             }
@@ -67,7 +67,7 @@ impl Merger {
         }
     }
 
-    /// Nothing is merged here as long as the guard lives: for whoever takes things apart.
+    /// Pauses merging in this process while the guard is held. Used while splitting.
     pub(crate) async fn pause(&self) -> MutexGuard<'_, ()> {
         self.round.lock().await
     }
@@ -78,7 +78,8 @@ impl Merger {
         Ok(())
     }
 
-    /// Carries out the first plan of the newest manifest. Whether there was one. One at a time: two would join the same things, and one in vain.
+    /// Executes the first plan for the newest manifest and returns whether there was one. Merges run one at a time, because two would pick the
+    /// same inputs.
     async fn merge_one(&self, assignment: &Assignment) -> Result<bool, SealError> {
         let _round = self.round.lock().await;
         let manifest = &self.job.metadata().manifest();

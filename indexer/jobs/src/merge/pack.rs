@@ -1,4 +1,4 @@
-//! Chunks of packs as a pack of their own: what merging and removing share.
+//! Writes chunks of existing packs as a new pack. Shared by merging and expiry.
 
 use crate::seal::{SealError, UnplacedPack};
 use siltstone_core::{NamespaceId, ObjectId, PackId};
@@ -8,7 +8,7 @@ use siltstone_runtime::read::{PackedChunk, Packs, ViewError};
 use siltstone_runtime::usage;
 use std::sync::Arc;
 
-/// A chunk and the pack that it lies in.
+/// A chunk and the pack that contains it.
 pub(crate) type PlacedChunk = (PackChunk, Arc<PackRecord>);
 
 /// Writes chunks of one namespace, in any order, as one pack.
@@ -21,7 +21,7 @@ pub(crate) async fn write_pack(
 ) -> Result<(Vec<u8>, UnplacedPack), SealError> {
     chunks.sort_unstable_by_key(|(chunk, _)| chunk.chunk);
     let mut writer = PackWriter::new(namespace);
-    // Chunk by chunk: decoded, those of a whole pack would be many times its size.
+    // One chunk at a time, because a fully decoded pack would be many times its stored size.
     for (chunk, pack) in &chunks {
         let id = chunk.chunk;
         let rows = packs.chunk_rows_once(manifest, PackedChunk { namespace, pack, chunk: id }).await?;

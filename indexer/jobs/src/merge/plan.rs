@@ -1,24 +1,24 @@
-//! Which segments and packs of a namespace become one. Pure.
+//! Plans which segments and packs of a namespace to merge. Pure functions.
 //!
-//! Size tiers: things of about one size are joined once there are enough of them, so each row is rewritten once a tier, and a namespace has
-//! a number of segments that grows with the logarithm of its rows.
+//! Merging is size-tiered: inputs of similar size are merged once there are enough of them. Each row is rewritten once per tier, and the number
+//! of segments grows logarithmically with the number of rows.
 
 use crate::seal::DEFAULT_DEFINITION_VERSION;
 use siltstone_format::manifest::{NamespaceManifest, PackRecord, SegmentRecord};
 use std::sync::Arc;
 
-/// When things are joined.
+/// Merge configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct MergeConfig {
-    /// So many of one tier are joined: also the factor between tiers.
+    /// The number of inputs per merge, which is also the size ratio between tiers.
     pub fan_in: usize,
-    /// Segments with so many rows are left alone.
+    /// Segments with at least this many rows are not merged.
     pub segment_rows_max: u64,
-    /// So are segments with so many bytes: those that are joined are in memory at once.
+    /// Segments with at least this many bytes are not merged, because all inputs of a merge are held in memory.
     pub segment_bytes_max: u64,
-    /// Packs with so many bytes are left alone: an object of 64 MiB is as cheap to read from as a larger one.
+    /// Packs with at least this many bytes are not merged. Reading from a 64 MiB object is as cheap as from a larger one.
     pub pack_bytes_max: u64,
-    /// Chunks of one segment where old ones are built anew: what its builder holds in memory. With 0 none are.
+    /// The maximum number of chunks per rebuilt segment, which bounds the builder's memory. 0 disables rebuilding.
     pub rebuild_chunks_max: usize,
 }
 
@@ -28,17 +28,17 @@ impl Default for MergeConfig {
     }
 }
 
-/// What is joined in one namespace.
+/// The inputs of one merge in a namespace.
 #[derive(Clone, Debug, Default)]
 pub struct MergePlan {
-    /// Segments that become one; empty or at least two.
+    /// The segments to merge: none, or at least two.
     pub segments: Vec<Arc<SegmentRecord>>,
-    /// Packs that become one; empty or at least two.
+    /// The packs to merge: none, or at least two.
     pub packs: Vec<Arc<PackRecord>>,
 }
 
 impl MergePlan {
-    /// What a namespace needs most: the smallest tier that is full.
+    /// Plans a merge of the namespace's smallest full tier.
     #[must_use]
     pub fn of(namespace: &NamespaceManifest, config: &MergeConfig) -> Self {
         let may_grow = |segment: &&Arc<SegmentRecord>| {
@@ -54,14 +54,14 @@ impl MergePlan {
         Self { segments, packs }
     }
 
-    /// Whether there is nothing to join.
+    /// Whether there is nothing to merge.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.segments.is_empty() && self.packs.is_empty()
     }
 }
 
-/// The first `fan_in` things (by id, oldest first) of the smallest tier that has so many.
+/// Returns the oldest `fan_in` items, by id, of the smallest tier that has that many.
 fn full_tier<'a, T, I, F>(things: I, size: F, config: &MergeConfig) -> Vec<Arc<T>>
 where
     T: 'a,

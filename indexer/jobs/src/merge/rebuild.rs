@@ -1,7 +1,7 @@
-//! Segments of an earlier version of the index are built anew, from packs. Until then a view scans their rows where words are asked for.
+//! Rebuilds segments of an older index version from packs. Until then, word queries scan their rows.
 //!
-//! It goes on beside sealing and merging, and rests as long as it works, so that half of a processor core is left even on the smallest machine. What
-//! is deliberately not here: merging, which leaves old segments alone.
+//! The job runs alongside sealing and merging and sleeps as long as it works, so it uses at most half a core. Not handled here: merging, which
+//! skips outdated segments.
 
 use super::segment::{chunks_of, write_segment};
 use crate::commit::Committer;
@@ -22,7 +22,7 @@ use std::sync::Arc;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// Segments of one namespace that are built anew together.
+/// Segments of one namespace that are rebuilt together.
 #[derive(Clone, Debug)]
 pub(super) struct RebuildPlan<'m> {
     pub(super) namespace: &'m NamespaceManifest,
@@ -30,8 +30,8 @@ pub(super) struct RebuildPlan<'m> {
 }
 
 impl<'m> RebuildPlan<'m> {
-    /// A segment of the oldest version, the newest first: most queries ask for what is new. With it go others of its namespace and version, as long
-    /// as all together have no more chunks than that. `None` where every segment is of today's version, or left out.
+    /// Picks the newest segment of the oldest version, because most queries are for recent data. Adds others of the same namespace and version,
+    /// up to `chunks_max` chunks in total. Returns `None` if every segment is current or excluded.
     pub(super) fn of(manifest: &'m Manifest, assignment: &Assignment, chunks_max: usize, is_left_out: &dyn Fn(SegmentId) -> bool) -> Option<Self> {
         let old = manifest.namespaces.values().flat_map(|namespace| old_segments(namespace).map(move |segment| (namespace, segment)));
         let old = old.filter(|(namespace, segment)| assignment.contains(namespace.id) && !is_left_out(segment.id));
@@ -56,28 +56,28 @@ fn old_segments(namespace: &NamespaceManifest) -> impl Iterator<Item = &Arc<Segm
     namespace.segments.values().filter(|segment| segment.definition_version < DEFAULT_DEFINITION_VERSION)
 }
 
-/// Builds old segments anew.
+/// The background job that rebuilds outdated segments.
 pub struct Rebuilder {
-    /// Chunks of one segment. None are built with 0.
+    /// The maximum number of chunks per segment. 0 disables rebuilding.
     chunks_max: usize,
     job: Arc<JobLife>,
     committer: Committer,
     packs: Arc<Packs>,
     segments: Arc<Segments>,
-    /// What can't be read holds up no other. It is tried again after a start.
+    /// Unreadable segments, which are skipped so that they do not block others. They are retried after a restart.
     given_up: SyncMutex<FxHashSet<SegmentId>>,
     round: Mutex<()>,
 }
 
 impl Rebuilder {
-    /// A rebuilder under the life of the job that merges: each replaces only what is still there.
+    /// Creates a rebuilder that shares the epoch of the merge job. Both replace only segments that still exist.
     #[must_use]
     pub fn new(chunks_max: usize, job: Arc<JobLife>, store: Arc<dyn ObjectStore>, packs: Arc<Packs>, segments: Arc<Segments>) -> Self {
         let committer = Committer::new(job.clone(), store);
         Self { chunks_max, job, committer, packs, segments, given_up: SyncMutex::default(), round: Mutex::new(()) }
     }
 
-    /// Builds until every segment is of today's version, and again where old ones come, until the group stops.
+    /// Rebuilds outdated segments, including any that appear later, until the metadata client shuts down.
     pub async fn run(self: Arc<Self>, problems: Problems) {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
@@ -90,7 +90,7 @@ impl Rebuilder {
                 }
                 Ok(false) => {}
                 Err(error) => {
-                    problems.note(&format_args!("index anew: {error}"));
+                    problems.note(&format_args!("failed to rebuild outdated segments: {error}"));
                     tokio::time::sleep(self.job.patience().failure()).await;
                 }
             }
@@ -101,13 +101,13 @@ impl Rebuilder {
         }
     }
 
-    /// Builds until every segment is of today's version.
+    /// Rebuilds until every segment has the current version.
     pub(crate) async fn rebuild_all(&self, assignment: &Assignment) -> Result<(), SealError> {
         while self.rebuild_one(assignment).await? {}
         Ok(())
     }
 
-    /// Carries out one plan. Whether there was one.
+    /// Executes one plan and returns whether there was one.
     async fn rebuild_one(&self, assignment: &Assignment) -> Result<bool, SealError> {
         let _round = self.round.lock().await;
         let manifest = &self.job.metadata().manifest();
@@ -138,7 +138,7 @@ impl Rebuilder {
         if self.committer.commit(manifest, object, vec![part]).await? {
             self.segments.forget(&segments_in);
             let left = old_segments(namespace).count() - segments.len();
-            tracing::info!(namespace = &*namespace.name, segments = segments.len(), left, "segments of an earlier version were built anew");
+            tracing::info!(namespace = &*namespace.name, segments = segments.len(), left, "rebuilt outdated segments");
         }
         Ok(())
     }
@@ -150,7 +150,7 @@ mod tests {
     use siltstone_core::{ChunkId, NamespaceId, ObjectId};
     use siltstone_format::manifest::{ByteRange, CheckedRange, ChunkList};
 
-    /// Segments of one namespace by rising id: the version and the number of chunks of each.
+    /// A manifest with one namespace, whose segments have these versions and chunk counts, in id order.
     fn manifest(segments: &[(u32, u64)]) -> Manifest {
         let mut namespace = NamespaceManifest::new(NamespaceId(1), "shop".into(), 0);
         for (number, (definition_version, chunks)) in (0_u64..).zip(segments) {

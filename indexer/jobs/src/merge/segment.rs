@@ -1,4 +1,4 @@
-//! Segments from the rows of packs: what building anew and removing share.
+//! Builds segments from the rows of packs. Shared by rebuilding and expiry.
 
 use super::PlacedChunk;
 use crate::commit::NewObject;
@@ -11,7 +11,7 @@ use siltstone_runtime::read::{PackedChunk, Packs, ViewError};
 use siltstone_runtime::usage;
 use siltstone_segment::SegmentBuilder;
 
-/// The chunks of segments, by rising id, and where they lie.
+/// Returns the chunks of the segments with their packs, sorted by id.
 pub(crate) fn chunks_of<'a>(namespace: &NamespaceManifest, segments: impl IntoIterator<Item = &'a SegmentRecord>) -> Vec<PlacedChunk> {
     let covered: FxHashSet<ChunkId> = segments.into_iter().flat_map(|segment| segment.chunks.iter()).collect();
     let places = namespace.packs.values().flat_map(|pack| pack.chunks.iter().map(move |chunk| (chunk, pack.clone())));
@@ -20,7 +20,7 @@ pub(crate) fn chunks_of<'a>(namespace: &NamespaceManifest, segments: impl IntoIt
     chunks
 }
 
-/// Writes the segment of some chunks of one namespace, which come by rising id, into an object.
+/// Builds a segment over chunks of one namespace, which must be sorted by id, and adds it to an object.
 pub(crate) async fn write_segment(
     packs: &Packs,
     manifest: &Manifest,

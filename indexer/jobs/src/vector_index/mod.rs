@@ -1,9 +1,8 @@
-//! Indexes over the vectors that came with entries: built from packs, put on the object store, committed as a compare-and-swap.
+//! Indexes over entry vectors. They are built from packs, uploaded, and committed with a compare-and-swap.
 //!
-//! Vectors are searched exactly from the moment that they are committed; an index makes it faster. It names rows by address, so packs and segments
-//! may be merged below it (RA-1), and it is always built from the stored vectors, chunk by chunk in the order of their ids: the same entries give
-//! the same index, however often indexes were joined on the way. What is deliberately not here: the inside of an index (`siltstone-vector`), search
-//! (`query`).
+//! Vectors are searchable by exact scan as soon as they are committed; an index only speeds that up. An index references rows by address, so
+//! packs and segments can be merged independently of it (RA-1). It is always built from the stored vectors in chunk id order, so the same entries
+//! produce the same index regardless of earlier merges. Not handled here: the index format (`siltstone-vector`) and search (`query`).
 
 mod plan;
 
@@ -27,25 +26,25 @@ use siltstone_vector::{BuildOptions, Metric, VectorError, VectorSpace, Vectors};
 use std::sync::Arc;
 use tokio::sync::Mutex;
 
-/// Why a round of indexing did nothing.
+/// A failed indexing round.
 #[derive(Debug, thiserror::Error)]
 pub enum IndexError {
     /// Vectors can't be read.
-    #[error("index vectors: {0}")]
+    #[error("failed to index vectors: {0}")]
     View(#[from] ViewError),
-    /// Stored vectors are none: damage or a bug.
-    #[error("index vectors: {0}")]
+    /// The stored vectors are invalid, due to corruption or a bug.
+    #[error("failed to index vectors: {0}")]
     Vector(#[from] VectorError),
-    /// The records of what was built contradict themselves: a bug.
-    #[error("index vectors: {0}")]
+    /// The records of the new index are inconsistent. This is a bug.
+    #[error("failed to index vectors: {0}")]
     Record(String),
-    /// The object is not committed.
-    #[error("index vectors: {0}")]
+    /// The commit failed.
+    #[error("failed to index vectors: {0}")]
     Commit(#[from] CommitError),
 }
 
 impl IndexError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -57,7 +56,7 @@ impl IndexError {
     }
 }
 
-/// Builds what the plans say, field by field.
+/// The background job that builds vector indexes, one field at a time.
 pub struct VectorIndexer {
     config: IndexConfig,
     job: Arc<JobLife>,
@@ -65,13 +64,13 @@ pub struct VectorIndexer {
     packs: Arc<Packs>,
     indexes: Arc<VectorIndexes>,
     threads: usize,
-    /// Chunks that have no vector of a field: looked at once.
+    /// Chunks known to have no vectors for a field, so that they are read only once.
     barren: SyncMutex<FxHashSet<(NamespaceId, String, ChunkId)>>,
     round: Mutex<()>,
 }
 
 impl VectorIndexer {
-    /// An indexer of vectors.
+    /// Creates a vector indexer.
     #[must_use]
     pub fn new(config: IndexConfig, job: Arc<JobLife>, store: Arc<dyn ObjectStore>, packs: Arc<Packs>, indexes: Arc<VectorIndexes>) -> Self {
         let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
@@ -79,7 +78,7 @@ impl VectorIndexer {
         Self { config, job, committer, packs, indexes, threads, barren: SyncMutex::default(), round: Mutex::new(()) }
     }
 
-    /// Indexes as chunks are sealed, until the group stops.
+    /// Indexes chunks as they are sealed, until the metadata client shuts down.
     pub async fn run(self: Arc<Self>, problems: Problems) {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
@@ -105,14 +104,14 @@ impl VectorIndexer {
         }
     }
 
-    /// Indexes every sealed vector, and joins the indexes of each field.
+    /// Indexes all sealed vectors and merges the indexes of each field.
     pub(crate) async fn index_all(&self, assignment: &Assignment) -> Result<(), IndexError> {
         while self.index_one(assignment, true).await? {}
         Ok(())
     }
 
-    /// Carries out the first plan of the newest manifest that can be carried out. Whether there was one. One at a time: a build holds all its vectors
-    /// in memory.
+    /// Executes the first plan for the newest manifest that succeeds, and returns whether there was one. Only one build runs at a time, because
+    /// it holds all its vectors in memory.
     async fn index_one(&self, assignment: &Assignment, all: bool) -> Result<bool, IndexError> {
         let _round = self.round.lock().await;
         let manifest = self.job.metadata().manifest();
@@ -122,7 +121,7 @@ impl VectorIndexer {
         for namespace in manifest.namespaces.values() {
             for field in namespace.vector_fields.values() {
                 let is_barren = |chunk| self.barren.lock().contains(&(namespace.id, field.name.clone(), chunk));
-                // Damage is mended by whoever met it: the member that the namespace belongs to may never read that index.
+                // The member that found a corrupt index rebuilds it, because the namespace's owner may never read that index.
                 let plan = IndexPlan::rebuilt(namespace, field, &|index| damaged.must_be_rebuilt(index));
                 if plan.is_none() && !assignment.contains(namespace.id) {
                     continue;
@@ -130,7 +129,7 @@ impl VectorIndexer {
                 let Some(plan) = plan.or_else(|| IndexPlan::of(namespace, field, &is_barren, &self.config, all)) else { continue };
                 match usage::charge(&namespace.name, self.index(&manifest, namespace, plan)).await {
                     Ok(()) => return Ok(true),
-                    // Vectors that can't be read stop no other field.
+                    // Unreadable vectors must not block other fields.
                     Err(error) => failed = failed.and(Err(error)),
                 }
             }
@@ -138,7 +137,7 @@ impl VectorIndexer {
         failed
     }
 
-    /// A commit that loses its compare-and-swap is no error: somebody else was first.
+    /// Losing the compare-and-swap to a concurrent commit is not an error.
     async fn index(&self, manifest: &Manifest, namespace: &NamespaceManifest, plan: IndexPlan) -> Result<(), IndexError> {
         let (addresses, set) = self.gather(manifest, namespace, &plan).await?;
         if set.is_empty() {
@@ -172,7 +171,7 @@ impl VectorIndexer {
         Ok(())
     }
 
-    /// The vectors of a plan's chunks, and their rows' addresses.
+    /// Reads the vectors of a plan's chunks and the addresses of their rows.
     async fn gather(&self, manifest: &Manifest, namespace: &NamespaceManifest, plan: &IndexPlan) -> Result<(Vec<RowAddress>, Vectors), IndexError> {
         let dimension = usize::from(plan.field.dimension);
         let mut set = Vectors::new(VectorSpace::new(namespace.id, &plan.field.name, dimension, Metric::Cosine)?);

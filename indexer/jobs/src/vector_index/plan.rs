@@ -1,23 +1,23 @@
-//! Which sealed chunks of a namespace get an index over their vectors of a field, and which indexes are joined on the way. Pure.
+//! Plans which sealed chunks are indexed for a vector field, and which existing indexes are merged in. Pure functions.
 //!
-//! A new index takes along those that are no larger than some times itself, so each vector is indexed again a number of times that grows with the
-//! logarithm of their number, and a namespace has few indexes: fewer, larger graphs find more.
+//! A new index absorbs those that are at most a few times its size. Each vector is therefore reindexed a logarithmic number of times, and a
+//! namespace has few indexes. Fewer, larger graphs have better recall.
 
 use siltstone_core::{ChunkId, VectorIndexId};
 use siltstone_format::manifest::{NamespaceManifest, PackRecord, VectorFieldRecord, VectorIndexRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// When vectors are indexed.
+/// Vector indexing configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct IndexConfig {
-    /// Rows without an index are scanned until there are so many: below, no graph pays.
+    /// The minimum number of unindexed rows for an index. Below this, a scan is as fast as a graph.
     pub rows_min: u64,
-    /// Vectors of one index at most.
+    /// The maximum number of vectors per index.
     pub vectors_max: u64,
-    /// Bytes of them at most: what its builder holds in memory, and well below what one object can have.
+    /// The maximum bytes of vectors per index. This bounds the builder's memory and is well below the object size limit.
     pub bytes_max: u64,
-    /// An index is built anew with new vectors where it has no more than so many times theirs.
+    /// An existing index is merged with new vectors if it is at most this many times their number.
     pub growth: u64,
 }
 
@@ -27,19 +27,19 @@ impl Default for IndexConfig {
     }
 }
 
-/// What becomes one index.
+/// The inputs of one index.
 #[derive(Clone, Debug)]
 pub struct IndexPlan {
     /// The field.
     pub field: Arc<VectorFieldRecord>,
-    /// The chunks, rising, and where each lies.
+    /// The chunks and the pack of each.
     pub chunks: BTreeMap<ChunkId, Arc<PackRecord>>,
     /// Indexes that it replaces.
     pub replaced: Vec<Arc<VectorIndexRecord>>,
 }
 
 impl IndexPlan {
-    /// What builds a damaged index anew, alone and of the same chunks: it has the bytes that it had.
+    /// Plans to rebuild a corrupt index from the same chunks, which reproduces its original bytes.
     #[must_use]
     pub fn rebuilt(namespace: &NamespaceManifest, field: &Arc<VectorFieldRecord>, is_damaged: &dyn Fn(VectorIndexId) -> bool) -> Option<Self> {
         let index = namespace.vector_indexes.values().find(|index| index.field == field.name && is_damaged(index.id))?;
@@ -49,7 +49,8 @@ impl IndexPlan {
         Some(Self { field: field.clone(), chunks, replaced: vec![index.clone()] })
     }
 
-    /// What a field of a namespace needs. `is_barren` says which chunks are known to have no vector of it; with `all`, everything becomes one index.
+    /// Plans the next index for a field. `is_barren` identifies chunks known to have no vectors for it. With `all`, everything is merged into one
+    /// index.
     #[must_use]
     pub fn of(
         namespace: &NamespaceManifest,
@@ -85,11 +86,11 @@ impl IndexPlan {
                 break;
             }
             rows += vectors;
-            // A chunk that is indexed is sealed, and stays so.
+            // An indexed chunk is sealed and stays sealed.
             chunks.extend(index.chunks.iter().filter_map(|chunk| Some((chunk, (*places.get(&chunk)?).clone()))));
             replaced.push(index.clone());
         }
-        // One index in place of itself would be no gain.
+        // Replacing one index with itself gains nothing.
         let is_gain = replaced.len() > 1 || chunks.keys().any(|chunk| !covered.contains(chunk));
         is_gain.then(|| Self { field: field.clone(), chunks, replaced })
     }

@@ -8,7 +8,7 @@ fn field() -> Arc<VectorFieldRecord> {
     Arc::new(VectorFieldRecord { name: "text".into(), dimension: 8 })
 }
 
-/// A namespace with a pack of chunks of these rows, ids from 1, and indexes over these chunks.
+/// A namespace with one pack, whose chunks have these row counts and ids from 1, and with indexes over the given chunks.
 fn namespace(rows: &[u16], indexes: &[&[u64]]) -> NamespaceManifest {
     let mut namespace = NamespaceManifest::new(NamespaceId(1), "shop".into(), 0);
     let chunk = |(id, rows): (u64, &u16)| PackChunk {
@@ -39,7 +39,7 @@ fn namespace(rows: &[u16], indexes: &[&[u64]]) -> NamespaceManifest {
     namespace
 }
 
-/// The chunks of a plan, and the ids of the indexes that go.
+/// The chunks of a plan and the ids of the indexes that it replaces.
 fn plan(namespace: &NamespaceManifest, all: bool, barren: &[u64]) -> Option<(Vec<u64>, Vec<u64>)> {
     let plan = IndexPlan::of(namespace, &field(), &|chunk| barren.contains(&chunk.0), &CONFIG, all)?;
     Some((plan.chunks.keys().map(|chunk| chunk.0).collect(), plan.replaced.iter().map(|index| index.id.0).collect()))
@@ -48,7 +48,7 @@ fn plan(namespace: &NamespaceManifest, all: bool, barren: &[u64]) -> Option<(Vec
 #[test]
 fn an_index_has_no_more_bytes_than_an_object_can_have() {
     let namespace = namespace(&[100, 100, 100, 100], &[]);
-    // Vectors of eight numbers have 32 bytes.
+    // An 8-dimensional vector has 32 bytes.
     let config = IndexConfig { bytes_max: 32 * 150, ..CONFIG };
     let plan = IndexPlan::of(&namespace, &field(), &|_| false, &config, true).unwrap();
     assert_eq!(plan.chunks.keys().map(|chunk| chunk.0).collect::<Vec<_>>(), [1, 2], "the chunk that reaches the bound is the last one");

@@ -1,7 +1,7 @@
-//! Who belongs to a cluster, as a manifest says it, and which of them a key is placed on. Pure.
+//! Cluster membership according to a manifest, and placement of keys on members. Pure functions.
 //!
-//! A member is a job epoch with the name `member ROLES ADDRESS`. So it has an identity that is never given again and a lease, and it is gone from
-//! every manifest when that runs out. A process that joins again keeps its identity, and has it behind its address.
+//! A member is a job epoch named `member ROLES ADDRESS`. This gives it a unique id and a lease, and removes it from the manifest when the lease
+//! expires. A process that rejoins keeps its id and appends it to the name.
 
 use crate::roles::Roles;
 use siltstone_core::Epoch;
@@ -15,11 +15,11 @@ const JOB_PREFIX: &str = "member ";
 /// An indexer process of the cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Member {
-    /// The identity that the metadata group gave it.
+    /// The id assigned by the metadata group.
     pub id: Epoch,
-    /// Where its peers call it, as `host:port`.
+    /// The peer address, as `host:port`.
     pub address: Arc<str>,
-    /// What it does.
+    /// Its roles.
     pub roles: Roles,
 }
 
@@ -31,7 +31,7 @@ pub(super) fn job_name_again(member: &Member) -> String {
     format!("{} {}", job_name(member.roles, &member.address), member.id.0)
 }
 
-/// All that hold a lease.
+/// Returns all members that hold a lease.
 pub(super) fn members_of(manifest: &Manifest) -> impl Iterator<Item = Member> {
     manifest.jobs.iter().filter_map(|(name, epoch)| {
         let mut words = name.strip_prefix(JOB_PREFIX)?.split(' ');
@@ -41,7 +41,7 @@ pub(super) fn members_of(manifest: &Manifest) -> impl Iterator<Item = Member> {
     })
 }
 
-/// Rendezvous hashing. By address, so that a container that is restarted gets its work back.
+/// Rendezvous hashing by address, so that a restarted container gets its work back.
 pub(super) fn rank(members: &mut [Member], key: u64) {
     members.sort_by_cached_key(|member| Reverse((xxh3_64_with_seed(member.address.as_bytes(), key), member.id)));
 }

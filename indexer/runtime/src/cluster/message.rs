@@ -1,38 +1,38 @@
-//! What peers call of each other, how bodies are encoded, and how a call fails.
+//! Peer methods, message encoding and errors.
 
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use siltstone_core::ErrorKind;
 
-/// Raised with any change of a body or of what it means, a new analyzer included. Peers of different versions do each other's work themselves.
+/// Incremented on any change to a message or its meaning, including a new analyzer. A member does the work locally if a peer's version differs.
 pub(super) const VERSION: u32 = 1;
 
-/// Bytes of a message at most: the largest request of a client, twice.
+/// The maximum message size: twice the largest client request.
 pub(super) const MESSAGE_BYTES_MAX: usize = 128 << 20;
 
-/// What a peer is called for.
+/// A method of the peer service.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Method {
-    /// Whether it is there.
+    /// Checks that the peer is alive.
     Ping,
-    /// To write entries.
+    /// Writes entries.
     Forward,
-    /// To keep slices of live rows.
+    /// Stores slices of live rows.
     Slices,
-    /// To give slices of live rows that it keeps.
+    /// Returns stored slices of live rows.
     FetchSlices,
-    /// To do now what it would do later.
+    /// Runs one step of a flush and compaction.
     Settle,
-    /// To give the usage that it holds in memory.
+    /// Returns the usage held in memory.
     Usage,
-    /// To sum up the costs of a period. The operator asks this: it is no member, and may be of another version.
+    /// Summarizes the costs of a period. Called by the operator, which is not a member and may run another version.
     CostSummary,
-    /// To tell how many patterns wait for their vectors.
+    /// Returns the number of patterns waiting to be embedded.
     EmbedProgress,
-    /// To answer its part of a query.
+    /// Executes one part of a query.
     Part,
-    /// To search a vector index, as a worker of the GPU pool.
+    /// Searches a vector index as a worker of the GPU pool.
     Scan,
 }
 
@@ -53,37 +53,37 @@ impl Method {
     }
 }
 
-/// Why a call of a peer has no answer.
+/// A failed peer call.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum PeerError {
-    /// Nothing was done, for certain.
-    #[error("call the indexer at {address}: {reason}")]
+    /// The call was definitely not executed.
+    #[error("failed to call the indexer at {address}: {reason}")]
     NotSent {
         /// The peer.
         address: String,
-        /// Why not.
+        /// The cause.
         reason: String,
     },
-    /// It may have been done.
-    #[error("wait for the indexer at {address}: {reason}")]
+    /// The call may have been executed.
+    #[error("no response from the indexer at {address}: {reason}")]
     NoAnswer {
         /// The peer.
         address: String,
-        /// What happened instead.
+        /// The cause.
         reason: String,
     },
     /// The method failed.
     #[error("{message}")]
     Refused {
-        /// What the caller should do about it.
+        /// The error category.
         kind: ErrorKind,
-        /// Why.
+        /// The error message.
         message: String,
     },
 }
 
 impl PeerError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
@@ -100,19 +100,19 @@ pub(super) fn kind_named(name: &str) -> ErrorKind {
     kinds.into_iter().find(|kind| kind.as_str() == name).unwrap_or(Internal)
 }
 
-/// The body of a request or an answer.
+/// Encodes the body of a request or response.
 ///
 /// # Errors
-/// [`PeerError::Refused`] for a type that postcard does not take.
+/// [`PeerError::Refused`] if postcard cannot serialize the type.
 pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, PeerError> {
-    let failed = |error| PeerError::Refused { kind: ErrorKind::Internal, message: format!("encode a message for a peer: {error}") };
+    let failed = |error| PeerError::Refused { kind: ErrorKind::Internal, message: format!("failed to encode a peer message: {error}") };
     postcard::to_stdvec(value).map(Bytes::from).map_err(failed)
 }
 
-/// What a body holds.
+/// Decodes the body of a request or response.
 ///
 /// # Errors
-/// [`PeerError::Refused`] where it holds something else.
+/// [`PeerError::Refused`] if the body is not a valid `T`.
 pub fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, PeerError> {
-    postcard::from_bytes(body).map_err(|error| PeerError::Refused { kind: ErrorKind::Internal, message: format!("decode a peer's message: {error}") })
+    postcard::from_bytes(body).map_err(|error| PeerError::Refused { kind: ErrorKind::Internal, message: format!("failed to decode a peer message: {error}") })
 }

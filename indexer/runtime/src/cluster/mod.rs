@@ -1,7 +1,7 @@
-//! The indexers under one metadata group: who they are, which of them a piece of work is placed on, and calls between them.
+//! The indexers that share a metadata group: membership, work placement and peer calls.
 //!
-//! Placement is a hint. Two processes may disagree about who is there; that costs work, and changes no answer. What is deliberately not here: what
-//! peers ask of each other.
+//! Placement is a hint. Two processes may disagree about membership, which wastes work but never changes a result. Not handled here: the
+//! implementations of the peer methods.
 
 mod member;
 mod message;
@@ -29,26 +29,26 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-/// On how many members a segment, or the live rows of a namespace, are placed.
+/// The number of members that hold a segment or the live rows of a namespace.
 pub(crate) const COPIES: usize = 2;
 
-/// How long a process that leaves waits for its peers' calls to end, and for the group to hear of it. Its lease tells the group otherwise.
+/// How long a leaving process waits for peer calls to finish and for the group to record its departure. Otherwise its lease expires.
 const LEAVE_WAIT: Duration = Duration::from_secs(2);
 
-/// Where the peers of a process call it.
+/// The port on which a process serves its peers.
 #[derive(Clone)]
 pub struct PeerPort {
-    /// Where it listens.
+    /// The listening socket.
     pub listener: Arc<TcpListener>,
-    /// What peers dial to get there, as `host:port`.
+    /// The address that peers dial, as `host:port`.
     pub address: Arc<str>,
-    /// Both sides of mutual TLS. Left out: in the clear.
+    /// Both sides of mutual TLS, or `None` for plaintext.
     pub tls: Option<(ServerTls, ClientTls)>,
 }
 
 type Handler = Arc<dyn Fn(Bytes) -> BoxFuture<'static, Result<Bytes, PeerError>> + Send + Sync>;
 
-/// A cluster as one of its processes sees it. Cheap to clone. The default is that of a process that works alone.
+/// One process's view of the cluster. Cheap to clone. The default value represents a standalone process.
 #[derive(Clone, Default)]
 pub struct Cluster {
     joined: Option<Arc<Joined>>,
@@ -62,13 +62,13 @@ struct Joined {
     peers: RwLock<BTreeMap<Epoch, Arc<Peer>>>,
     tls: Option<ClientTls>,
     handlers: RwLock<BTreeMap<&'static str, Handler>>,
-    /// Each call of a peer holds it for reading, so that whoever turns it off waits for them.
+    /// Each peer call holds a read lock, so setting this to false waits for calls in progress.
     takes_calls: tokio::sync::RwLock<bool>,
     changes: watch::Sender<()>,
 }
 
 impl Cluster {
-    /// Gets an identity from the group, and serves peers for as long as the tasks run.
+    /// Registers with the metadata group and serves peers for as long as the tasks run.
     pub async fn join(
         port: PeerPort,
         roles: Roles,
@@ -96,17 +96,17 @@ impl Cluster {
         Ok(Self { joined: Some(joined), changes })
     }
 
-    /// Takes no more calls of peers, lets those end that are under way, and gives its identity back.
+    /// Stops accepting peer calls, waits for those in progress, and releases the membership.
     pub async fn leave(&self) {
         let Some(joined) = &self.joined else { return };
         let lease = joined.metadata.manifest().jobs.get(member::job_name_again(&joined.me).as_str()).copied().unwrap_or(joined.me.id);
         let closing = joined.clone();
-        // A task, so that no new call comes in where an old one outlasts the wait.
+        // Spawned, so that new calls stay blocked even if an old one outlasts the timeout.
         let closed = tokio::spawn(async move { *closing.takes_calls.write().await = false });
         let _ = timeout(LEAVE_WAIT, async { tokio::join!(closed, joined.metadata.fence_epoch(lease)) }).await;
     }
 
-    /// The identity that the group gave this process at its start; `None` where it works alone.
+    /// The id that the group assigned to this process at startup, or `None` for a standalone process.
     #[must_use]
     pub fn id(&self) -> Option<Epoch> {
         self.joined.as_ref().map(|joined| joined.me.id)
@@ -118,7 +118,7 @@ impl Cluster {
         self.id() == Some(member.id)
     }
 
-    /// This process and all others that hold a lease, each with the reason why it is not reached, if it is not.
+    /// Returns this process and all other members that hold a lease, each with the reason if it is unreachable.
     #[must_use]
     pub fn roster(&self) -> Vec<(Member, Option<String>)> {
         let Some(joined) = &self.joined else { return Vec::new() };
@@ -127,13 +127,13 @@ impl Cluster {
         roster
     }
 
-    /// The members with a role that are reached, this process included. None where it works alone.
+    /// Returns the reachable members with a role, including this process. Empty for a standalone process.
     #[must_use]
     pub fn members(&self, role: Role) -> Vec<Member> {
         self.roster().into_iter().filter(|(member, trouble)| member.roles.has(role) && trouble.is_none()).map(|(member, _)| member).collect()
     }
 
-    /// The same, in the order in which a key is placed on them.
+    /// Returns the reachable members with a role, in order of preference for a key.
     #[must_use]
     pub fn ranked(&self, role: Role, key: u64) -> Vec<Member> {
         let mut members = self.members(role);
@@ -141,38 +141,38 @@ impl Cluster {
         members
     }
 
-    /// Whether no other member comes before this process for a key.
+    /// Whether no other member ranks above this process for a key.
     #[must_use]
     pub fn is_first(&self, role: Role, key: u64) -> bool {
         self.ranked(role, key).first().is_none_or(|first| self.is_me(first))
     }
 
-    /// The members that keep something for searches, the first copy first.
+    /// Returns the search members that hold a key, primary first.
     #[must_use]
     pub fn holders(&self, key: u64) -> Vec<Member> {
         self.ranked(Role::Search, key).into_iter().take(COPIES).collect()
     }
 
-    /// Those that keep the live rows of a namespace.
+    /// Returns the members that hold the live rows of a namespace.
     #[must_use]
     pub fn live_holders(&self, namespace: NamespaceId) -> Vec<Member> {
         self.holders(u64::from(namespace.0))
     }
 
-    /// Tells when a member has come, has gone, or is reached again or no longer.
+    /// Subscribes to members joining, leaving, or changing reachability.
     #[must_use]
     pub fn changes(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
     }
 
-    /// Calls another member. Dropping the call cancels it there; it ends when the member stops answering pings.
+    /// Calls another member. Dropping the future cancels the call remotely. The call fails if the member stops responding to pings.
     pub async fn call(&self, to: &Member, method: Method, request: Bytes) -> Result<Bytes, PeerError> {
         let peer = self.joined.as_ref().and_then(|joined| joined.peers.read().get(&to.id).cloned());
         let gone = || PeerError::NotSent { address: to.address.to_string(), reason: "it has left the cluster".to_owned() };
         peer.ok_or_else(gone)?.call(method, request).await
     }
 
-    /// Says what answers peers that call a method.
+    /// Registers the handler for a peer method.
     pub fn serve<F>(&self, method: Method, handler: F)
     where
         F: Fn(Bytes) -> BoxFuture<'static, Result<Bytes, PeerError>> + Send + Sync + 'static,

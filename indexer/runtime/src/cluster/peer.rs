@@ -1,4 +1,4 @@
-//! Another member: calls of it, and pings that tell that it is gone long before its lease does.
+//! The client for another member. Pings detect its failure long before its lease expires.
 
 use super::message::{MESSAGE_BYTES_MAX, VERSION, kind_named};
 use super::{Member, Method, PeerError};
@@ -15,25 +15,25 @@ use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, ConnectError, Status};
 
-/// Together well below the three seconds for which the loss of an indexer may stop writes.
+/// The interval and the timeout add up to well under three seconds, the longest that the loss of an indexer may stall writes.
 const PING_EVERY: Duration = Duration::from_millis(250);
 const PING_WAIT: Duration = Duration::from_millis(1_500);
 
-/// A connection to a host that is gone says nothing: it is probed and dropped after so long.
+/// The keepalive interval and timeout, which detect connections to a host that has disappeared.
 pub(super) const KEEPALIVE: Duration = Duration::from_secs(5);
 
 pub(super) struct Peer {
     pub(super) member: Member,
     incarnation: Incarnation,
     calls: Channel,
-    /// A connection of their own, so that they do not wait behind large messages.
+    /// A separate connection, so that pings do not queue behind large messages.
     pings: Channel,
     /// Why the last ping failed, if it did.
     trouble: watch::Sender<Option<String>>,
 }
 
 impl Peer {
-    /// `None` where the member's address is none.
+    /// Returns `None` if the member's address is invalid.
     pub(super) fn new(member: Member, incarnation: Incarnation, tls: Option<&ClientTls>) -> Option<Self> {
         let endpoint = Endpoint::from_shared(format!("http://{}", member.address)).ok()?;
         let endpoint = endpoint.connect_timeout(PING_WAIT).tcp_nodelay(true).http2_keep_alive_interval(KEEPALIVE).keep_alive_timeout(KEEPALIVE);
@@ -55,7 +55,7 @@ impl Peer {
         tokio::select! {
             biased;
             answer = self.send(&self.calls, method, body) => answer,
-            _ = trouble.wait_for(Option::is_some) => Err(PeerError::NoAnswer { address: address(), reason: "it answers no ping".to_owned() }),
+            _ = trouble.wait_for(Option::is_some) => Err(PeerError::NoAnswer { address: address(), reason: "it stopped responding to pings".to_owned() }),
         }
     }
 
@@ -76,18 +76,18 @@ impl Peer {
         }
     }
 
-    /// Pings for as long as anybody else holds the peer: calls that are under way when it leaves the cluster still end if it dies.
+    /// Pings while any other reference to the peer exists, so that calls in progress fail if it dies after leaving the cluster.
     pub(super) async fn ping(self: Arc<Self>, changes: watch::Sender<()>) {
         while Arc::strong_count(&self) > 1 {
             let trouble = match timeout(PING_WAIT, self.send(&self.pings, Method::Ping, Bytes::new())).await {
                 Ok(answer) => answer.err().map(|error| error.to_string()),
-                Err(_) => Some(format!("no answer to a ping within {} ms", PING_WAIT.as_millis())),
+                Err(_) => Some(format!("ping timed out after {} ms", PING_WAIT.as_millis())),
             };
             if self.trouble.send_replace(trouble.clone()).is_some() != trouble.is_some() {
                 let (id, address) = (self.member.id.0, &*self.member.address);
                 match trouble {
-                    Some(reason) => tracing::warn!(id, address, reason, "an indexer is not reached: others do its work"),
-                    None => tracing::warn!(id, address, "an indexer is reached again"),
+                    Some(reason) => tracing::warn!(id, address, reason, "indexer is unreachable; other indexers take over its work"),
+                    None => tracing::warn!(id, address, "indexer is reachable again"),
                 }
                 changes.send_replace(());
             }

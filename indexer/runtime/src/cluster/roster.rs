@@ -1,4 +1,4 @@
-//! Follows who the members are, and keeps this process among them.
+//! Tracks membership and keeps this process registered.
 
 use super::Joined;
 use super::member::{job_name_again, members_of};
@@ -8,10 +8,10 @@ use siltstone_metadata_client::{EpochKeeper, HeldEpoch, MetadataClientExt};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Most versions of the manifest change no member: they are looked at no more often than this.
+/// The minimum interval between membership checks. Most manifest versions do not change the members.
 const LOOK_PAUSE: Duration = Duration::from_millis(50);
 
-/// The pause after a registration, which fails for as long as the group is away.
+/// The delay after a registration attempt, which fails while the group is unavailable.
 const REGISTER_PAUSE: Duration = Duration::from_millis(500);
 
 impl Joined {
@@ -21,7 +21,7 @@ impl Joined {
             let manifest = manifests.borrow_and_update().clone();
             self.update(&manifest);
             if !manifest.epochs.contains_key(&held.epoch()) && *self.takes_calls.read().await {
-                // The lease ran out while this process was paused or cut off.
+                // The lease expired while this process was paused or partitioned.
                 if let Ok(epoch) = self.metadata.register_job(&job_name_again(&self.me)).await {
                     held = keeper.hold(epoch);
                 }

@@ -1,4 +1,4 @@
-//! The port that peers call.
+//! The server for peer calls.
 
 use super::message::{MESSAGE_BYTES_MAX, VERSION};
 use super::peer::KEEPALIVE;
@@ -13,10 +13,10 @@ use std::time::Duration;
 use tonic::transport::Server;
 use tonic::{Request, Response, Status};
 
-/// The pause after a connection could not be accepted, as when there are no file descriptors left.
+/// The delay after a failed accept, for example when file descriptors are exhausted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Handlers hold what holds the cluster. They are dropped with the task that serves, so that an indexer can end.
+/// Drops the handlers with the serving task. They reference the cluster, and the cycle would otherwise keep the indexer alive.
 pub(super) struct Serving(pub(super) Arc<Joined>);
 
 impl Drop for Serving {
@@ -32,10 +32,10 @@ impl Serving {
             Some((Ok::<_, Infallible>(stream), port))
         });
         let service = PeerServer::new(Service(Arc::downgrade(&self.0))).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        // Calls that lose a race are cancelled, which HTTP/2 by default takes for an attack after twenty of them.
+        // Hedged calls that lose the race are cancelled. By default, HTTP/2 treats more than twenty cancellations as an attack.
         let server = Server::builder().http2_keepalive_interval(Some(KEEPALIVE)).http2_max_pending_accept_reset_streams(Some(10_000));
         if let Err(error) = server.serve_with_incoming(service, incoming).await {
-            tracing::error!(%error, "serve other indexers");
+            tracing::error!(%error, "peer server failed");
         }
     }
 }
@@ -56,7 +56,7 @@ struct Service(Weak<Joined>);
 impl peer_server::Peer for Service {
     async fn call(&self, request: Request<CallRequest>) -> Result<Response<CallResponse>, Status> {
         let CallRequest { incarnation, member, version, method, body } = request.into_inner();
-        let stopping = || Status::unimplemented("it is stopping");
+        let stopping = || Status::unimplemented("it is shutting down");
         let joined = self.0.upgrade().ok_or_else(stopping)?;
         let is_of_member = method != Method::CostSummary.as_str();
         if is_of_member && (incarnation != joined.incarnation.0 || member != joined.me.id.0) {
@@ -66,7 +66,7 @@ impl peer_server::Peer for Service {
             return Ok(Response::new(CallResponse::default()));
         }
         if is_of_member && version != VERSION {
-            return Err(Status::unimplemented(format!("it speaks version {VERSION} with peers, not {version}")));
+            return Err(Status::unimplemented(format!("it uses peer protocol version {VERSION}, not {version}")));
         }
         let _under_way = joined.takes_calls.try_read().ok().filter(|takes_calls| **takes_calls).ok_or_else(stopping)?;
         let handler = joined.handlers.read().get(method.as_str()).cloned();

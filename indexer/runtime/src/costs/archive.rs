@@ -1,7 +1,7 @@
-//! Usage on the object store: one file for each process and day, at `usage/{day}-{process}-{revision}`.
+//! Usage records in the object store: one file per process and day, at `usage/{day}-{process}-{revision}`.
 //!
-//! A key is written once, so a file grows by putting a higher revision and deleting the lower ones; readers take the highest. No manifest names
-//! these files and their keys have no incarnation: money that was spent stays spent when a backup is restored.
+//! Keys are write-once, so a file is updated by writing a higher revision and deleting the lower ones. Readers use the highest. The files are not
+//! in the manifest and their keys have no incarnation, so restoring a backup does not roll back recorded spending.
 
 use siltstone_core::Epoch;
 use siltstone_cost::{DAY_MS, DayFile, Period};
@@ -11,7 +11,7 @@ use tokio::sync::{Mutex, MutexGuard};
 
 const PREFIX: &str = "usage/";
 
-/// The start of a day, and a process.
+/// The start of the day and the process id.
 pub(super) type FileId = (i64, String);
 
 pub(super) struct Writer {
@@ -22,7 +22,7 @@ pub(super) struct Writer {
 pub(super) struct Revisions {
     process: String,
     last: u64,
-    /// What was put or may have been, by day.
+    /// The keys that were or may have been written, by day.
     keys: BTreeMap<i64, Vec<ObjectKey>>,
 }
 
@@ -32,7 +32,7 @@ impl Writer {
         Self { process: process.clone(), revisions: Mutex::new(Revisions { process, last: 0, keys: BTreeMap::new() }) }
     }
 
-    /// Held from reading the meter until the put, so that a higher revision never has less.
+    /// Held from reading the meter until the upload, so that a higher revision never contains less usage.
     pub(super) async fn lock(&self) -> MutexGuard<'_, Revisions> {
         self.revisions.lock().await
     }
@@ -51,14 +51,14 @@ impl Revisions {
         Ok(())
     }
 
-    /// The last revision of a day stays for good.
+    /// Stops tracking a day. Its last revision is retained permanently.
     pub(super) fn finish(&mut self, day_ms: i64) {
         self.keys.remove(&day_ms);
     }
 }
 
 fn key(day_ms: i64, process: &str, revision: u64) -> ObjectKey {
-    ObjectKey::parse(&format!("{PREFIX}{:08}-{process}-{revision:016x}", day_ms / DAY_MS)).expect("it has only a fixed word and numbers")
+    ObjectKey::parse(&format!("{PREFIX}{:08}-{process}-{revision:016x}", day_ms / DAY_MS)).expect("the key consists of a fixed prefix and numbers")
 }
 
 fn id_of(key: &ObjectKey) -> Option<FileId> {
@@ -66,7 +66,7 @@ fn id_of(key: &ObjectKey) -> Option<FileId> {
     Some((i64::from(day.parse::<u32>().ok()?) * DAY_MS, rest.split_once('-')?.0.to_owned()))
 }
 
-/// The highest revision of each file of a period.
+/// Lists the highest revision of each file in a period.
 pub(super) async fn list(store: &dyn ObjectStore, period: Period) -> Result<BTreeMap<FileId, ObjectKey>, StoreError> {
     let (mut files, mut next) = (BTreeMap::new(), Some(key(period.start_ms, "0", 0)));
     while let Some(after) = next.filter(|key| id_of(key).is_none_or(|(day_ms, _)| day_ms < period.end_ms)) {

@@ -1,6 +1,7 @@
-//! What a query will cost, from the manifest alone: nothing is read for it. Pure.
+//! Estimates the cost of a query from the manifest alone, without I/O.
 //!
-//! It leans to the high side: caches count as empty, every condition as looking at every row in the time range, vectors as compared one by one.
+//! The estimate errs high. It assumes that caches are empty, that every condition examines every row in the time range, and that vector search is
+//! exhaustive.
 
 use super::settings;
 use siltstone_cost::{Micros, PodGroup};
@@ -8,30 +9,30 @@ use siltstone_format::manifest::{Manifest, NamespaceManifest};
 use siltstone_query::{Expr, Field, Text, TimeRange};
 use std::collections::BTreeSet;
 
-/// Opening a namespace and making an answer.
+/// The cost of opening a namespace and building a response.
 const NAMESPACE_NS: u64 = 1_000_000;
-/// Making a request and checking what it brings.
+/// The cost of sending a request and verifying the response.
 const REQUEST_NS: u64 = 200_000;
-// A row, by the figures of docs/benchmarks.md: ranking by a common word, and the first look at a field of a body.
+// Costs per row, from docs/benchmarks.md: ranking by a common word, and the first parse of a body field.
 const INDEXED_ROW_NS: u64 = 15;
 const SCANNED_ROW_NS: u64 = 2_000;
-/// Elements of vectors that an exact scan compares in a nanosecond.
+/// The number of vector elements that an exact scan compares per nanosecond.
 const ELEMENTS_PER_NS: u64 = 5;
-/// Opening a segment, pack or vector index: its footer, then its content.
+/// Requests to open a segment, pack or vector index: one for the footer and one for the content.
 const OPEN_REQUESTS: u64 = 2;
-/// Chunks that are read for the rows of an answer of the usual length.
+/// The number of chunks read for a result of typical length.
 const ANSWER_CHUNKS: u64 = 20;
 
-/// What a query is expected to take.
+/// The estimated resource usage of a query.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct CostEstimate {
-    /// The price of the time and the requests.
+    /// The price of the CPU time and the requests.
     pub cost: Micros,
-    /// Processor time.
+    /// CPU time.
     pub cpu_ns: u64,
     /// Requests to the object store.
     pub get_requests: u64,
-    /// Entries of the chunks that reach into the time range.
+    /// Entries in the chunks that overlap the time range.
     pub entries: u64,
 }
 
@@ -67,7 +68,7 @@ impl CostEstimate {
     }
 }
 
-/// The time in which matches must lie.
+/// Narrows the time range by the time conditions of an expression.
 fn narrowed(range: TimeRange, expr: &Expr) -> TimeRange {
     match expr {
         Expr::Time(time) => range.intersect(time),

@@ -1,4 +1,4 @@
-//! Costs for Prometheus, as rates and prices: multiplied with the counters of `usage` they give dollars, and no scrape reads the object store.
+//! Cost metrics, exported as rates and unit prices. Multiplying them by the `usage` counters gives dollars, so a scrape never reads the object store.
 
 use super::{Costs, older_members, settings, stored_bytes};
 use crate::metrics::PREFIX;
@@ -16,16 +16,16 @@ impl Costs {
         let (manifest, process) = (self.0.metadata.manifest(), &self.0.process);
         let (prices, declared, teams) = (settings::prices(&manifest), settings::pods(&manifest), settings::teams(&manifest));
         let team_of = |namespace: &str| teams.get(namespace).map_or("", String::as_str);
-        // One process tells what belongs to all, so that sums over processes are right.
+        // Only one process reports cluster-wide values, so that sums over processes are correct.
         let is_first = older_members(&self.0.cluster) == 0;
 
-        let pods = gauges("pods_dollars_per_hour", "What the pods of a pool cost, busy or idle.", &["pool"]);
+        let pods = gauges("pods_dollars_per_hour", "Hourly cost of the pods of a pool, whether busy or idle.", &["pool"]);
         let own = declared.iter().all(|group| group.pool != process.pool).then_some(process);
         for group in declared.iter().filter(|_| is_first).chain(own) {
             pods.with_label_values(&[&group.pool]).add(prices.pod_hour(group).dollars() * f64::from(group.count));
         }
 
-        let storage = gauges("storage_dollars_per_hour", "What stored bytes cost.", &["log_namespace", "team"]);
+        let storage = gauges("storage_dollars_per_hour", "Hourly cost of stored data.", &["log_namespace", "team"]);
         let mut stored = if is_first { stored_bytes(&manifest) } else { Vec::new() };
         stored.sort_by_key(|(_, bytes)| std::cmp::Reverse(*bytes));
         for (rank, (namespace, bytes)) in stored.into_iter().enumerate() {
@@ -34,7 +34,7 @@ impl Costs {
             storage.with_label_values(&[namespace, team_of(namespace)]).add(dollars);
         }
 
-        let units = gauges("unit_dollars", "The price of what usage is counted in.", &["unit"]);
+        let units = gauges("unit_dollars", "Price of one unit of usage.", &["unit"]);
         let (like, workers) = (settings::pods_like(&manifest, process), declared.iter().filter(|group| group.pool == GPU_POOL));
         for (unit, dollars) in [
             ("cpu_second", prices.pod_hour(&like).dollars() / 3_600.0 / (like.cpu_millis.max(1) as f64 / 1e3)),
@@ -45,7 +45,7 @@ impl Costs {
             units.with_label_values(&[unit]).set(dollars);
         }
 
-        let team_info = gauges("team_info", "1 for the team of each namespace that has usage metrics.", &["log_namespace", "team"]);
+        let team_info = gauges("team_info", "Team of each namespace that has usage metrics. The value is always 1.", &["log_namespace", "team"]);
         for namespace in self.0.usage.busiest_namespaces() {
             team_info.with_label_values(&[namespace.as_str(), team_of(&namespace)]).set(1.0);
         }

@@ -1,7 +1,7 @@
-//! What the cluster costs: each process meters its usage and keeps it on the object store (`archive`); a `report` reads that, and asks those that
-//! run for what they have not stored yet.
+//! Cost accounting. Each process meters its usage and saves it to the object store (`archive`). A `report` reads those files and requests unsaved
+//! usage from the running processes.
 //!
-//! What is deliberately not here: counting work (`usage`), the arithmetic (`siltstone-cost`), and who may see what (`serve`).
+//! Not handled here: measuring work (`usage`), pricing (`siltstone-cost`) and authorization (`serve`).
 
 mod archive;
 mod estimate;
@@ -30,26 +30,26 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Stored bytes are sampled at each whole minute, so also at the end of an hour.
+/// Stored bytes are sampled on every whole minute, which includes the end of each hour.
 const SAMPLE_MS: i64 = 60_000;
 
-/// Usage is stored this often while no namespace is worked for.
+/// The save interval while no work is done for any namespace.
 const IDLE_SAVE_INTERVAL: Duration = Duration::from_secs(3_600);
 
-/// So many processes record the cluster's pods and bytes: one that is killed takes none of that with it.
+/// The number of processes that record the cluster's pods and stored bytes, so that killing one loses none of that data.
 const RECORDERS: usize = 2;
 
-/// How long a process that stops waits for the object store.
+/// How long a stopping process waits for the object store.
 const LAST_SAVE_WAIT: Duration = Duration::from_secs(5);
 
-/// How usage is kept.
+/// Cost accounting configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct CostConfig {
-    /// Usage is stored this often while namespaces are worked for. A kill loses that much.
+    /// The save interval while work is done for namespaces. A killed process loses at most this much usage.
     pub save_interval: Duration,
-    /// What the process is charged for, where no pods of its pool are declared: thousandths of a core.
+    /// The CPU that the process is charged for if no pods are declared for its pool, in millicores.
     pub cpu_millis: u64,
-    /// The same of memory.
+    /// The memory that the process is charged for in the same case.
     pub memory_bytes: u64,
 }
 
@@ -60,22 +60,22 @@ impl Default for CostConfig {
     }
 }
 
-/// Why usage was not stored or read.
+/// A failure to save or read usage.
 #[derive(Debug, thiserror::Error)]
 pub enum CostError {
-    /// The object store does not take it.
-    #[error("store usage records: {0}")]
+    /// Writing to the object store failed.
+    #[error("failed to save usage records: {0}")]
     Save(#[source] StoreError),
-    /// The object store does not give it.
-    #[error("read usage records: {0}")]
+    /// Reading from the object store failed.
+    #[error("failed to read usage records: {0}")]
     Read(#[source] StoreError),
-    /// The thread that computed has ended.
-    #[error("compute costs: {0}")]
+    /// The worker thread ended unexpectedly.
+    #[error("failed to compute costs: {0}")]
     Thread(#[from] tokio::task::JoinError),
 }
 
 impl CostError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -85,7 +85,7 @@ impl CostError {
     }
 }
 
-/// The meter of one process, and reports about all. Cheap to clone.
+/// Meters this process and builds cluster-wide cost reports. Cheap to clone.
 #[derive(Clone)]
 pub struct Costs(Arc<Inner>);
 
@@ -101,12 +101,12 @@ struct Inner {
     meter: Mutex<Meter>,
     has_unsaved_work: AtomicBool,
     writer: Writer,
-    /// One report at a time: each holds a day's files.
+    /// Serializes reports, because each holds a day's files in memory.
     reporting: tokio::sync::Mutex<()>,
 }
 
 impl Costs {
-    /// Begins to meter, and answers peers. Nothing is stored until [`run`](Self::run) or [`save`](Self::save).
+    /// Starts metering and serving peers. Nothing is saved until [`run`](Self::run) or [`save`](Self::save) is called.
     pub fn start(config: CostConfig, runtime: &Runtime) -> Self {
         let Runtime { store, metadata, cluster, usage, problems, clock, .. } = runtime;
         let CostConfig { cpu_millis, memory_bytes, .. } = config;
@@ -129,10 +129,10 @@ impl Costs {
         costs
     }
 
-    /// Keeps the meter up to date and stores it. Never ends by itself.
+    /// Keeps the meter up to date and saves it. Runs until dropped.
     #[must_use]
     pub fn run(self) -> BoxFuture<'static, ()> {
-        // Side by side: an object store that hangs must not stop the meter.
+        // Run concurrently, so that a hanging object store does not stop the meter.
         Box::pin(async move {
             tokio::join!(self.follow(), self.save_regularly(), self.save_after_losses());
         })
@@ -163,7 +163,7 @@ impl Costs {
         }
     }
 
-    /// A member that is lost may have been the other recorder. Then this process has the only copy of the time since the last save.
+    /// Saves when a recorder is lost, because this process may then hold the only copy of the usage since the last save.
     async fn save_after_losses(&self) {
         let (mut members, mut before) = (self.0.cluster.changes(), reached_members(&self.0.cluster));
         while members.changed().await.is_ok() {
@@ -175,10 +175,10 @@ impl Costs {
         }
     }
 
-    /// Stores all that was used until now.
+    /// Saves all usage so far.
     ///
     /// # Errors
-    /// [`CostError`]; the next call stores it then.
+    /// [`CostError`]. The next call saves the usage instead.
     pub async fn save(&self) -> Result<(), CostError> {
         let mut writer = self.0.writer.lock().await;
         for (day_ms, file) in self.files().await? {
@@ -190,12 +190,12 @@ impl Costs {
         Ok(())
     }
 
-    /// The same for a process that stops: it waits a few seconds at most, and logs what is lost.
+    /// Saves usage at shutdown. Waits at most a few seconds and logs a warning on failure.
     pub async fn save_last(&self) {
         match timeout(LAST_SAVE_WAIT, self.save()).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::warn!(%error, "the latest usage is missing from cost reports"),
-            Err(_) => tracing::warn!("the latest usage is missing from cost reports: the object store does not answer"),
+            Ok(Err(error)) => tracing::warn!(%error, "failed to save usage; the latest usage is missing from cost reports"),
+            Err(_) => tracing::warn!("the latest usage is missing from cost reports: the object store is not responding"),
         }
     }
 
@@ -203,7 +203,7 @@ impl Costs {
         self.metered(Meter::files).await
     }
 
-    /// Brings the meter up to date and looks at it, on a thread that may take long: every namespace is visited.
+    /// Updates the meter and applies `look` to it. Runs on a blocking thread because it visits every namespace.
     async fn metered<T: Send + 'static>(&self, look: fn(&Meter) -> T) -> Result<T, CostError> {
         let inner = self.0.clone();
         let looked = tokio::task::spawn_blocking(move || {
@@ -227,7 +227,7 @@ impl Costs {
         }
     }
 
-    /// What this process is taken to be where no pods of its pool are declared.
+    /// The resources assumed for this process if no pods are declared for its pool.
     pub fn process(&self) -> &PodGroup {
         &self.0.process
     }
@@ -247,17 +247,17 @@ fn terms(manifest: &Manifest, cluster: &Cluster) -> Terms {
     Terms { prices: settings::prices(manifest), pods: settings::pods(manifest), records_cluster: older_members(cluster) < RECORDERS }
 }
 
-/// How many of the members that are reached have joined before this process.
+/// Returns the number of reachable members that joined before this process.
 fn older_members(cluster: &Cluster) -> usize {
     reached_members(cluster).into_iter().filter(|id| Some(*id) < cluster.id()).count()
 }
 
-/// The oldest first.
+/// Returns the ids of the reachable members, oldest first.
 fn reached_members(cluster: &Cluster) -> BTreeSet<Epoch> {
     cluster.roster().iter().filter(|(_, trouble)| trouble.is_none()).map(|(member, _)| member.id).collect()
 }
 
-/// Bytes by namespace. What objects hold beyond that, such as garbage that waits to be collected, stands under the empty name.
+/// Returns stored bytes by namespace. All other bytes in objects, such as uncollected garbage, are listed under the empty name.
 fn stored_bytes(manifest: &Manifest) -> Vec<(&str, u64)> {
     let mut stored: Vec<_> = manifest.namespaces.values().map(|namespace| (&*namespace.name, namespace.stored_bytes())).collect();
     let objects = manifest.objects.values().map(|object| object.record.len_bytes);

@@ -1,4 +1,4 @@
-//! Gathers the usage of all processes, those that run and those that are gone, for a report.
+//! Gathers the usage of running and terminated processes for a report.
 
 use super::archive::{self, FileId};
 use super::{CostError, Costs, settings};
@@ -17,14 +17,14 @@ const READS_AT_ONCE: usize = 16;
 type Files = BTreeMap<FileId, DayFile>;
 
 impl Costs {
-    /// What a period has cost, until this moment.
+    /// Returns the costs of a period up to now.
     ///
     /// # Errors
-    /// [`CostError`]. A peer that does not answer and a damaged file are warnings of the report.
+    /// [`CostError`]. An unresponsive peer or a corrupt file only adds a warning to the report.
     pub async fn report(&self, period: Period, is_hourly: bool) -> Result<Report, CostError> {
         let _turn = self.0.reporting.lock().await;
         let mut report = Report::new(period, is_hourly);
-        // Before the list: a process forgets a day only after it has stored it.
+        // Fetch before listing: a process drops a day from memory only after saving it.
         let mut live = self.live_files(&mut report).await?;
         let mut stored = archive::list(self.0.store.as_ref(), report.period).await.map_err(CostError::Read)?;
         stored.retain(|id, _| !live.contains_key(id));
@@ -49,21 +49,21 @@ impl Costs {
         while let Some((bytes, id, key)) = reads.next().await {
             match bytes.map(|bytes| DayFile::decode(&bytes)) {
                 Ok(Ok(file)) => drop(files.insert(id, file)),
-                Ok(Err(error)) => report.warn(format!("{key} is left out: {error}")),
-                Err(error) if error.kind() == ErrorKind::NotFound => report.warn(format!("{key} was replaced just now and is left out: ask again")),
+                Ok(Err(error)) => report.warn(format!("skipped {key}: {error}")),
+                Err(error) if error.kind() == ErrorKind::NotFound => report.warn(format!("skipped {key}, which was just replaced; request the report again")),
                 Err(error) => return Err(CostError::Read(error)),
             }
         }
         Ok(files)
     }
 
-    /// What the processes that run hold in memory, which includes all that they have stored of these days.
+    /// Returns the usage that running processes hold in memory, which includes everything they have saved for those days.
     async fn live_files(&self, report: &mut Report) -> Result<Files, CostError> {
         let (cluster, period) = (&self.0.cluster, report.period);
         let mut files = self.own_files(period).await?;
         let asked = cluster.roster().into_iter().filter(|(member, _)| !cluster.is_me(member)).map(|(member, _)| async move {
             let answer = async { decode::<Files>(&cluster.call(&member, Method::Usage, encode(&period)?).await?) };
-            answer.await.map_err(|_| format!("indexer {} does not answer: what it has not stored yet is left out", member.id.0))
+            answer.await.map_err(|_| format!("indexer {} is not responding: its unsaved usage is not included", member.id.0))
         });
         for answer in join_all(asked).await {
             match answer {

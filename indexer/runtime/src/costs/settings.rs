@@ -1,4 +1,4 @@
-//! Prices, pods and teams, as a manifest has them. A value that can't be read counts as not set.
+//! Reads prices, pods and teams from a manifest. An unreadable value is treated as unset.
 
 use serde::de::DeserializeOwned;
 use siltstone_core::CommitIndex;
@@ -19,7 +19,7 @@ pub fn pods(manifest: &Manifest) -> Vec<PodGroup> {
     read(manifest, PODS_KEY)
 }
 
-/// The pods by which the processor time of a process is priced.
+/// Returns the pod group used to price the CPU time of a process.
 pub(super) fn pods_like(manifest: &Manifest, process: &PodGroup) -> PodGroup {
     pods(manifest).into_iter().find(|pods| pods.pool == process.pool && pods.cpu_millis > 0).unwrap_or_else(|| process.clone())
 }

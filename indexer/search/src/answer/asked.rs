@@ -117,7 +117,7 @@ impl Asked {
 /// As [`Asked::let_out`], for one row whose namespace was asked for or not.
 pub(super) fn let_out_row(scope: &CallerScope, is_asked: bool, row: &mut FoundRow, with_entry_vectors: bool) -> Result<(), AnswerError> {
     if !is_asked || !scope.may_read(&row.entry.namespace) {
-        tracing::error!(invariant = "NS-2", address = %row.address, "a row of a namespace that was not asked for was about to leave");
+        tracing::error!(invariant = "NS-2", address = %row.address, "blocked a result row from a namespace that was not requested");
         return Err(AnswerError::OtherNamespace);
     }
     if !with_entry_vectors {
@@ -128,7 +128,7 @@ pub(super) fn let_out_row(scope: &CallerScope, is_asked: bool, row: &mut FoundRo
 
 /// A question lets everything through.
 fn query_of_question(text: &str) -> Query {
-    let hint = "read as a question: by meaning, and by its words where they occur; join the words with AND to have them all".to_owned();
+    let hint = "interpreted as a question: ranked by semantic similarity and matching words; join the words with AND to require all of them".to_owned();
     let span = Span { start: 0, end: text.len() };
     Query { expr: Expr::All, near: Some(text.to_owned()), text: text.to_owned(), names: Vec::new(), hints: vec![Hint { span, text: hint }] }
 }

@@ -1,6 +1,6 @@
-//! Why there is no answer, in terms that every transport can carry: a kind, a code, the fields of the request that are wrong, and a message.
+//! Transport-independent query errors. Each has a kind, a code, the invalid request fields and a message.
 //!
-//! A message names such a field in backticks, so that whoever knows it under another name can put that there.
+//! Messages put field names in backticks, so that a client can substitute its own names for them.
 
 use super::request::LIMIT_MAX;
 use crate::query::QueryError;
@@ -13,126 +13,126 @@ use siltstone_runtime::models::ModelError;
 use siltstone_runtime::read::ViewError;
 use siltstone_runtime::usage::LimitError;
 
-/// Namespaces that one query may name.
+/// The maximum number of namespaces in one query.
 pub const NAMESPACES_MAX: usize = 1_000;
 
-/// Why there is no answer.
+/// A failed query.
 #[derive(Debug, thiserror::Error)]
 pub enum AnswerError {
-    /// A query must say where it looks.
-    #[error("choose namespaces: a query names at least one (`namespaces`); there is no default, and * stands for all that you may read")]
+    /// The query specifies no namespace.
+    #[error("no namespace specified: a query needs at least one (`namespaces`); there is no default, and * selects all that you can read")]
     NoNamespace,
-    /// More namespaces than a view is opened for.
-    #[error("choose namespaces: a query names at most {NAMESPACES_MAX}")]
+    /// The query specifies more namespaces than the limit.
+    #[error("too many namespaces: a query can specify at most {NAMESPACES_MAX}")]
     TooManyNamespaces,
-    /// A glob stands for nothing.
-    #[error("choose namespaces: none that you may read matches {glob:?}")]
+    /// A glob matches no readable namespace.
+    #[error("no namespace that you can read matches {glob:?}")]
     NoMatch {
-        /// What was asked for.
+        /// The requested glob.
         glob: String,
     },
     /// The window does not follow its baseline.
-    #[error("choose a time: `new_since_ns` must lie after `start_ns`, where the baseline begins, and before `end_ns`")]
+    #[error("invalid time range: `new_since_ns` must be after `start_ns`, where the baseline begins, and before `end_ns`")]
     NewSince,
-    /// Not this caller's namespace.
-    #[error("read namespace {namespace:?}: {principal} is not allowed to; ask an administrator of that namespace")]
+    /// The caller has no permission to read the namespace.
+    #[error("permission denied: {principal} cannot read namespace {namespace:?}; contact an administrator of that namespace")]
     NotAllowed {
-        /// Who calls.
+        /// The caller.
         principal: Principal,
-        /// What was asked for.
+        /// The requested namespace.
         namespace: String,
     },
-    /// The query is none.
+    /// The query does not parse.
     #[error("{}", .0.render())]
     Query(Box<ParseError>),
     /// The time range ends before it starts.
-    #[error("choose a time: `start_ns` must lie before `end_ns`")]
+    #[error("invalid time range: `start_ns` must be before `end_ns`")]
     Time,
-    /// What the answer must cover is no commit.
+    /// The commit token is invalid.
     #[error(transparent)]
     CommitToken(#[from] ParseCommitTokenError),
-    /// The model's name is none.
+    /// The model id is invalid.
     #[error(transparent)]
     ModelId(#[from] ModelIdError),
-    /// Too much for one answer.
-    #[error("choose a limit: {limit} is above {LIMIT_MAX}; narrow the query or its time instead")]
+    /// The limit is above the maximum.
+    #[error("invalid limit: {limit} exceeds the maximum of {LIMIT_MAX}; narrow the query or its time range instead")]
     Limit {
-        /// What was asked for.
+        /// The requested limit.
         limit: u32,
     },
-    /// It is expected to cost more than the caller allows.
-    #[error("answer a query: it is estimated at ${estimate}, and `max_cost_micros` allows ${max}; narrow its time range or its namespaces")]
+    /// The estimated cost exceeds the caller's limit.
+    #[error("query too expensive: estimated at ${estimate}, but `max_cost_micros` allows ${max}; narrow its time range or its namespaces")]
     MaxCost {
-        /// What it would cost.
+        /// The estimated cost.
         estimate: Micros,
-        /// What it may.
+        /// The caller's limit.
         max: Micros,
     },
-    /// Nothing to go on from.
-    #[error("go on with an answer: `page` is what the answer before gave for the next one, and nothing else")]
+    /// The page token is invalid.
+    #[error("invalid page token: `page` must be the token returned with the previous page")]
     Page,
-    /// The step goes backwards.
-    #[error("choose a step: it is a number of nanoseconds, 1 or more; 0 lets the server choose")]
+    /// The step is negative.
+    #[error("invalid step: expected a positive number of nanoseconds, or 0 to let the server choose")]
     Step,
-    /// What entries are to be like is not said, or said twice.
-    #[error("search vectors: {what}")]
+    /// The target of a vector search is missing or specified twice.
+    #[error("invalid vector search: {what}")]
     Like {
-        /// What to do.
+        /// How to fix the request.
         what: &'static str,
     },
-    /// `near:` and an order.
-    #[error("choose an order: near: is an order of its own; leave out `order`")]
+    /// `near:` is combined with an explicit order.
+    #[error("invalid order: near: already orders results by similarity; omit `order`")]
     NearAndOrder,
-    /// `near:` and vectors of entries.
-    #[error("search vectors: near: is an order of its own; leave out one of the two")]
+    /// `near:` is combined with a vector search.
+    #[error("invalid vector search: it cannot be combined with near:, which has its own order; omit one of the two")]
     NearAndEntryVectors,
-    /// Vectors of entries and another order.
-    #[error("search vectors: the nearest come first; leave out `order` and `collapse_patterns`")]
+    /// A vector search is combined with another order.
+    #[error("invalid vector search: results are ordered by distance; omit `order` and `collapse_patterns`")]
     EntryVectorsAndOrder,
-    /// One row a pattern, where nothing ranks patterns.
-    #[error("show one row a pattern: that goes with near:; ask for the patterns of other queries")]
+    /// Collapsing by pattern is requested without `near:`.
+    #[error("showing one row per pattern requires near:; ask for the patterns of other queries")]
     CollapseWithoutNear,
-    /// `near:` where there is no order.
-    #[error("{what}: near: ranks and lets everything through, so it means nothing here; leave it out, or narrow by pattern:ID")]
+    /// `near:` is used in an operation whose result has no order.
+    #[error("cannot {what} with near:, which ranks entries but does not filter them; remove it, or filter by pattern:ID")]
     NearWithoutOrder {
-        /// What was to be done.
+        /// The requested operation.
         what: &'static str,
     },
-    /// Vectors of entries where they mean nothing.
-    #[error("{what}: vectors of entries are for search and count")]
+    /// A vector is given for an operation that does not support one.
+    #[error("cannot {what} with a vector: only search and count support entry vectors")]
     EntryVectorsHere {
-        /// What was to be done.
+        /// The requested operation.
         what: &'static str,
     },
-    /// The group does not know the model.
-    #[error("rank by model {model}: it is not known")]
+    /// The model is not registered with the metadata group.
+    #[error("semantic search failed: unknown model {model}")]
     UnknownModel {
         /// The model.
         model: ModelId,
     },
-    /// No model has vectors of all patterns yet.
-    #[error("rank by meaning: no model serves yet; try again in a moment")]
+    /// No model has embedded all patterns yet.
+    #[error("semantic search is unavailable: no model is serving yet; try again in a moment")]
     NoModel,
-    /// A model does not run.
+    /// A model failed to load or run.
     #[error(transparent)]
     Model(#[from] ModelError),
-    /// The query was cancelled, or met a limit of the server.
+    /// The query was cancelled or reached a server limit.
     #[error(transparent)]
     Stopped(#[from] LimitError),
     /// The view can't be opened.
     #[error(transparent)]
     View(Box<ViewError>),
-    /// The view has no answer.
+    /// Query execution failed.
     #[error(transparent)]
     Engine(Box<QueryError>),
-    /// A thread ended before its time: a bug.
-    #[error("{what}: its thread ended; the server's log says why")]
+    /// A worker thread ended unexpectedly. This is a bug.
+    #[error("failed to {what}: the worker thread ended unexpectedly; see the server log")]
     Thread {
-        /// What was to be done.
+        /// The operation that failed.
         what: &'static str,
     },
-    /// A row of another namespace was held back: a bug.
-    #[error("NS-2: a row of another namespace was held back; this is a bug, please report it")]
+    /// A row from another namespace was blocked from the result. This is a bug.
+    #[error("NS-2: a row from another namespace was blocked from the result; this is a bug, please report it")]
     OtherNamespace,
 }
 
@@ -164,7 +164,7 @@ impl From<ScopeError> for AnswerError {
 }
 
 impl AnswerError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -180,13 +180,13 @@ impl AnswerError {
         }
     }
 
-    /// What is wrong, for programs: it stays the same when the message is put better.
+    /// Returns the machine-readable error code, which is stable when the message changes.
     #[must_use]
     pub fn code(&self) -> &'static str {
         self.parts().0
     }
 
-    /// The fields of the request that are wrong, by their names on the wire; none where it is not the request.
+    /// Returns the wire names of the invalid request fields. Empty if the request is not at fault.
     #[must_use]
     pub fn fields(&self) -> &'static [&'static str] {
         self.parts().1

@@ -1,4 +1,4 @@
-//! The fields that entries have, and their most frequent values.
+//! Field names and their most frequent values.
 
 use super::request::limit_of;
 use super::{Answer, AnswerError, Answers, Ask};
@@ -7,24 +7,24 @@ use siltstone_core::CallerScope;
 use siltstone_query::similar_name;
 use std::collections::BTreeSet;
 
-/// What can be counted by in every namespace.
+/// The fields that exist in every namespace.
 const TAGS: [&str; 5] = ["container", "deployment", "namespace", "pod", "severity"];
 
-/// Rows by the values of a field.
+/// A request to count rows by the values of a field.
 #[derive(Clone, PartialEq, Debug)]
 pub struct CountByAsk {
-    /// Which.
+    /// The rows to count.
     pub ask: Ask,
-    /// A tag, an attribute or a field of the line.
+    /// A tag, an attribute or a field parsed from the body.
     pub field: String,
-    /// Values at most; 0 for 20.
+    /// The maximum number of values; 0 means 20.
     pub limit: u32,
-    /// By time too; 0 lets the service choose.
+    /// If set, also counts per time step of this width; 0 lets the service choose.
     pub step_ns: Option<i64>,
 }
 
 impl Answers {
-    /// The most frequent values of a field. With the rows that lack it, all values add up to the count (CT-1).
+    /// Returns the most frequent values of a field. All values plus the rows without the field add up to the total count (CT-1).
     pub async fn count_by(&self, scope: &CallerScope, ask: CountByAsk) -> Result<Answer<ValueCounts>, AnswerError> {
         self.as_query(async {
             let CountByAsk { ask, field, limit, step_ns } = ask;
@@ -49,7 +49,7 @@ impl Answers {
         .await
     }
 
-    /// The names of tags, attributes and fields of lines.
+    /// Returns the names of tags, attributes and fields parsed from bodies.
     pub async fn fields(&self, scope: &CallerScope, ask: Ask) -> Result<Answer<BTreeSet<String>>, AnswerError> {
         self.as_query(async {
             let (mut answer, _) = self.ask(&self.asked(scope, ask, false)?, |views, _| query::field_names(views), |_| false).await?;

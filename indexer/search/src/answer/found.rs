@@ -1,4 +1,4 @@
-//! What is answered: what was found, and what is to be said beside it.
+//! Query results and their metadata.
 
 use crate::query::FoundRow;
 use crate::view::Searched;
@@ -6,56 +6,56 @@ use siltstone_core::{CommitToken, ModelId};
 use siltstone_runtime::costs::CostEstimate;
 use std::time::Duration;
 
-/// What was found, and what is to be said beside it.
+/// A query result with its metadata.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Answer<T> {
-    /// What was found.
+    /// The result.
     pub found: T,
-    /// What is to be said beside it.
+    /// The metadata.
     pub info: AnswerInfo,
 }
 
-/// What is to be said beside an answer.
+/// Metadata about a query result.
 #[derive(Clone, PartialEq, Debug)]
 pub struct AnswerInfo {
-    /// The view that answered.
+    /// The view that the query ran on.
     pub view: CommitToken,
-    /// How long before that the metadata group was last heard.
+    /// The time since the last contact with the metadata group when the view was opened.
     pub view_age: Duration,
-    /// What the view covers, and who has searched it.
+    /// The data that the view covers and the members that searched it.
     pub searched: Searched,
-    /// How long it took.
+    /// The query duration.
     pub elapsed: Duration,
-    /// What is valid but perhaps not what was meant.
+    /// Hints about input that is valid but may be unintended.
     pub hints: Vec<String>,
-    /// Namespaces that were named and do not exist: they are empty.
+    /// Requested namespaces that do not exist. They are treated as empty.
     pub unknown_namespaces: Vec<String>,
-    /// Patterns without a vector, where the order is by meaning: they rank by words alone.
+    /// For semantic search, the number of patterns without a vector. They are ranked by words alone.
     pub patterns_waiting: u64,
-    /// The model whose vectors rank, where the order is by meaning.
+    /// For semantic search, the model used for ranking.
     pub model: Option<ModelId>,
-    /// Why it took longer than it should. The answer is right all the same.
+    /// Reasons why the query was slower than normal. The result is still correct.
     pub degraded: Vec<String>,
-    /// Where vectors of entries were searched: `gpu` if the GPU pool took part, else `cpu`.
+    /// For vector search, `gpu` if the GPU pool took part and `cpu` otherwise.
     pub ran_on: Option<&'static str>,
 }
 
-/// How a query is understood and would be answered.
+/// How a query is interpreted and would be executed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Explanation {
     /// The query in canonical form.
     pub canonical: String,
-    /// A line a step, indented.
+    /// The plan, one indented line per step.
     pub plan: String,
-    /// What it is expected to cost.
+    /// The estimated cost.
     pub estimate: CostEstimate,
 }
 
-/// Rows that arrived.
+/// One message of a live tail.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct TailFrame {
-    /// Oldest first.
+    /// The new rows, oldest first.
     pub rows: Vec<FoundRow>,
-    /// Rows that were left out before these, because the caller reads too slowly.
+    /// The number of rows dropped before these because the client reads too slowly.
     pub dropped: u64,
 }

@@ -1,10 +1,10 @@
-//! Namespaces by a glob such as `team-*`. It stands for those that the caller may read, and tells nothing of others (NS-2).
+//! Namespace globs such as `team-*`. A glob matches only namespaces that the caller may read and reveals nothing about others (NS-2).
 
 use super::{AnswerError, Answers, NAMESPACES_MAX};
 use siltstone_core::CallerScope;
 use std::collections::BTreeSet;
 
-/// `*` stands for any text. No namespace has it in its name.
+/// `*` matches any text. Namespace names cannot contain it.
 fn matches(glob: &str, name: &str) -> bool {
     let mut parts = glob.split('*');
     let Some(rest) = name.strip_prefix(parts.next().unwrap_or_default()) else { return false };
@@ -13,9 +13,9 @@ fn matches(glob: &str, name: &str) -> bool {
 }
 
 impl Answers {
-    /// The namespaces that names and globs may mean: those about which the caller's rights must be known.
+    /// Returns the namespaces that the names and globs can refer to. The caller's permissions must be checked for these.
     pub fn candidates(&self, asked: &[String]) -> BTreeSet<String> {
-        // With more of them it is refused anyway.
+        // A request with more is rejected later.
         let (globs, mut names): (BTreeSet<_>, _) = asked.iter().take(NAMESPACES_MAX).cloned().partition(|name| name.contains('*'));
         if !globs.is_empty() {
             let manifest = self.views.metadata().manifest();
@@ -25,10 +25,10 @@ impl Answers {
     }
 }
 
-/// Replaces each glob by the readable ones of its candidates.
+/// Replaces each glob with the matching candidates that the caller may read.
 ///
 /// # Errors
-/// [`AnswerError::NoMatch`] for a glob that has none.
+/// [`AnswerError::NoMatch`] if a glob matches none.
 pub fn expand_globs(asked: Vec<String>, candidates: &BTreeSet<String>, scope: &CallerScope) -> Result<Vec<String>, AnswerError> {
     if asked.len() > NAMESPACES_MAX {
         return Ok(asked);

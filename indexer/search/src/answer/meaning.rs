@@ -1,4 +1,4 @@
-//! Answers by meaning: the text becomes a vector of the model that serves, and the model's pattern vectors are opened beside the view.
+//! Semantic search: embeds the query text with the serving model and opens that model's pattern vectors alongside the view.
 
 use super::asked::Asked;
 use super::reading::Reading;
@@ -17,48 +17,49 @@ use siltstone_vector::fusion::Outcome;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long an answer waits for vectors at most.
+/// The maximum time that a query waits for pattern vectors.
 const WAIT_MAX: Duration = Duration::from_secs(30);
-/// Between two looks.
+/// The polling interval while waiting.
 const WAIT_PAUSE: Duration = Duration::from_millis(100);
 
-/// What rows are to be like.
+/// The target of a semantic search.
 #[derive(Clone, Debug)]
 pub(super) struct Meaning {
-    /// In words.
+    /// The text to embed.
     pub(super) text: String,
-    /// Words that rank beside it: those of a question, else those of the query.
+    /// The words of a question, which also contribute to the score. If `None`, the words of the query are used.
     pub(super) words: Option<Expr>,
 }
 
 impl Meaning {
-    /// A question's: each of its words may be there.
+    /// Builds the target for a question, in which every word is optional.
     pub(super) fn of_question(text: &str, words: Vec<String>) -> Self {
         let words = words.into_iter().map(|word| Expr::Text(Text::Term(word))).collect();
         Self { text: text.to_owned(), words: Some(Expr::Or(words).simplify()) }
     }
 
-    /// How it is answered, by a model or by the one that serves, beside a query's expression.
+    /// Describes the ranking for a query plan, given the query's expression. `model` defaults to the serving model.
     pub(super) fn describe(&self, expr: &Expr, manifest: &Manifest, model: Option<&ModelId>) -> String {
         let words = self.words.as_ref().unwrap_or(expr);
         let model = model.or_else(|| manifest.serving_model().map(|model| &model.id));
-        let model = model.map_or("no model serves yet".to_owned(), |model| format!("model {model}"));
+        let model = model.map_or("no model is serving yet".to_owned(), |model| format!("model {model}"));
         let way = match ScoringTerms::of(words).is_empty() {
-            true => "vectors alone: patterns by likeness, the newest rows of each".to_owned(),
-            false => format!("words and vectors: the best rows of {words} and of the nearest patterns, by one score"),
+            true => "vectors only: patterns by similarity, the newest rows of each".to_owned(),
+            false => format!("words and vectors: the best rows of {words} and of the nearest patterns, by a combined score"),
         };
-        format!("ranked by meaning ({model}), {way}")
+        format!("semantic ranking ({model}), {way}")
     }
 }
 
-/// Others run while a query waits for vectors.
+/// Gives up the query's turn, so that other queries run while it waits for vectors.
 async fn pause() {
     WorkContext::current().end_turn();
     tokio::time::sleep(WAIT_PAUSE).await;
 }
 
 impl Answers {
-    /// Answers by meaning, again and again where the caller waits for vectors. `waiting` says of an answer how many patterns have none.
+    /// Runs a semantic search, repeating it if the caller wants to wait for vectors. `waiting` returns the number of patterns without one in a
+    /// result.
     pub(super) async fn ask_near<T, F, W>(
         &self,
         asked: &Asked,
@@ -95,7 +96,7 @@ impl Answers {
                 let mut info = asked.info(&view, hints);
                 (info.patterns_waiting, info.model) = (patterns_waiting, Some(model));
                 if is_unknown {
-                    info.hints.push("the model knows no word of what is asked: the order says nothing; ask in other words".to_owned());
+                    info.hints.push("the model knows none of the words in the query, so the order is meaningless; try different words".to_owned());
                 }
                 return Ok((Answer { found, info }, view));
             }
@@ -103,7 +104,7 @@ impl Answers {
         }
     }
 
-    /// What rows are to be like, in the vectors of a model, or of the one that serves at this view; `None` where none does yet.
+    /// Embeds the target with `model`, or with the view's serving model by default. Returns `None` if no model is serving yet.
     pub(super) async fn near(
         &self,
         view: &View,
@@ -119,7 +120,7 @@ impl Answers {
         let (models, text, model) = (self.models.clone(), query_text(&meaning.text), record.id.clone());
         let embedded = usage::spawn_blocking(move || models.get(&record)?.embed(&[&text]).map_err(Into::into));
         let sets = self.views.pattern_vectors_by_namespace(view, &model).await?;
-        let vector = embedded.await.map_err(|_| AnswerError::Thread { what: "rank by meaning" })?.map_err(AnswerError::Model)?;
+        let vector = embedded.await.map_err(|_| AnswerError::Thread { what: "embed the query" })?.map_err(AnswerError::Model)?;
         Ok(Some(Near { model, outcome: Outcome::of(&meaning.text), vector: QueryVector::new(&vector), sets, words: Expr::All, is_collapsed }))
     }
 }

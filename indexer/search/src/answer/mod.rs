@@ -1,9 +1,9 @@
-//! What a search means, for whoever asks: a request in our own types and the caller's scope go in, an answer or a neutral error comes out.
+//! The transport-independent search service. It takes a request and the caller's scope and returns a result or an error.
 //!
-//! The way of a request: `asked` checks it against the scope and understands its text, `service` opens the view, `reading` says what the text means
-//! on it, `meaning` turns what ranks by likeness into vectors, `query` answers, and nothing leaves that the scope does not cover (NS-2). What is
-//! deliberately not here: transport (`serve`: gRPC's messages and statuses, HTTP), who the caller is, and how a command line names the fields of a
-//! request.
+//! A request is first checked against the scope and parsed. The service then opens a view, resolves the query against it, embeds the text of a
+//! semantic search, and executes it with `query`. No row outside the scope is returned (NS-2).
+//!
+//! Not handled here: transport (gRPC and HTTP, in `serve`), authentication, and the command-line names of request fields.
 
 mod asked;
 mod changes;

@@ -1,6 +1,6 @@
-//! A view that a caller may read, for languages that ask it in their own way (`logql`).
+//! An authorized view, for query languages with their own execution (`logql`).
 //!
-//! They get rows through it alone, so that the last check of namespaces before rows leave is the same for everybody (NS-2).
+//! They can read rows only through this type, so every row passes the same final namespace check (NS-2).
 
 use super::asked::let_out_row;
 use super::error::NAMESPACES_MAX;
@@ -15,7 +15,7 @@ use siltstone_segment::Position;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// One version of some namespaces, all of which the caller may read.
+/// A view of namespaces that the caller may read.
 pub(crate) struct OpenedView {
     scope: CallerScope,
     names: BTreeSet<String>,
@@ -23,14 +23,14 @@ pub(crate) struct OpenedView {
 }
 
 impl Answers {
-    /// The namespaces that there are and that a caller may read.
+    /// Returns the existing namespaces that a caller may read.
     pub(crate) fn readable_namespaces(&self, scope: &CallerScope) -> Vec<String> {
         let manifest = self.views.metadata().manifest();
         let names = manifest.names.iter().map(|(name, _)| AsRef::<str>::as_ref(name));
         names.filter(|name| scope.may_read(name)).map(str::to_owned).collect()
     }
 
-    /// The newest view of these namespaces, of which there may be none.
+    /// Opens the newest view of these namespaces. The list may be empty.
     pub(crate) async fn open(&self, scope: &CallerScope, names: Vec<String>) -> Result<OpenedView, AnswerError> {
         if names.len() > NAMESPACES_MAX {
             return Err(AnswerError::TooManyNamespaces);
@@ -43,7 +43,7 @@ impl Answers {
         Ok(OpenedView { scope: scope.clone(), names: names.into_iter().collect(), view })
     }
 
-    /// The patterns of a view that are nearest to what a text means, by rising hash.
+    /// Returns the patterns of a view that are most similar to a text, sorted by hash.
     pub(crate) async fn nearest_patterns(&self, opened: &Arc<OpenedView>, text: &str, count: usize) -> Result<Arc<[PatternHash]>, AnswerError> {
         let meaning = Meaning { text: text.to_owned(), words: None };
         let near = self.near(&opened.view, None, &meaning, false).await?.ok_or(AnswerError::NoModel)?;
@@ -53,24 +53,24 @@ impl Answers {
 }
 
 impl OpenedView {
-    /// The namespaces that exist. What is counted in them may leave: the scope covers them.
+    /// The namespaces that exist. The scope covers them, so counts over them may be returned to the caller.
     pub(crate) fn namespaces(&self) -> &[NamespaceView] {
         &self.view.namespaces
     }
 
-    /// The first rows of an order by time, or those that go on behind a row.
+    /// Finds the first rows in time order, or those that follow `after`.
     pub(crate) fn find(&self, filter: &RowFilter, order: Order, limit: usize, after: Option<Position>) -> Result<Vec<Hit>, QueryError> {
         let hits = query::find(&self.view.namespaces, filter, order, limit, after.map(|last| Given { rows: 0, last }))?;
         query::prefetch(&self.view.namespaces, &hits);
         Ok(hits)
     }
 
-    /// Whoever looks at rows in parts has room for each of them.
+    /// Resets the memory reservation for a caller that reads rows in parts.
     pub(crate) fn begin_part(&self) {
         self.view.begin_part();
     }
 
-    /// Reads a row that was found here. It may leave.
+    /// Reads a row found in this view and authorizes it for the caller.
     pub(crate) fn read(&self, hit: &Hit) -> Result<FoundRow, AnswerError> {
         let mut row = hit.read(&self.view.namespaces)?;
         let is_asked = self.names.contains(&row.entry.namespace);

@@ -1,4 +1,4 @@
-//! Long answers in pages. A token says where the next one begins; the server remembers for some minutes what it was looking at.
+//! Pagination. A token identifies the start of the next page, and the server retains the query's view for a few minutes.
 
 use super::AnswerError;
 use crate::query::{FoundRow, Given};
@@ -10,47 +10,47 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::str::FromStr;
 
-/// How long a view is remembered. What it names stays on the store for longer.
+/// How long a view is retained. Its objects stay in the store for longer.
 const KEPT_NS: i64 = 10 * 60 * 1_000_000_000;
 
-/// Views that are remembered at most. They share nearly all of what they name.
+/// The maximum number of retained views. They share most of their memory.
 const KEPT_MAX: usize = 64;
 
-/// How large a part of an answer may get, in the words of whoever sends it.
+/// The size limit for one part of a response, measured in the transport's encoding.
 #[derive(Clone, Copy, Debug)]
 pub struct PartSize {
-    /// Bytes at most, but for a single row that has more.
+    /// The maximum number of bytes. A single larger row is still returned.
     pub bytes_max: usize,
-    /// The bytes of a row.
+    /// Returns the encoded size of a row.
     pub bytes_of: fn(&FoundRow) -> usize,
 }
 
 impl PartSize {
-    /// Everything is one part.
+    /// No limit: everything is one part.
     pub const ALL: Self = Self { bytes_max: usize::MAX, bytes_of: |_| 0 };
 }
 
-/// Which page.
+/// Selects a page.
 #[derive(Clone, Copy, Debug)]
 pub struct PageAsk {
-    /// The one behind this; `None` for the first.
+    /// The token returned with the previous page, or `None` for the first page.
     pub after: Option<PageToken>,
-    /// How large it may get.
+    /// The size limit of the page.
     pub size: PartSize,
-    /// The limit is that of each page, not of all together.
+    /// Whether the row limit applies to each page instead of to all pages together.
     pub is_limit_per_page: bool,
 }
 
 /// A page of rows.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Page {
-    /// In the order that was asked for.
+    /// The rows, in the requested order.
     pub rows: Vec<FoundRow>,
-    /// Where there are more.
+    /// The token for the next page, if there is one.
     pub next: Option<PageToken>,
 }
 
-/// Where the next page begins. Its text is for whoever wrote it.
+/// The start of the next page. Its text form is opaque to clients.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PageToken {
     pub(super) view: CommitToken,
@@ -84,7 +84,7 @@ impl FromStr for PageToken {
     }
 }
 
-/// The views of answers that go on, the last used last.
+/// The views of paginated queries, most recently used last.
 #[derive(Default)]
 pub(super) struct KeptViews(Mutex<VecDeque<(i64, Manifest)>>);
 

@@ -70,12 +70,12 @@ impl Wording {
         for used in self.query.names.iter().filter(|used| used.written == Written::AsText) {
             if used.is_read() || query::has_field(views, &used.name)? {
                 let text = &self.query.text[used.span.start..used.span.end];
-                return Ok(Some(format!("{text} is read as text: the field is written {}:value", used.name)));
+                return Ok(Some(format!("{text} is treated as text; to match the field, write {}:value", used.name)));
             }
         }
         let Some(part) = query::missing_part(views, filter)? else {
             let number = negated_number(&filter.expr);
-            return Ok(number.map(|number| format!("-{number} leaves out what has {number}: a log line is found in double quotes")));
+            return Ok(number.map(|number| format!("-{number} excludes entries that contain {number}; put a pasted log line in double quotes")));
         };
         let written = if let Expr::Text(text) = &part { self.query.written(text) } else { None };
         if let Some(meant) = query::meant_instead(views, &part, written)? {
@@ -84,7 +84,7 @@ impl Wording {
         let text = self.query.text.trim();
         let is_short = text.len() <= REPEATED_MAX && !text.contains(['"', '\\', ':']);
         let asked = if is_short { text } else { "…" };
-        let by_meaning = if may_rank && matches!(part, Expr::Text(_)) { format!(": near:\"{asked}\" searches by meaning") } else { String::new() };
+        let by_meaning = if may_rank && matches!(part, Expr::Text(_)) { format!(": near:\"{asked}\" runs a semantic search") } else { String::new() };
         Ok(Some(format!("no entry has {part}{by_meaning}")))
     }
 }

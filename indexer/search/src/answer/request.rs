@@ -95,8 +95,8 @@ pub fn like_of(values: Vec<f32>, address: Option<u64>) -> Result<Like, AnswerErr
     match (values.is_empty(), address) {
         (false, None) => Ok(Like::Vector(values)),
         (true, Some(address)) => Ok(Like::Row(RowAddress::from_u64(address))),
-        (true, None) => Err(AnswerError::Like { what: "give the numbers of a vector, or the address of an entry that has one" }),
-        (false, Some(_)) => Err(AnswerError::Like { what: "give the numbers of a vector or the address of an entry, not both" }),
+        (true, None) => Err(AnswerError::Like { what: "specify a vector, or the address of an entry that has one" }),
+        (false, Some(_)) => Err(AnswerError::Like { what: "specify a vector or the address of an entry, not both" }),
     }
 }
 

@@ -1,5 +1,5 @@
-//! Rows of an answer: found at once, and read as they are wanted: all together, a page at a time, or as a stream. Each way has the same rows in the
-//! same order.
+//! Result rows. All hits are found first and then read on demand: together, a page at a time, or as a stream. All three return the same rows in
+//! the same order.
 
 use super::asked::Asked;
 use super::pages::{Page, PageAsk, PageToken, PartSize};
@@ -13,13 +13,13 @@ use siltstone_segment::Position;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Parts that are read before somebody takes them.
+/// The number of parts read ahead of the consumer.
 const PARTS_AHEAD: usize = 2;
 
-/// Ends with an error, or with the rows; the work ends when it is dropped. The first part says what is to be said beside the answer.
+/// A stream that ends after the last row or with an error. Dropping it cancels the work. The first part carries the result metadata.
 pub type RowStream = ReceiverStream<Result<(Vec<FoundRow>, Option<AnswerInfo>), AnswerError>>;
 
-/// What is asked, checked.
+/// A validated request for rows.
 struct RowsAsked {
     asked: Asked,
     limit: usize,
@@ -30,7 +30,7 @@ struct RowsAsked {
 }
 
 impl Answers {
-    /// The first rows of an order: by meaning, by vectors of entries, by words, or by time.
+    /// Returns the top rows by semantic similarity, vector distance, word score or time.
     pub async fn search(&self, scope: &CallerScope, ask: SearchAsk) -> Result<Answer<Vec<FoundRow>>, AnswerError> {
         self.as_query(async {
             let rows = self.rows_asked(scope, ask, None)?;
@@ -42,13 +42,14 @@ impl Answers {
         .await
     }
 
-    /// One page of the same rows. All pages are of one view, as long as this server remembers it; else those by time still go on behind the last row.
+    /// Returns one page of a search. All pages use the same view while this server retains it. After that, a search in time order still continues
+    /// after the last row.
     pub async fn search_page(&self, scope: &CallerScope, ask: SearchAsk, page: PageAsk) -> Result<Answer<Page>, AnswerError> {
         self.as_query(async {
             let mut rows = self.rows_asked(scope, ask, page.after)?;
             let (given, rows_max) = (page.after.map_or(0, |page| page.given.rows), rows.limit);
             if page.is_limit_per_page {
-                // Orders by time go on behind the last row; others rank all earlier pages again. One row more tells whether a page follows.
+                // Time orders continue after the last row; other orders rank all earlier pages again. One extra row shows whether a page follows.
                 let depth_max = if matches!(rows.order, Order::Newest | Order::Oldest) { usize::MAX } else { LIMIT_MAX as usize };
                 rows.limit = (given + rows_max + 1).min(depth_max);
             }
@@ -70,10 +71,10 @@ impl Answers {
         .await
     }
 
-    /// The same rows, read while they are taken.
+    /// Returns the rows of a search as a stream, reading them as they are consumed.
     ///
     /// # Errors
-    /// [`AnswerError`]; what goes wrong later comes through the stream.
+    /// [`AnswerError`] if the search fails to start. Later errors are sent through the stream.
     pub async fn search_stream(&self, scope: &CallerScope, ask: SearchAsk, size: PartSize) -> Result<RowStream, AnswerError> {
         let rows = self.rows_asked(scope, ask, None)?;
         let (reader, info) = self.as_query(self.find(&rows)).await?;
@@ -99,7 +100,7 @@ impl Answers {
                         reader = rest;
                     }
                     Err(error) => {
-                        // The caller may have hung up: then nobody is there to be told.
+                        // The caller may have disconnected.
                         let _ = parts.send(Err(error)).await;
                         return;
                     }
@@ -111,7 +112,7 @@ impl Answers {
 
     fn rows_asked(&self, scope: &CallerScope, ask: SearchAsk, page: Option<PageToken>) -> Result<RowsAsked, AnswerError> {
         let SearchAsk { ask, limit, order, collapse_patterns, with_entry_vectors } = ask;
-        // Relative times mean on every page what they meant on the first.
+        // Relative times on every page are resolved against the time of the first page.
         let now_ns = page.map_or_else(|| self.clock.now_ns(), |page| page.now_ns);
         let mut asked = Asked::new(scope, ask, order == Order::Natural, now_ns)?;
         (asked.may_rank, asked.at_view) = (true, page.map(|page| page.view));
@@ -147,7 +148,7 @@ impl Answers {
             let (Answer { found, info }, view) = self.ask(asked, ask, Vec::is_empty).await?;
             return Ok((RowReader::new(view, found, *with_entry_vectors), info));
         };
-        // These orders have no place to go on from but the number of rows.
+        // These orders have no cursor, so skip the rows already returned.
         hits.drain(..given.map_or(0, |given| given.rows).min(hits.len()));
         Ok((RowReader::new(view, hits, *with_entry_vectors), info))
     }
@@ -157,7 +158,7 @@ impl Answers {
 struct RowReader {
     view: View,
     hits: std::vec::IntoIter<Hit>,
-    /// A row that did not fit into the part before.
+    /// A row that did not fit into the previous part.
     held: Option<FoundRow>,
     with_entry_vectors: bool,
 }
@@ -172,7 +173,7 @@ impl RowReader {
         self.held.is_none() && self.hits.len() == 0
     }
 
-    /// The next rows, as many as fit, and one at least as long as there are any.
+    /// Reads as many rows as fit into `size`, and at least one if any remain.
     fn read(&mut self, size: PartSize) -> Result<Vec<FoundRow>, QueryError> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
         self.view.begin_part();

@@ -1,4 +1,4 @@
-//! The service: each kind of question, from a request to its answer. Rows are in `rows`.
+//! The search service, with one method per request type. Row searches are in `rows`.
 
 use super::asked::Asked;
 use super::pages::KeptViews;
@@ -15,7 +15,7 @@ use siltstone_runtime::models::Models;
 use siltstone_runtime::usage::{self, Usage, WorkContext};
 use std::sync::Arc;
 
-/// Answers whoever asks. Cheap to clone.
+/// Executes search requests. Cheap to clone.
 #[derive(Clone)]
 pub struct Answers {
     pub(super) views: Views,
@@ -24,18 +24,18 @@ pub struct Answers {
     pub(super) pages: Arc<KeptViews>,
     usage: Usage,
     pub(super) gpu_pool: GpuPool,
-    /// By which estimates are priced.
+    /// The pod prices used for cost estimates.
     process: Arc<PodGroup>,
 }
 
 impl Answers {
-    /// Answers from views, with these models.
+    /// Creates a service that queries `views` and embeds with `models`.
     #[must_use]
     pub fn new(views: Views, models: Arc<Models>, clock: Arc<dyn Clock>) -> Self {
         Self { views, models, clock, pages: Arc::default(), usage: Usage::default(), gpu_pool: GpuPool::default(), process: Arc::default() }
     }
 
-    /// The same under the limits of a process, and counted there.
+    /// Applies the query limits and usage accounting of a process.
     #[must_use]
     pub fn with_usage(self, usage: Usage) -> Self {
         Self { usage, ..self }
@@ -57,7 +57,7 @@ impl Answers {
         }
     }
 
-    /// The same with a pool for hard searches.
+    /// Sets the pool for expensive vector searches.
     #[must_use]
     pub fn with_gpu_pool(self, gpu_pool: GpuPool) -> Self {
         Self { gpu_pool, ..self }
@@ -67,7 +67,7 @@ impl Answers {
         &self.usage
     }
 
-    /// How many rows match: as many as a search without a limit finds (CT-1).
+    /// Counts matching rows. The count equals the number of rows that an unlimited search returns (CT-1).
     pub async fn count(&self, scope: &CallerScope, ask: Ask) -> Result<Answer<Counts>, AnswerError> {
         self.as_query(async {
             let asked = self.asked(scope, ask, false)?;
@@ -82,30 +82,30 @@ impl Answers {
         .await
     }
 
-    /// How many rows match in each step of time.
+    /// Counts matching rows per time step.
     pub async fn histogram(&self, scope: &CallerScope, ask: HistogramAsk) -> Result<Answer<Histogram>, AnswerError> {
         self.as_query(async {
             let HistogramAsk { ask, step_ns } = ask;
             let asked = self.asked(scope, ask, false)?;
-            asked.refuse_near("draw a histogram")?;
-            asked.refuse_entry_vectors("draw a histogram")?;
+            asked.refuse_near("build a histogram")?;
+            asked.refuse_entry_vectors("build a histogram")?;
             let step_ns = u64::try_from(step_ns).map_err(|_| AnswerError::Step)?;
             let ask = move |views: &[_], filter: &_| query::histogram(views, filter, step_ns);
             let mut answer = self.ask(&asked, ask, |found: &Histogram| found.total == 0).await?.0;
             if step_ns != 0 && answer.found.step_ns > step_ns {
-                answer.info.hints.push("a step as short as that gives too many bars: these are longer".to_owned());
+                answer.info.hints.push("the requested step would produce too many buckets, so a longer step was used".to_owned());
             }
             Ok(answer)
         })
         .await
     }
 
-    /// The patterns of matching rows: the most frequent ones, or those that are most like what is asked.
+    /// Returns the patterns of matching rows: the most frequent, or the most similar to the query for a semantic search.
     pub async fn patterns(&self, scope: &CallerScope, ask: PatternsAsk) -> Result<Answer<Patterns>, AnswerError> {
         self.as_query(async {
             let PatternsAsk { ask, limit } = ask;
             let asked = self.asked(scope, ask, false)?;
-            asked.refuse_entry_vectors("show patterns")?;
+            asked.refuse_entry_vectors("list patterns")?;
             let limit = limit_of(limit)?;
             let (mut answer, _) = match &asked.meaning {
                 Some(meaning) => {
@@ -125,7 +125,7 @@ impl Answers {
         .await
     }
 
-    /// How a query is understood and would be answered.
+    /// Explains how a query is interpreted and would be executed.
     pub async fn explain(&self, scope: &CallerScope, ask: Ask) -> Result<Answer<Explanation>, AnswerError> {
         self.as_query(async {
             let asked = self.asked(scope, Ask { max_cost: None, ..ask }, true)?;
@@ -156,7 +156,7 @@ impl Answers {
         Asked::new(scope, ask, may_be_question, self.clock.now_ns())
     }
 
-    /// Runs work as one query: within the limits, and cancelled when this is dropped.
+    /// Runs work as one query, subject to the query limits. Dropping the future cancels it.
     pub(super) async fn as_query<T>(&self, work: impl Future<Output = Result<T, AnswerError>>) -> Result<T, AnswerError> {
         let context = self.usage.query();
         let answer = context.run(work).await?;
@@ -164,21 +164,21 @@ impl Answers {
         answer
     }
 
-    /// The same for one step of a stream. The time that its caller takes between two steps is not the query's.
+    /// Like `as_query`, for one step of a stream. The time between steps does not count toward the query's limits.
     pub(super) async fn as_step<T>(&self, names: &[String], work: impl Future<Output = Result<T, AnswerError>>) -> Result<T, AnswerError> {
         let context = self.usage.query();
         context.share_by_rows(&self.views.metadata().manifest(), names);
         context.run(work).await?
     }
 
-    /// Waits for a commit, and only then for the query's turn: waiting takes nobody's place.
+    /// Waits for `min_commit` before queueing for a turn, so that a waiting query does not occupy a slot.
     pub(super) async fn admit(&self, names: &[String], min_commit: Option<CommitToken>) -> Result<(), AnswerError> {
         let context = WorkContext::current();
         context.share_by_rows(&self.views.manifest(min_commit).await?, names);
         Ok(context.wait_for_turn().await?)
     }
 
-    /// The view that an answer goes on from, as long as it is remembered, else the newest.
+    /// Opens the view of the previous page if it is still retained, and the newest view otherwise.
     pub(super) async fn view(&self, asked: &Asked) -> Result<View, AnswerError> {
         self.admit(&asked.names, asked.at_view.or(asked.min_commit)).await?;
         self.check_cost(asked)?;
@@ -188,7 +188,7 @@ impl Answers {
         Ok(self.views.open(&asked.names, asked.at_view.or(asked.min_commit)).await?)
     }
 
-    /// Asks a view what a query means on it, and gives the view back. Where an answer `is_nothing`, it says what else could be asked.
+    /// Resolves a query on a view, runs it, and returns the result with the view. If `is_nothing` holds for the result, adds a hint on what to try.
     pub(super) async fn ask<T, F, N>(&self, asked: &Asked, ask: F, is_nothing: N) -> Result<(Answer<T>, View), AnswerError>
     where
         T: Send + 'static,
@@ -211,11 +211,11 @@ impl Answers {
     }
 }
 
-/// Asks on a thread where fetchers may block.
+/// Runs work on a thread where fetchers may block.
 pub(super) async fn on_query_thread<T, F>(work: F) -> Result<T, AnswerError>
 where
     T: Send + 'static,
     F: FnOnce() -> Result<T, QueryError> + Send + 'static,
 {
-    Ok(usage::spawn_blocking(work).await.map_err(|_| AnswerError::Thread { what: "answer a query" })??)
+    Ok(usage::spawn_blocking(work).await.map_err(|_| AnswerError::Thread { what: "run the query" })??)
 }

@@ -1,4 +1,4 @@
-//! What a caller may know of what is stored: its own namespaces, and nothing that tells of others (NS-2).
+//! Storage status, limited to the caller's namespaces. It reveals nothing about others (NS-2).
 
 use super::Answers;
 use rustc_hash::FxHashSet;
@@ -6,20 +6,20 @@ use siltstone_core::{CHUNK_ROWS_MAX, CallerScope, CommitToken, NamespaceId};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, Retention};
 use std::sync::Arc;
 
-/// What is stored, as far as a caller may know.
+/// The storage status visible to a caller.
 #[derive(Clone, PartialEq, Debug)]
 pub struct StoreStatus {
     /// The newest view.
     pub view: CommitToken,
     /// Namespaces that the caller may read.
     pub namespaces: Vec<NamespaceStatus>,
-    /// Of all namespaces for whoever administers them all, else of those.
+    /// Totals of all namespaces if the caller administers them all, and of the readable ones otherwise.
     pub volume: Volume,
-    /// What went wrong in the background lately.
+    /// Recent background errors.
     pub problems: Vec<String>,
 }
 
-/// What is stored, in sum.
+/// Storage totals.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Volume {
     /// Bytes of objects that are in use.
@@ -30,7 +30,7 @@ pub struct Volume {
     pub objects: u64,
 }
 
-/// A namespace, in numbers.
+/// Statistics of a namespace.
 #[derive(Clone, PartialEq, Debug)]
 pub struct NamespaceStatus {
     /// Its name.
@@ -43,29 +43,29 @@ pub struct NamespaceStatus {
     pub body_bytes: u64,
     /// Chunks that are not sealed.
     pub chunks_live: u64,
-    /// Chunks that are.
+    /// Sealed chunks.
     pub chunks_sealed: u64,
     /// Segments.
     pub segments: u64,
     /// Indexes over entry vectors.
     pub vector_indexes: u64,
-    /// Entry vectors that they have.
+    /// Entry vectors in those indexes.
     pub vectors_indexed: u64,
-    /// Their bytes.
+    /// Bytes of those indexes.
     pub vector_index_bytes: u64,
     /// How full its chunks are.
     pub fill_ratio: f64,
-    /// How long its entries are kept.
+    /// The retention of its entries.
     pub retention: Retention,
 }
 
-/// The first namespace that a caller does not administer: what concerns everybody takes somebody for whom there is none.
+/// Returns the first namespace that a caller does not administer. Cluster-wide operations require that there is none.
 pub fn not_administered<'a>(scope: &CallerScope, manifest: &'a Manifest) -> Option<&'a str> {
     manifest.names.iter().map(|(name, _)| AsRef::<str>::as_ref(name)).find(|name| !scope.may_administer(name))
 }
 
 impl Answers {
-    /// What is stored, as far as the caller may know by what it `reads` and `administers`. `problems` are those of the whole server.
+    /// Returns the storage status visible to a caller with the scopes `reads` and `administers`. `problems` are those of the whole server.
     #[must_use]
     pub fn status(&self, reads: &CallerScope, administers: &CallerScope, mut problems: Vec<String>) -> StoreStatus {
         let manifest = self.views.metadata().manifest();
@@ -74,8 +74,8 @@ impl Answers {
         let sees_all = not_administered(administers, &manifest).is_none();
         let volume = if sees_all { volume_of_all(&manifest) } else { volume_of(&readable) };
         if !sees_all && !problems.is_empty() {
-            // They may name what others hold.
-            problems = vec![format!("the server has {}; whoever administers all of its namespaces sees what they are", problems.len())];
+            // The messages may mention other tenants' data.
+            problems = vec![format!("the server has {}; only an administrator of all its namespaces can see the details", problems.len())];
         }
         StoreStatus {
             view: manifest.token(),
@@ -92,7 +92,7 @@ fn volume_of_all(manifest: &Manifest) -> Volume {
     Volume { bytes, batches: manifest.batches.size() as u64, objects }
 }
 
-/// What these namespaces hold: nothing that could be measured here tells of any other.
+/// Returns the totals of these namespaces only. No value depends on any other namespace.
 fn volume_of(namespaces: &[&NamespaceManifest]) -> Volume {
     let chunks = namespaces.iter().flat_map(|namespace| namespace.chunks.values());
     let batches: FxHashSet<_> = chunks.flat_map(|chunk| chunk.slices.iter()).map(|slice| slice.batch).collect();

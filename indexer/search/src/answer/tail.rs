@@ -1,4 +1,4 @@
-//! Matches as they arrive. A caller that reads too slowly loses rows, and is told how many: a tail never holds up the server.
+//! Live tail. A slow client loses rows and is sent the number dropped, so a tail never blocks the server.
 
 use super::asked::Asked;
 use super::request::LIMIT_MAX;
@@ -14,27 +14,27 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Answers that wait for a slow caller; past these, rows are dropped and counted.
+/// The number of frames buffered for a slow client. Further rows are dropped and counted.
 const FRAMES_MAX: usize = 64;
 
-/// The shortest time between two looks: some ten a second feel immediate.
+/// The minimum interval between checks for new rows. About ten per second feels immediate.
 const LOOK_PAUSE: Duration = Duration::from_millis(100);
 
-/// Ends with an error, or with the group; the work ends when it is dropped.
+/// A stream that ends with an error or when the metadata client shuts down. Dropping it cancels the work.
 pub type TailStream = ReceiverStream<Result<TailFrame, AnswerError>>;
 
 type Frames = mpsc::Sender<Result<TailFrame, AnswerError>>;
 
 impl Answers {
-    /// Matches as they arrive, until the stream is dropped.
+    /// Streams matching rows as they arrive, until the stream is dropped.
     ///
     /// # Errors
-    /// [`AnswerError`]; what goes wrong later comes through the stream.
+    /// [`AnswerError`] if the request is invalid. Later errors are sent through the stream.
     pub fn tail(&self, scope: &CallerScope, ask: TailAsk) -> Result<TailStream, AnswerError> {
         let TailAsk { ask, backlog } = ask;
         let asked = self.asked(scope, ask, false)?;
-        asked.refuse_near("follow what arrives")?;
-        asked.refuse_entry_vectors("follow what arrives")?;
+        asked.refuse_near("tail logs")?;
+        asked.refuse_entry_vectors("tail logs")?;
         self.check_cost(&asked)?;
         let (frames, stream) = mpsc::channel(FRAMES_MAX);
         let answers = self.clone();
@@ -44,7 +44,7 @@ impl Answers {
                 () = frames.closed() => Ok(()),
             };
             if let Err(error) = ended {
-                // The caller may have hung up: then nobody is there to be told.
+                // The caller may have disconnected.
                 let _ = frames.send(Err(error)).await;
             }
         });
@@ -56,7 +56,7 @@ async fn run(answers: &Answers, asked: &Asked, backlog: usize, frames: &Frames) 
     let views = &answers.views;
     let mut manifests = views.metadata().watch();
     let mut cursors: FxHashMap<String, Cursor> = FxHashMap::default();
-    // Taken before the queue, so that what arrives meanwhile is shown.
+    // Taken before queueing, so that rows that arrive in the meantime are included.
     let first = views.manifest(asked.min_commit).await?;
     let begun = answers.as_query(async {
         answers.admit(&asked.names, None).await?;

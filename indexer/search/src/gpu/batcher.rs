@@ -1,4 +1,5 @@
-//! The thread that owns a worker's backend. Searches of one index that arrived while it was busy share the next pass; none waits for company.
+//! The thread that owns a worker's backend. Searches of the same index that arrive while it is busy share the next pass. A search is never
+//! delayed to fill a batch.
 
 use super::message::ScanResponse;
 use siltstone_core::VectorIndexId;
@@ -12,13 +13,13 @@ use tokio::sync::oneshot;
 
 const ENDED: GpuError = GpuError::Batch("the backend's thread has ended");
 
-/// The way to the thread, which ends with the last clone.
+/// A handle to the thread, which exits when the last clone is dropped.
 #[derive(Clone)]
 pub struct Batcher(mpsc::Sender<Job>);
 
 struct Job {
     index: Arc<OpenedIndex>,
-    /// None just has the backend load the index.
+    /// `None` only loads the index into the backend.
     search: Option<(Shortlist, oneshot::Sender<Result<ScanResponse, GpuError>>)>,
 }
 
@@ -36,7 +37,7 @@ impl Batcher {
     }
 
     pub(super) fn load(&self, index: Arc<OpenedIndex>) {
-        // If the thread has ended, searches say so.
+        // If the thread has exited, searches report the error.
         let _ = self.0.send(Job { index, search: None });
     }
 

@@ -1,4 +1,4 @@
-//! What an indexer asks of a worker, and the answer.
+//! Requests and responses between an indexer and a GPU worker.
 
 use serde::{Deserialize, Serialize};
 use siltstone_core::{CommitIndex, NamespaceId, VectorIndexId};
@@ -12,21 +12,21 @@ pub(crate) struct Scan {
     pub vector: Vec<f32>,
     pub limit: usize,
     pub(crate) within: Option<f32>,
-    /// A bit for each row of the index; none where all rows are searched.
+    /// One bit per row of the index, or `None` to search all rows.
     #[serde(with = "serde_bytes")]
     pub filter: Option<Vec<u8>>,
 }
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct ScanRequest {
-    /// The caller's manifest. A worker that is behind may not know the index yet.
+    /// The caller's manifest version. A lagging worker may not know the index yet.
     pub(super) version: CommitIndex,
     pub(super) scan: Scan,
 }
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct ScanResponse {
-    /// Every row whose error bound reaches the nearest ones, ascending.
+    /// All rows that may be among the nearest, given their error bounds, in ascending order.
     pub(super) rows: Vec<u32>,
     /// This search's share of the time that its batch took.
     pub(super) busy: Duration,

@@ -1,7 +1,7 @@
-//! The GPU pool: members with the role `gpu` (`worker`), and what an indexer needs to send them hard searches within the budget (`pool`).
+//! The GPU pool: members with the `gpu` role (`worker`), and the client that offloads expensive searches to them within the budget (`pool`).
 //!
-//! A worker changes no answer, and the CPU takes over whatever it does not do. What is deliberately not here: which searches are hard
-//! (`query::entry_vectors`), the rules of the budget (`siltstone-budget`), and starting workers (the operator).
+//! Using a worker never changes a result, and any search falls back to the CPU. Not handled here: deciding which searches are expensive
+//! (`query::entry_vectors`), the budget rules (`siltstone-budget`) and starting workers (the operator).
 
 mod batcher;
 mod funds;

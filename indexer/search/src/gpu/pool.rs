@@ -1,4 +1,4 @@
-//! The GPU pool as an indexer uses it: whether a hard search may go there, the calls of workers, and what they are charged.
+//! The client of the GPU pool: admission of expensive searches, calls to workers, and charging.
 
 use super::funds::Funds;
 use super::message::{Scan, ScanRequest, ScanResponse};
@@ -16,16 +16,16 @@ use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-/// How often the wallet is looked at.
+/// The interval between wallet checks.
 const EXCHANGE_PAUSE: Duration = Duration::from_millis(200);
-/// The first block is taken so long before a peak.
+/// The first block is acquired this long before a peak period.
 const AHEAD_MS: i64 = 10_000;
-/// A worker that takes longer is still loading, or overrun.
+/// A worker that takes longer is still loading or is overloaded.
 const SCAN_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a process that ends tries to give its blocks back.
+/// How long a stopping process tries to return its blocks.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The pool. Cheap to clone. The default is that of a process which has none.
+/// A handle to the GPU pool. Cheap to clone. The default value means that there is no pool.
 #[derive(Clone, Default)]
 pub struct GpuPool(Option<Arc<Pool>>);
 
@@ -41,7 +41,7 @@ struct Pool {
     charged_ns: AtomicU64,
 }
 
-/// The right to one search on the pool. What it used is charged when it is dropped.
+/// A permit for one search on the pool. The time used is charged when it is dropped.
 pub(crate) struct Ticket<'a> {
     pool: &'a Pool,
     hold: Option<Hold>,
@@ -66,25 +66,25 @@ impl GpuPool {
         Self(Some(pool))
     }
 
-    /// Its schedule, price and caps; `None` where there is no pool.
+    /// Returns the pool's schedule, price and caps, or `None` if there is no pool.
     #[must_use]
     pub fn policy(&self) -> Option<Policy> {
         self.0.as_ref()?.policy()
     }
 
-    /// How many queries of this process, running or waiting, each core has to serve.
+    /// The number of running and queued queries of this process per core.
     pub(crate) fn queries_per_core(&self) -> f64 {
         self.0.as_ref().map_or(0.0, |pool| pool.usage.queries_under_way() as f64 / pool.cores as f64)
     }
 
-    /// Admits a hard search that is charged so much worker time at most, or says why the CPU has to answer.
+    /// Admits a search that is charged at most `time_max` of worker time, or returns the reason why it must run on the CPU.
     pub(crate) fn admit(&self, time_max: Duration) -> Result<Ticket<'_>, String> {
         let pool = self.0.as_deref().ok_or("there is no GPU pool")?;
         let hold = pool.hold(time_max).inspect_err(|_| pool.count(false))?;
         Ok(Ticket { pool, hold: Some(hold), used: Duration::ZERO })
     }
 
-    /// Gives all blocks back, so that a restart costs no budget.
+    /// Returns all blocks, so that a restart does not consume budget.
     pub async fn close(&self) {
         let Some(pool) = &self.0 else { return };
         pool.is_closed.store(true, Relaxed);
@@ -93,15 +93,15 @@ impl GpuPool {
                 sleep(EXCHANGE_PAUSE).await;
             }
         };
-        // Otherwise they expire.
+        // On timeout, the blocks expire.
         let _ = timeout(CLOSE_TIMEOUT, returned).await;
     }
 
     pub fn add_metrics(&self, families: &mut Families) {
         let counters = self.0.as_ref().map(|pool| [&pool.hard_on_gpu, &pool.hard_on_cpu, &pool.charged_ns].map(|count| count.load(Relaxed) as f64));
         let [on_gpu, on_cpu, charged_ns] = counters.unwrap_or_default();
-        families.counters("hard_searches_total", "Hard searches of a namespace, by where they ran.", "ran_on", [("gpu", on_gpu), ("cpu", on_cpu)]);
-        families.counter("gpu_charged_seconds_total", "Time of GPU workers that queries were charged.", charged_ns / 1e9);
+        families.counters("hard_searches_total", "Expensive vector searches, counted per namespace searched, by where they ran.", "ran_on", [("gpu", on_gpu), ("cpu", on_cpu)]);
+        families.counter("gpu_charged_seconds_total", "GPU worker time charged to queries.", charged_ns / 1e9);
     }
 }
 
@@ -142,29 +142,29 @@ impl Pool {
         self.funds.hold(&budget, time)
     }
 
-    /// An index is placed on one worker, so that workers' memories add up and its searches meet in one batch.
+    /// Each index is placed on one worker, so that the workers' memory adds up and searches of an index can be batched.
     async fn scan(&self, scan: Scan, work: &WorkContext) -> Result<ScanResponse, PeerError> {
         let gone = || PeerError::NotSent { address: "the pool".to_owned(), reason: "its last worker has left".to_owned() };
         let worker = self.cluster.ranked(Role::Gpu, scan.index.0).into_iter().next().ok_or_else(gone)?;
         let request = encode(&ScanRequest { version: self.funds.metadata.manifest().version, scan })?;
         let unanswered = |reason: String| Err(PeerError::NoAnswer { address: worker.address.to_string(), reason });
-        // Half of the query's time is kept for the CPU.
+        // Reserve half of the query's remaining time for the CPU fallback.
         let patience = work.time_left().map_or(SCAN_TIMEOUT, |left| SCAN_TIMEOUT.min(left / 2));
         tokio::select! {
             answer = self.cluster.call(&worker, Method::Scan, request) => decode(&answer?),
             reason = work.cancelled() => unanswered(reason.to_string()),
-            () = sleep(patience) => unanswered(format!("it took more than {patience:.1?}")),
+            () = sleep(patience) => unanswered(format!("timed out after {patience:.1?}")),
         }
     }
 }
 
 impl Ticket<'_> {
-    /// Sends all scans at once and blocks. Returns of each the rows to be scored, or why the CPU has to do it.
+    /// Sends all scans concurrently and blocks. Returns, for each, the rows to score or the reason to fall back to the CPU.
     pub(crate) fn search(mut self, namespace: &str, scans: Vec<Scan>) -> Vec<Result<Vec<u32>, PeerError>> {
         let (pool, work) = (self.pool, WorkContext::current());
         let answers = pool.runtime.block_on(join_all(scans.into_iter().map(|scan| pool.scan(scan, &work))));
         let busy = answers.iter().flatten().map(|answer| answer.busy).fold(Duration::ZERO, Duration::saturating_add);
-        // A worker that does not answer may have worked all the same.
+        // A worker that did not respond may still have done the work.
         self.used = if answers.iter().any(|answer| matches!(answer, Err(PeerError::NoAnswer { .. }))) { Duration::MAX } else { busy };
         pool.usage.book_gpu(namespace, u64::try_from(busy.as_nanos()).unwrap_or(u64::MAX));
         pool.count(answers.iter().any(Result::is_ok));

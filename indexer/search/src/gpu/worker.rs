@@ -1,4 +1,4 @@
-//! The role `gpu`: reads the codes of vector indexes from the object store, and answers other members' searches of them.
+//! The `gpu` role. Loads the codes of vector indexes from the object store and searches them for other members.
 
 use super::Batcher;
 use super::message::ScanRequest;
@@ -33,7 +33,7 @@ impl Worker {
         let manifest = self.metadata.wait_for(version).await.map_err(|error| refused(error.kind(), &error))?;
         let record = manifest.namespaces.get(&scan.namespace).and_then(|namespace| namespace.vector_indexes.get(&scan.index)).cloned();
         let record = record.ok_or_else(|| refused(ErrorKind::NotFound, &format!("vector index {} has been replaced", scan.index)))?;
-        // A task, so that an index which takes longer to read than a query waits is there for a later one.
+        // Spawned, so that a load that outlasts this query still completes for later ones.
         let indexes = self.indexes;
         let reading = tokio::spawn(async move { indexes.open_codes(&manifest, &record).await });
         let opened = reading.await.map_err(|error| refused(ErrorKind::Internal, &error))?.map_err(|error| refused(error.kind(), &error))?;
@@ -42,7 +42,7 @@ impl Worker {
         encode(&self.batcher.search(opened, query).await.map_err(|error| refused(error.kind(), &error))?)
     }
 
-    /// Loads the indexes that are placed here, the largest first, until half of the memory is taken. Others are loaded when they are asked for.
+    /// Preloads the indexes placed on this worker, largest first, until half of the memory is used. Others are loaded on demand.
     async fn warm_up(self, cluster: Cluster) {
         let manifest = self.metadata.manifest();
         let mut records: Vec<_> = manifest.namespaces.values().flat_map(|namespace| namespace.vector_indexes.values()).collect();
@@ -52,7 +52,7 @@ impl Worker {
             if held.bytes < held.bytes_max / 2 && cluster.is_first(Role::Gpu, record.id.0) {
                 match self.indexes.open_codes(&manifest, record).await {
                     Ok(opened) => self.batcher.load(opened),
-                    Err(error) => tracing::warn!(%error, "a vector index is not loaded ahead of its searches"),
+                    Err(error) => tracing::warn!(%error, "failed to preload a vector index"),
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! Why a query of LogQL has no answer. The text is what users read.
+//! LogQL query errors. Their messages are shown to users.
 
 use crate::answer::AnswerError;
 use crate::query::QueryError;
@@ -6,28 +6,28 @@ use siltstone_core::ErrorKind;
 use siltstone_logql::EvalError;
 use siltstone_runtime::usage::LimitError;
 
-/// Why a query of LogQL has no answer.
+/// A failed LogQL query.
 #[derive(Debug, thiserror::Error)]
 pub enum LogQlError {
-    /// Nothing was found out: the view, the model, or a namespace that may not be read.
+    /// The search failed because of the view, the model or missing permissions.
     #[error(transparent)]
     Answer(#[from] AnswerError),
-    /// The query has no answer on these entries, or not within its limits.
+    /// Evaluation failed on these entries or exceeded a limit.
     #[error(transparent)]
     Evaluate(#[from] EvalError),
-    /// Lines have no place at one time.
-    #[error("ask for lines at one time: a query for lines needs a range of time (query_range)")]
+    /// A log query was sent as an instant query.
+    #[error("a log query cannot run as an instant query: it needs a time range (query_range)")]
     LinesAtOneTime,
-    /// More streams than an answer has room for.
-    #[error("list streams: there are more than {max}; select fewer, or take a shorter time range")]
+    /// The result has more streams than the limit.
+    #[error("too many streams: there are more than {max}; narrow the selector or the time range")]
     TooManyStreams {
         /// The limit.
         max: usize,
     },
-    /// `shard_like` names what is not there.
-    #[error("find log shards like {uri:?}: these namespaces have none with this URI")]
+    /// `shard_like` refers to a log shard that does not exist.
+    #[error("failed to find log shards like {uri:?}: no log shard in these namespaces has this URI")]
     NoShard {
-        /// What it names.
+        /// The requested URI.
         uri: String,
     },
 }

@@ -1,4 +1,4 @@
-//! Which part of a query is planned to run where.
+//! Explains where each part of a LogQL query is evaluated.
 
 use super::LogQlError;
 use super::asked::Asked;
@@ -6,12 +6,12 @@ use super::metric::column_plan_of;
 use super::narrow::Narrowed;
 use siltstone_logql::{ColumnPlan, Limits, MetricEvaluator, Query, Steps};
 
-/// How a query for lines is answered, or one range aggregation of a query for numbers.
+/// The plan of a log query, or of one range aggregation in a metric query.
 #[derive(Clone, PartialEq, Eq, Debug, serde::Serialize)]
 pub struct LogQlPlan {
-    /// What it is about, without the stages that nothing depends on.
+    /// The query, without stages whose output is unused.
     pub query: String,
-    /// What is looked up in indexes.
+    /// The expression evaluated on indexes.
     pub index: String,
     /// The labels that come from postings and from the slots of patterns.
     pub columns: Vec<String>,
@@ -39,7 +39,7 @@ impl Asked {
 
 fn plan_of(query: String, narrowed: &Narrowed, columns: Option<&ColumnPlan<'_>>) -> LogQlPlan {
     let lines = match columns {
-        Some(columns) if columns.makes_samples() => "only those whose slots do not tell the columns",
+        Some(columns) if columns.makes_samples() => "only those whose columns cannot be read from slots",
         Some(_) => "those that pass the filters on columns",
         None => "those that the index finds",
     };

@@ -1,7 +1,7 @@
-//! Which labels an entry has: the one place that knows.
+//! The mapping from entries to Loki labels, defined only here.
 //!
-//! A stream has `namespace`, `deployment`, `pod` and `container` where they are known, the labels that a sender gave, and `service_name`. All other
-//! attributes are structured metadata, and so is `detected_level`.
+//! A stream has `namespace`, `deployment`, `pod` and `container` if known, the labels that the sender supplied, and `service_name`. All other
+//! attributes are structured metadata, as is `detected_level`.
 
 use crate::query::FoundRow;
 use rustc_hash::FxHashSet;
@@ -10,7 +10,7 @@ use siltstone_logql::{Entry, Labels};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// The attribute with the names of the labels that a sender gave: sorted, joined by commas. It is no label itself.
+/// The attribute that lists the sender's label names, sorted and separated by commas. It is not exposed as a label.
 pub(super) const SENT: &str = "loki.labels";
 
 pub(super) const NAMESPACE: &str = "namespace";
@@ -20,19 +20,19 @@ pub(super) const CONTAINER: &str = "container";
 pub(super) const SERVICE: &str = "service_name";
 pub(super) const LEVEL: &str = "detected_level";
 
-/// The service of entries that tell nothing of where they come from.
+/// The service name of entries with no source information.
 pub(super) const UNKNOWN_SERVICE: &str = "unknown_service";
 
-/// The level of entries that tell none.
+/// The level of entries that have none.
 pub(super) const UNKNOWN_LEVEL: &str = "unknown";
 
-/// Fields of a line that say how bad it is, where the entry does not. The first that says it counts.
+/// Body fields that supply the level if the entry has no severity. The first valid one is used.
 pub(super) const LEVEL_FIELDS: [&str; 4] = ["level", "severity", "lvl", "loglevel"];
 
-/// Streams that are shared at most: those of an answer, many times over.
+/// The maximum number of interned label sets, which is many times the number in a typical result.
 const SHARED_MAX: usize = 100_000;
 
-/// What is stored of an entry beside its text: all of it, or what somebody asks for.
+/// The stored fields of an entry other than its body: all of them, or the requested subset.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Stored {
     pub(super) namespace: String,
@@ -40,9 +40,9 @@ pub(super) struct Stored {
     pub(super) pod: String,
     pub(super) container: String,
     pub(super) severity: Severity,
-    /// What the line says where the severity says nothing.
+    /// The severity parsed from the body, used if `severity` is unspecified.
     pub(super) severity_of_line: Severity,
-    /// By name, as text.
+    /// Attribute names and their values as text.
     pub(super) attributes: Vec<(String, String)>,
 }
 
@@ -52,7 +52,7 @@ impl Stored {
         let sent = self.attributes.iter().find(|(name, _)| name == SENT).map(|(_, names)| names.as_str());
         let is_sent = |name: &str| sent.is_some_and(|sent| sent.split(',').any(|other| other == name));
         let mut labels = Labels::new();
-        // Whoever sent no label with the namespace's name named it beside the labels, and does not expect it among them.
+        // A sender that sent no namespace label specified the namespace separately, and does not expect it among the labels.
         if sent.is_none_or(|sent| sent.contains(NAMESPACE)) {
             labels.set(NAMESPACE, self.namespace.as_str());
         }
@@ -71,7 +71,7 @@ impl Stored {
         let mut metadata = Labels::new();
         for (name, value) in self.attributes.iter().filter(|(name, value)| name != SENT && !is_sent(name) && !value.is_empty()) {
             let name = label_name(name);
-            // Of several names that come to one, the first counts; and what a label says already is not said twice.
+            // If several names map to the same label name, the first wins. Metadata that repeats a label is omitted.
             if metadata.get(&name).is_none() && labels.get(&name) != Some(value.as_str()) {
                 metadata.set(name, value.as_str());
             }
@@ -86,7 +86,7 @@ impl Stored {
     }
 }
 
-/// An attribute's name as one of a label: letters, digits and `_`, and no digit first.
+/// Converts an attribute name to a label name: letters, digits and `_`, not starting with a digit.
 pub(super) fn label_name(name: &str) -> Cow<'_, str> {
     let first = name.starts_with(|first: char| first.is_ascii_digit()).then_some('_');
     if first.is_none() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
@@ -95,7 +95,7 @@ pub(super) fn label_name(name: &str) -> Cow<'_, str> {
     first.into_iter().chain(name.chars().map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '_' })).collect()
 }
 
-/// What a word of a line says of how bad it is.
+/// Parses a level word from a body.
 pub(super) fn severity_of_word(word: &str) -> Severity {
     Severity::of_word(word.trim()).unwrap_or_default()
 }
@@ -105,13 +105,13 @@ fn severity_of_line(line: &[u8]) -> Severity {
     words.map(|word| severity_of_word(&word.to_string())).find(|severity| *severity != Severity::UNSPECIFIED).unwrap_or_default()
 }
 
-/// A row as LogQL sees it.
+/// Converts a row to a LogQL entry.
 #[must_use]
 pub fn entry_of(row: FoundRow) -> Entry {
     Streams::default().entry_of(row)
 }
 
-/// Labels of streams, shared by all of their entries.
+/// Interns stream labels, so that the entries of a stream share them.
 #[derive(Default)]
 pub(super) struct Streams(FxHashSet<Arc<Labels>>);
 

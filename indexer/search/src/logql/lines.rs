@@ -1,4 +1,4 @@
-//! Lines, and the fields that they have.
+//! Log queries and field detection.
 
 use super::asked::Asked;
 use super::labels::Streams;
@@ -10,7 +10,7 @@ use siltstone_logql::{
 use siltstone_query::TimeRange;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Values of a field that are held at most.
+/// The maximum number of values retained per field.
 const VALUES_MAX: usize = 1_000;
 
 impl Asked {
@@ -39,7 +39,7 @@ impl Asked {
         Ok(lines)
     }
 
-    /// The fields of the newest lines, `lines_max` at most: nothing counts the fields of all.
+    /// Detects the fields of the newest `lines_max` lines. There is no index over the fields of all lines.
     pub(super) fn fields(&self, query: &LogQuery, range: TimeRange, lines_max: usize) -> Result<Vec<DetectedField>, LogQlError> {
         let readers = Readers::new();
         let mut fields: BTreeMap<String, Seen> = BTreeMap::new();
@@ -57,7 +57,7 @@ impl Asked {
     }
 }
 
-/// What is known of a field.
+/// The type and values observed for a field.
 struct Seen {
     parser: Option<&'static str>,
     kind: Option<&'static str>,
@@ -100,7 +100,7 @@ fn kind_of(value: &str) -> &'static str {
     }
 }
 
-/// Reads lines as `| json` and `| logfmt` do.
+/// Parses lines as `| json` and `| logfmt` do.
 struct Readers {
     json: LogQuery,
     logfmt: LogQuery,
@@ -112,7 +112,7 @@ impl Readers {
         Self { json: reader(Parser::Json(Vec::new())), logfmt: reader(Parser::Logfmt(LogfmtOptions::default())) }
     }
 
-    /// The fields of a line, and the parser that finds them.
+    /// Returns the name of the parser that accepts a line, and the line's fields.
     fn read(&self, line: String) -> (&'static str, Labels) {
         let entry = Entry { line, ..Entry::default() };
         let parsed = |reader: &LogQuery| reader.line(&entry).map(|line| line.parsed).filter(|parsed| parsed.get(ERROR_LABEL).is_none());

@@ -1,9 +1,10 @@
-//! LogQL on views: what Grafana asks, answered from indexes where they know it, and line by line where they do not.
+//! LogQL execution on views. Queries use indexes where possible and scan lines otherwise.
 //!
-//! The way of a query: the namespaces that its selectors mean, the caller may read and the tenants keep to are opened together; `narrow` makes an
-//! expression of what the query needs; `groups` counts without a look at rows; `columns` filters and unwraps fields in the slots of patterns; `asked`
-//! reads the rows that are left, a few at a time, and the evaluator of `siltstone_logql` does the rest. Which labels an entry has stands in `labels`.
-//! What is deliberately not here: the language, HTTP, and how rows are found.
+//! A query opens the namespaces that its selectors match, the caller may read and the tenants allow. `narrow` derives an index expression from
+//! it, `groups` counts without reading rows, and `columns` filters and unwraps fields in pattern slots. The remaining rows are read a few at a
+//! time and passed to the evaluator of `siltstone_logql`. `labels` defines the labels of an entry.
+//!
+//! Not handled here: the language, HTTP and row search.
 
 mod asked;
 mod columns;
@@ -30,82 +31,82 @@ use siltstone_runtime::usage::{self, WorkContext};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Patterns whose lines `near="…"` keeps.
+/// The number of patterns whose lines `near="…"` selects.
 const NEAR_PATTERNS: usize = 20;
 
-/// Answers queries of LogQL. Cheap to clone.
+/// Executes LogQL queries. Cheap to clone.
 ///
-/// Each method takes what a caller may read, and `tenants` that a request keeps to: they narrow, and never widen. Times are nanoseconds since the
-/// Unix epoch, from `start_ns` on and before `end_ns`.
+/// Each method takes the caller's scope and optional `tenants`, which can only narrow it. Times are nanoseconds since the Unix epoch; `start_ns`
+/// is inclusive and `end_ns` is exclusive.
 #[derive(Clone)]
 pub struct LogQlAnswers {
     answers: Answers,
     is_plain: bool,
 }
 
-/// What a query gives.
+/// The result of a LogQL query.
 #[derive(Clone, PartialEq, Debug)]
 pub enum LogQlAnswer {
-    /// Lines, in the direction that was asked for.
+    /// Log lines, in the requested direction.
     Lines(Vec<LogLine>),
-    /// Numbers.
+    /// The result of a metric query.
     Metric(siltstone_logql::Answer),
 }
 
-/// How much a selector selects.
+/// Statistics of the data that a selector matches.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct LogStats {
     /// Streams.
     pub streams: u64,
-    /// Chunks that their entries fill, about.
+    /// The approximate number of chunks that the entries fill.
     pub chunks: u64,
-    /// Bytes of their lines, about.
+    /// The approximate bytes of their lines.
     pub bytes: u64,
-    /// Entries: exactly so many.
+    /// The exact number of entries.
     pub entries: u64,
 }
 
-/// A pattern of lines over time.
+/// The counts of a log pattern over time.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LogPattern {
-    /// As a filter of lines has it: `GET <_> took <_>`.
+    /// The pattern in line filter syntax, such as `GET <_> took <_>`.
     pub pattern: String,
     /// `detected_level` of the lines.
     pub level: String,
-    /// Where a step begins, in nanoseconds, and how many lines it has. Steps without any are left out.
+    /// The start of each step in nanoseconds, and its line count. Empty steps are omitted.
     pub samples: Vec<(i64, u64)>,
 }
 
-/// A field that lines have.
+/// A field detected in log lines.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DetectedField {
-    /// As a label.
+    /// The name, as a label.
     pub name: String,
     /// `int`, `float`, `boolean`, `duration`, `bytes` or `string`.
     pub kind: &'static str,
-    /// How many values it has in the lines that were looked at.
+    /// The number of distinct values in the sampled lines.
     pub cardinality: u64,
-    /// What finds it: `json` or `logfmt`; `None` for structured metadata.
+    /// The parser that extracts it, `json` or `logfmt`, or `None` for structured metadata.
     pub parser: Option<&'static str>,
     /// The values.
     pub values: Vec<String>,
 }
 
 impl LogQlAnswers {
-    /// Answers of whoever answers searches.
+    /// Creates a LogQL engine on top of the search service.
     #[must_use]
     pub const fn new(answers: Answers) -> Self {
         Self { answers, is_plain: false }
     }
 
-    /// The same answers by looking at every row: slow, and what the others are compared with.
+    /// Creates a slow reference implementation that scans every row, for comparison in tests.
     #[must_use]
     pub const fn plain(answers: Answers) -> Self {
         Self { answers, is_plain: true }
     }
 
-    /// Lines or numbers of a range of time. `limit` is for lines.
-    #[allow(clippy::too_many_arguments, reason = "they are what Loki's API has")]
+    /// Runs a range query. `limit` applies to log queries.
+    #[allow(clippy::too_many_arguments, reason = "they mirror Loki's API")]
     pub async fn query_range(
         &self,
         scope: &CallerScope,
@@ -119,7 +120,7 @@ impl LogQlAnswers {
     ) -> Result<LogQlAnswer, LogQlError> {
         match query {
             Query::Metric(metric) => self.metric(scope, tenants, metric, Steps::aligned(start_ns, end_ns, step_ns)?).await,
-            // Whoever pages through a range may have nothing left of it.
+            // A client that pages through a range may end up with an empty one.
             Query::Log(_) if start_ns == end_ns => Ok(LogQlAnswer::Lines(Vec::new())),
             Query::Log(log) => {
                 let (range, log) = (range_of(start_ns, end_ns)?, log.clone());
@@ -129,10 +130,10 @@ impl LogQlAnswers {
         }
     }
 
-    /// Numbers at one time.
+    /// Runs an instant query.
     ///
     /// # Errors
-    /// [`LogQlError`]; for a query for lines too.
+    /// [`LogQlError`], including for a log query.
     pub async fn query_at(&self, scope: &CallerScope, tenants: Option<Vec<String>>, query: &Query, time_ns: i64) -> Result<LogQlAnswer, LogQlError> {
         match query {
             Query::Metric(metric) => self.metric(scope, tenants, metric, Steps::instant(time_ns)).await,
@@ -148,7 +149,7 @@ impl LogQlAnswers {
         asked.work(move |asked| Ok(LogQlAnswer::Metric(asked.metric(&metric, steps)?))).await
     }
 
-    /// How a query would be answered.
+    /// Explains how a query would be executed.
     pub async fn explain(&self, scope: &CallerScope, tenants: Option<Vec<String>>, query: &Query) -> Result<Vec<LogQlPlan>, LogQlError> {
         let near = match query {
             Query::Log(log) => near_of(log),
@@ -158,7 +159,7 @@ impl LogQlAnswers {
         asked.work(move |asked| asked.explain(&query)).await
     }
 
-    /// The names of labels.
+    /// Returns the label names.
     pub async fn labels(
         &self,
         scope: &CallerScope,
@@ -172,7 +173,7 @@ impl LogQlAnswers {
         Ok(series.iter().flat_map(|labels| labels.iter().map(|(name, _)| name.to_owned())).collect())
     }
 
-    /// The values of a label.
+    /// Returns the values of a label.
     pub async fn label_values(
         &self,
         scope: &CallerScope,
@@ -187,7 +188,7 @@ impl LogQlAnswers {
         asked.work(move |asked| asked.label_values(&name, &selector, range)).await
     }
 
-    /// The labels of all streams that one of the selectors selects.
+    /// Returns the labels of all streams that match any of the selectors.
     pub async fn series(
         &self,
         scope: &CallerScope,
@@ -201,7 +202,7 @@ impl LogQlAnswers {
         asked.work(move |asked| asked.series(&selectors, range)).await
     }
 
-    /// How much a selector selects.
+    /// Returns statistics of the data that a selector matches.
     pub async fn stats(
         &self,
         scope: &CallerScope,
@@ -215,7 +216,7 @@ impl LogQlAnswers {
         asked.work(move |asked| asked.stats(&selector, range)).await
     }
 
-    /// Bytes by the labels that the selector names, the most first.
+    /// Returns bytes grouped by the selector's labels, largest first.
     pub async fn volume(
         &self,
         scope: &CallerScope,
@@ -230,7 +231,7 @@ impl LogQlAnswers {
         asked.work(move |asked| asked.volume(&selector, range, limit)).await
     }
 
-    /// The most frequent patterns of lines, over time.
+    /// Returns the most frequent patterns with their counts over time.
     pub async fn patterns(
         &self,
         scope: &CallerScope,
@@ -245,7 +246,7 @@ impl LogQlAnswers {
         asked.work(move |asked| asked.patterns(&selector, range, step_ns)).await
     }
 
-    /// The fields of the newest lines of a query, of which `lines_max` are looked at.
+    /// Detects fields in the newest `lines_max` lines of a query.
     pub async fn fields(
         &self,
         scope: &CallerScope,
@@ -260,7 +261,7 @@ impl LogQlAnswers {
         asked.work(move |asked| asked.fields(&query, range, lines_max)).await
     }
 
-    /// Opens the namespaces that selectors may mean, and finds the patterns that are near.
+    /// Opens the namespaces that the selectors can match, and resolves the patterns of each `near` stage.
     async fn open(
         &self,
         scope: &CallerScope,
@@ -282,12 +283,12 @@ impl LogQlAnswers {
             let hashes = context.run(self.answers.nearest_patterns(&view, &text, NEAR_PATTERNS)).await??;
             patterns.insert(text, hashes);
         }
-        // What attributes there are is found out on the query thread.
+        // Attribute names are loaded later, on the query thread.
         Ok(Opened(Asked { view, near: patterns, is_plain: self.is_plain, attributes: None }, context))
     }
 }
 
-/// What is asked next on a query thread, where fetchers may block.
+/// An opened query, ready to run on a query thread, where fetchers may block.
 struct Opened(Asked, WorkContext);
 
 impl Opened {
@@ -303,11 +304,11 @@ impl Opened {
         };
         let worked = context.run(async { usage::spawn_blocking(work).await }).await?;
         context.end_turn();
-        worked.map_err(|_| AnswerError::Thread { what: "answer a query of LogQL" })?
+        worked.map_err(|_| AnswerError::Thread { what: "run the LogQL query" })?
     }
 }
 
-/// What the lines of a query are to mean.
+/// Returns the texts of a query's `near` stages.
 fn near_of(query: &LogQuery) -> Vec<String> {
     let near = |stage: &Stage| if let Stage::Near(text) = stage { Some(text.clone()) } else { None };
     query.pipeline.stages.iter().filter_map(near).collect()

@@ -1,6 +1,6 @@
-//! `| shard_like="s3://…"`: the log shards whose vectors are nearest to that of one of them.
+//! `| shard_like="s3://…"` selects the log shards whose vectors are nearest to that of the given shard.
 //!
-//! They are found whatever the time range, so that the requests agree that Grafana splits a long range into.
+//! The search ignores the time range, so that results agree across the requests that Grafana splits a long range into.
 
 use super::LogQlError;
 use super::asked::Asked;
@@ -8,14 +8,15 @@ use crate::gpu::GpuPool;
 use crate::query::{self, EntryVectorAsk, Like, Metric, Order, RowFilter, Way};
 use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
 
-/// The attribute that says where a log shard lies.
+/// The attribute that holds the location of a log shard.
 const URI: &str = "shard.uri";
 
-/// Shards that are kept.
+/// The number of nearest shards selected.
 const LIKE_SHARDS: usize = 20;
 
 impl Asked {
-    /// The nearest shards of those that match `among`. Without a URI the newest of them is meant: a dashboard begins with an empty field.
+    /// Selects the nearest shards among those that match `among`. An empty URI means the newest of them, because a dashboard starts with an empty
+    /// field.
     pub(super) fn shards_like(&self, uri: &str, among: Expr) -> Result<Expr, LogQlError> {
         let with_uri = |predicate| Expr::Field(Field::Attribute(URI.to_owned()), predicate);
         let shards = RowFilter { expr: Expr::And(vec![among, with_uri(Predicate::Exists)]), range: TimeRange::ALL };

@@ -1,4 +1,4 @@
-//! What there is to ask about: streams, their labels and sizes, and the patterns of their lines. All of it is counted, not read.
+//! Metadata queries: streams, their labels and sizes, and their patterns. All are computed from counts, without reading rows.
 
 use super::asked::Asked;
 use super::groups::{Group, Groups, GroupsAsk, Names};
@@ -12,17 +12,17 @@ use siltstone_query::{Expr, TimeRange};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Streams of one answer: more than anybody looks at, and less than a browser falls over.
+/// The maximum number of streams in a result: more than a user can inspect, but few enough for a browser.
 const STREAMS_MAX: usize = 100_000;
 
-/// Patterns of one answer.
+/// The maximum number of patterns in a result.
 const PATTERNS_MAX: usize = 300;
 
-/// What stands in a pattern for what varies.
+/// The placeholder for a variable in a pattern.
 const PLACE: &str = "<_>";
 
 impl Asked {
-    /// The streams that a selector selects, by some of their labels.
+    /// Counts the streams that match a selector, grouped by `names`.
     fn streams(&self, selector: &Selector, range: TimeRange, names: Names) -> Result<Groups, LogQlError> {
         let expr = self.narrow(&Needs { matchers: &selector.matchers, ..Needs::default() })?.expr;
         let ask = GroupsAsk { selector, expr, names, by_pattern: false, cuts_ns: vec![range.start_ns, range.end_ns] };
@@ -40,14 +40,15 @@ impl Asked {
         Ok(series.into_iter().collect())
     }
 
-    /// The values of a label. It may be one of structured metadata too.
+    /// Returns the values of a label, which may also be structured metadata.
     pub(super) fn label_values(&self, name: &str, selector: &Selector, range: TimeRange) -> Result<BTreeSet<String>, LogQlError> {
         let names = Names::these(names_of(selector).chain([name]));
         let value = |group: Group| group.labels.get(name).or_else(|| group.metadata.get(name)).map(str::to_owned);
         Ok(self.streams(selector, range, names)?.into_keys().filter_map(value).collect())
     }
 
-    /// Bytes and chunks are those of the namespace on average: they say how much there is to read, and nobody reads it to know.
+    /// Bytes and chunks are estimated from namespace averages. They indicate how much a query would read, so reading it to find out would be
+    /// pointless.
     pub(super) fn stats(&self, selector: &Selector, range: TimeRange) -> Result<LogStats, LogQlError> {
         let mut stats = LogStats::default();
         for (group, counts) in self.streams(selector, range, Names::Stream)? {
@@ -60,7 +61,8 @@ impl Asked {
         Ok(stats)
     }
 
-    /// Bytes by the labels that the selector names, or by all of a stream, the largest first. They are the average of the namespace for each entry.
+    /// Returns bytes grouped by the selector's labels, or by stream for an empty selector, largest first. They are estimated from the namespace's
+    /// mean entry size.
     pub(super) fn volume(&self, selector: &Selector, range: TimeRange, limit: usize) -> Result<Vec<(Labels, u64)>, LogQlError> {
         let names = if selector.matchers.is_empty() { Names::Stream } else { Names::these(names_of(selector)) };
         let mut volumes: BTreeMap<Labels, u64> = BTreeMap::new();
@@ -92,7 +94,7 @@ impl Asked {
             groups.retain(|group, _| selector.matches(&group.labels));
             Ok(groups)
         };
-        // First which they are, then when they were: text that does not repeat has a pattern a line.
+        // Find the top patterns first and count them over time afterwards, because non-repeating text has one pattern per line.
         let whole = vec![range.start_ns, range.end_ns];
         let mut totals: BTreeMap<PatternHash, u64> = BTreeMap::new();
         for (group, counts) in counted(&expr, whole, Names::these(names_of(selector)))? {
@@ -128,7 +130,7 @@ impl Asked {
         Ok(patterns)
     }
 
-    /// Patterns as LogQL writes them: `GET <_> took <_>`.
+    /// Formats patterns in LogQL syntax, such as `GET <_> took <_>`.
     fn texts_of(&self, of_patterns: &Expr) -> Result<BTreeMap<PatternHash, String>, LogQlError> {
         let mut texts = BTreeMap::new();
         for view in self.view.namespaces() {

@@ -1,4 +1,4 @@
-//! What changed: counts patterns by deployment, level and time, has `siltstone-changes` judge them, and finds an example of each change.
+//! Change detection. Counts patterns by deployment, level and time, scores them with `siltstone-changes`, and finds an example of each change.
 
 use super::groups::{count_groups, severity_of};
 use super::search::first_in;
@@ -16,48 +16,48 @@ use siltstone_vector::fusion::Outcome;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Series of one namespace at most.
+/// The maximum number of series per namespace.
 const SERIES_MAX: usize = 100_000;
 
-/// What a pattern takes beside its text and its counts, while variants are joined.
+/// The memory overhead of a pattern while variants are grouped, excluding its text and counts.
 const PATTERN_BYTES: usize = 512;
 
-/// A query names so many patterns by their ids, and more by so many phrases of such a length: it must fit into a link.
+/// A generated query must fit into a link. It lists up to this many pattern ids, and otherwise uses a limited number of short phrases.
 const IDS_MAX: usize = 6;
 const PHRASES_MAX: usize = 5;
 const PHRASE_BYTES_MAX: usize = 120;
 
-/// A status is a variable of its pattern, so an access log that turns from 200 to 502 keeps its patterns. These are counted by themselves.
+/// The status is a pattern variable, so an access log that goes from 200 to 502 keeps the same patterns. These statuses are counted separately.
 const SERVER_ERRORS: [&str; 4] = ["500", "502", "503", "504"];
 const SERVER_ERRORS_TEXT: &str = "HTTP status 500, 502, 503 or 504";
 const STATUS_FIELDS: [&str; 7] =
     ["status", "status_code", "statusCode", "res.statusCode", "response_code", "http.status_code", "http.response.status_code"];
 
-/// Patterns of one deployment and level that differ by names only, and what became of them.
+/// A change in a group of patterns of one deployment and level that differ only by names.
 #[derive(Clone, PartialEq, Debug)]
 pub struct FoundChange {
-    /// What became of them.
+    /// The kind and score of the change.
     pub verdict: Verdict,
-    /// What they share.
+    /// The text that the patterns share.
     pub template: Template,
-    /// How many they are; 0 for server errors.
+    /// The number of patterns; 0 for server errors.
     pub variants: usize,
     /// Their rows over time.
     pub series: Series,
-    /// When they changed.
+    /// The time of the change.
     pub at_ns: i64,
-    /// Finds their rows.
+    /// A query that finds their rows.
     pub query: String,
-    /// One of these.
+    /// An example row.
     pub example: FoundRow,
 }
 
-/// The first changes.
+/// The top changes.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Changes {
-    /// The most surprising first, or the most frequent.
+    /// The most surprising or most frequent first.
     pub changes: Vec<FoundChange>,
-    /// Those past the limit included.
+    /// The number of changes, including those beyond the limit.
     pub changes_total: u64,
     /// Rows that match in the window.
     pub rows_total: u64,
@@ -67,22 +67,22 @@ pub struct Changes {
 struct Group {
     namespace: usize,
     deployment: Option<Arc<str>>,
-    /// What it is ranked as.
+    /// The severity used for ranking.
     severity: Severity,
-    /// By rising hash; none for server errors.
+    /// Sorted by hash. Empty for server errors.
     patterns: Vec<(PatternHash, Arc<[u8]>)>,
-    /// What its rows have beside their deployment.
+    /// The condition that selects its rows within the deployment.
     condition: Expr,
     series: Series,
 }
 
-/// A group behind what it is ranked by.
+/// A group with its rank and verdict.
 type Ranked = (f64, Verdict, Group);
 
 /// Finds the `limit` most surprising changes; with `all_patterns`, the most frequent patterns of the window, changed or not.
 pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &Periods, all_patterns: bool, limit: usize) -> Result<Changes, QueryError> {
     let filter = RowFilter { expr: expr.clone(), range: TimeRange { start_ns: periods.baseline_ns, end_ns: periods.end_ns } };
-    // Two threads take the namespaces, the largest first, so that they end at about the same time.
+    // Two threads process the namespaces, largest first, so that they finish at about the same time.
     let mut waiting: Vec<_> = views.iter().enumerate().collect();
     waiting.sort_by_cached_key(|(_, view)| view.sources().iter().map(|source| source.row_count()).sum::<u64>());
     let (waiting, ranking) = (Mutex::new(waiting), Mutex::new((Changes::default(), Vec::new())));
@@ -118,7 +118,7 @@ pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &Periods, all_patt
     Ok(found)
 }
 
-/// The rows of a namespace in the window, and its groups that are worth showing.
+/// Returns a namespace's row count in the window and its groups with a positive rank.
 fn rank_namespace(
     namespace: usize,
     view: &NamespaceView,
@@ -140,7 +140,7 @@ fn rank_namespace(
     Ok((rows, ranked.filter(|(rank, ..)| *rank > 0.0).collect()))
 }
 
-/// Rows by some columns and by the parts of two periods; `None` where the groups are too many.
+/// Counts rows by columns and by the time parts of both periods. Returns `None` if there are too many groups.
 pub(super) fn series_by(
     view: &NamespaceView,
     expr: &Expr,
@@ -151,7 +151,7 @@ pub(super) fn series_by(
     Ok(groups.map(|groups| groups.filter_map(|(values, counts)| Some((values, counts.try_into().ok()?)))))
 }
 
-/// In an order that does not depend on where rows are stored.
+/// Returns the pattern groups, in an order that does not depend on where rows are stored.
 fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Periods) -> Result<Vec<Group>, QueryError> {
     let counted = series_by(view, expr, vec![Column::Pattern, Column::Deployment, Column::Severity], periods)?;
     let too_many = || QueryError::TooManyGroups { what: format!("patterns in {}", view.name()), most: SERIES_MAX };
@@ -163,7 +163,7 @@ fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Peri
         return Err(too_many());
     }
     let mut workloads: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    // By reference, so that the memory stays reserved while variants are joined.
+    // Iterate by reference, so that the memory stays reserved while variants are grouped.
     for (values, series) in counted.by_ref() {
         let [Some(hash), deployment, severity] = values.as_slice() else { continue };
         let Some((hash, bytes)) = u128::from_str_radix(hash, 16).ok().and_then(|hash| bytes.get_key_value(&PatternHash(hash))) else { continue };
@@ -178,7 +178,7 @@ fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Peri
             members.iter().for_each(|member| series.iter_mut().zip(patterns[*member].2.iter()).for_each(|(sum, rows)| *sum += rows));
             let patterns: Vec<_> = members.iter().map(|member| (patterns[*member].0, Arc::clone(patterns[*member].1))).collect();
             let condition = Expr::And(vec![Expr::Severity(severity, severity), Expr::Patterns(patterns.iter().map(|(hash, _)| *hash).collect())]);
-            // Without a level, the words tell.
+            // Without a level, infer failures from the words.
             let is_failure = severity == Severity::UNSPECIFIED && Outcome::of(&String::from_utf8_lossy(&patterns[0].1)) == Outcome::Failure;
             let severity = if is_failure { Severity::ERROR } else { severity };
             groups.push(Group { namespace, deployment: deployment.clone(), severity, patterns, condition, series });
@@ -187,7 +187,7 @@ fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Peri
     Ok(groups)
 }
 
-/// A group for each deployment that has any.
+/// Returns one group for each deployment with server errors.
 fn server_errors(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Periods) -> Result<Vec<Group>, QueryError> {
     let known = field_names(std::slice::from_ref(view))?;
     let fields = STATUS_FIELDS.into_iter().filter(|name| known.contains(*name));
@@ -195,14 +195,14 @@ fn server_errors(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &
     let counted = series_by(view, &Expr::And(vec![expr.clone(), condition.clone()]).simplify(), vec![Column::Deployment], periods)?;
     let counted = counted.ok_or_else(|| QueryError::TooManyGroups { what: format!("deployments in {}", view.name()), most: SERIES_MAX })?;
     let groups = counted.collect::<BTreeMap<_, _>>().into_iter().map(|(mut values, series)| {
-        // Below the errors that say why.
+        // Rank these below the errors that explain them.
         let (deployment, severity) = (values.pop().flatten(), Severity::WARN);
         Group { namespace, deployment, severity, patterns: Vec::new(), condition: condition.clone(), series: *series }
     });
     Ok(groups.collect())
 }
 
-/// Rows with this value of a field, or without any.
+/// Matches rows with this value of a field, or without the field if `value` is `None`.
 pub(super) fn having(field: Field, value: Option<&str>) -> Expr {
     match value {
         Some(value) => Expr::Field(field, Predicate::Equals(Literal::bare(value.to_owned()))),
@@ -219,7 +219,7 @@ impl Group {
         having(Field::Deployment, self.deployment.as_deref())
     }
 
-    /// The first row of what came, else the last one.
+    /// Returns the first row of a new or increased group, and the last row otherwise.
     fn example(&self, views: &[NamespaceView], expr: &Expr, verdict: &Verdict, periods: &Periods) -> Result<Option<Hit>, QueryError> {
         let has_rows = |part: &usize| self.series[*part] > 0;
         let (order, part) = match verdict.kind {

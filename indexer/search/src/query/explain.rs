@@ -1,17 +1,17 @@
-//! How a query would be answered, namespace by namespace.
+//! Query plans by namespace.
 
 use super::{QueryError, RowFilter, in_namespace};
 use crate::view::NamespaceView;
 use siltstone_query::Expr;
 use std::fmt::Write;
 
-/// Sources of a namespace whose plans are printed; the others are counted. The largest come first: they are what a query waits for.
+/// The number of sources per namespace whose plans are printed; the others are only counted. The largest come first because they dominate query time.
 const PLANS_MAX: usize = 2;
 
-/// The plan, a line a node.
+/// Formats the plan with one line per node.
 pub fn explain(views: &[NamespaceView], filter: &RowFilter) -> Result<String, QueryError> {
     let mut text = String::new();
-    let mut line = |line: String| writeln!(text, "{line}").expect("a String takes everything");
+    let mut line = |line: String| writeln!(text, "{line}").expect("writing to a String cannot fail");
     for view in views {
         let expr = filter.for_namespace(view.name());
         let rows: u64 = view.sources().iter().map(|source| source.row_count()).sum();

@@ -1,4 +1,4 @@
-//! What a view has of what a query names.
+//! Checks which of the fields and values in a query exist in a view.
 
 use super::{QueryError, RowFilter, in_namespace};
 use crate::view::NamespaceView;
@@ -6,7 +6,7 @@ use siltstone_query::{Expr, Field, Literal, Predicate};
 use siltstone_runtime::usage;
 use std::collections::BTreeSet;
 
-/// Fields that are asked for a word at most: an answer that found nothing should not take long.
+/// The maximum number of fields probed for a word, so that a query with no results stays fast.
 const ASKED_MAX: usize = 100;
 
 /// Whether an entry has an attribute or a field of this name.
@@ -26,7 +26,7 @@ fn is_there(views: &[NamespaceView], expr: &Expr) -> Result<bool, QueryError> {
     Ok(false)
 }
 
-/// The names of attributes and fields. Some may be missing where there are very many.
+/// Returns the names of attributes and fields. The list may be incomplete if there are very many.
 pub fn field_names(views: &[NamespaceView]) -> Result<BTreeSet<String>, QueryError> {
     let mut names = BTreeSet::new();
     for view in views {
@@ -38,7 +38,7 @@ pub fn field_names(views: &[NamespaceView]) -> Result<BTreeSet<String>, QueryErr
     Ok(names)
 }
 
-/// The first text or value of a query that no entry has, whatever else the query asks; `None` where each is there, or none must be.
+/// Returns the first required text or field value of a query that occurs in no entry at all, if any.
 pub fn missing_part(views: &[NamespaceView], filter: &RowFilter) -> Result<Option<Expr>, QueryError> {
     let parts = match &filter.expr {
         Expr::And(parts) => parts.as_slice(),
@@ -52,7 +52,7 @@ pub fn missing_part(views: &[NamespaceView], filter: &RowFilter) -> Result<Optio
     Ok(None)
 }
 
-/// What entries have instead of a part that none has: a field with the word that was `written`, or a value that begins so or has other capitals.
+/// Suggests a replacement for a part that matches nothing: a field whose value is the `written` word, or a value with that prefix or in another case.
 pub fn meant_instead(views: &[NamespaceView], part: &Expr, written: Option<&str>) -> Result<Option<Expr>, QueryError> {
     let equals = |text: String| Predicate::Equals(Literal::bare(text));
     let candidates: Vec<Expr> = match (part, written) {
