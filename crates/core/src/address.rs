@@ -1,4 +1,4 @@
-//! The row address: `chunk << 11 | offset`. Given at arrival, never changed, never reused (RA-1).
+//! Row addresses: `chunk << 11 | offset`. Assigned on arrival, never changed and never reused (RA-1).
 
 use crate::ids::ChunkId;
 use serde::{Deserialize, Serialize};
@@ -7,13 +7,13 @@ use std::fmt;
 /// Bits of a row address that hold the offset within the chunk.
 pub const CHUNK_ROWS_BITS: u32 = 11;
 
-/// Entries a chunk holds at most: 2,048, so that one chunk's rows are four AVX-512 registers.
+/// Maximum number of entries in a chunk: 2,048, so that a chunk's row bitmap fits in four AVX-512 registers.
 pub const CHUNK_ROWS_MAX: usize = 1 << CHUNK_ROWS_BITS;
 
 /// The largest chunk id that still fits a row address.
 pub const CHUNK_ID_MAX: u64 = u64::MAX >> CHUNK_ROWS_BITS;
 
-/// Where an entry lives, for ever. Its text form is 16 lower-case hexadecimal digits.
+/// The permanent address of an entry. Its text form is 16 lower-case hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct RowAddress(u64);
 
@@ -21,7 +21,7 @@ impl RowAddress {
     /// The address of the entry at `offset` of `chunk`.
     ///
     /// # Panics
-    /// When `offset` is [`CHUNK_ROWS_MAX`] or more, or the chunk id has more than 53 bits: both are bugs of the caller.
+    /// If `offset` is [`CHUNK_ROWS_MAX`] or more, or the chunk id has more than 53 bits. Both are bugs in the caller.
     #[must_use]
     pub fn new(chunk: ChunkId, offset: usize) -> Self {
         assert!(offset < CHUNK_ROWS_MAX, "RA-1: offset {offset} is outside a chunk");

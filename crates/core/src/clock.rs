@@ -1,9 +1,9 @@
-//! The one place that time comes from, so that tests can set it.
+//! The single source of wall-clock time, so that tests can control it.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Where the time of day comes from. Durations are measured with `std::time::Instant` or the runtime's clock, not with this.
+/// A source of wall-clock time. Measure durations with `std::time::Instant` or the runtime's clock instead.
 pub trait Clock: Send + Sync + 'static {
     /// Nanoseconds since the Unix epoch.
     fn now_ns(&self) -> i64;
@@ -14,23 +14,23 @@ pub trait Clock: Send + Sync + 'static {
     }
 }
 
-/// The machine's clock.
+/// The system clock.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SystemClock;
 
 impl Clock for SystemClock {
-    #[allow(clippy::disallowed_methods, reason = "the one caller that may read the machine's clock")]
+    #[allow(clippy::disallowed_methods, reason = "the only place allowed to read the system clock")]
     fn now_ns(&self) -> i64 {
         SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| i64::try_from(since.as_nanos()).unwrap_or(i64::MAX))
     }
 }
 
-/// A clock that stands still until a test moves it.
+/// A clock that only advances when a test moves it.
 #[derive(Debug, Default)]
 pub struct ManualClock(AtomicI64);
 
 impl ManualClock {
-    /// A clock at this time.
+    /// Creates a clock set to `now_ns`.
     #[must_use]
     pub const fn at_ns(now_ns: i64) -> Self {
         Self(AtomicI64::new(now_ns))

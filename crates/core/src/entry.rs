@@ -1,4 +1,4 @@
-//! One searchable record, and the values it is made of.
+//! Log entries and their attribute values.
 
 use crate::{EntryVector, Severity};
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,7 @@ use std::fmt;
 /// An entry as it arrives, before it has a row address.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Entry {
-    /// The name of the tenant wall. Empty means missing: the entry is refused, never given to a default.
+    /// The namespace (tenant). Empty means missing: the entry is rejected, never assigned to a default namespace.
     pub namespace: String,
     /// The workload, empty if unknown.
     pub deployment: String,
@@ -15,28 +15,28 @@ pub struct Entry {
     pub pod: String,
     /// The container, empty if unknown.
     pub container: String,
-    /// Nanoseconds since the Unix epoch; `None` when the source had none: the observed time is then used, and flagged.
+    /// Nanoseconds since the Unix epoch. If `None`, the observed time is used and the entry is flagged.
     pub timestamp_ns: Option<i64>,
-    /// How bad it is, as OpenTelemetry numbers it.
+    /// The OpenTelemetry severity.
     pub severity: Severity,
     /// The line, byte for byte. Not always UTF-8.
     pub body: Vec<u8>,
-    /// Everything else, by name. A name occurs once; where a source repeats one, the last value wins.
+    /// All other fields, by name. Names are unique; if a source repeats one, the last value wins.
     pub attributes: Vec<(String, Value)>,
-    /// Vectors that came with the entry, by field. A field occurs once; where a source repeats one, the last wins.
+    /// Vectors supplied with the entry, by field. Fields are unique; if a source repeats one, the last vector wins.
     pub vectors: Vec<EntryVector>,
 }
 
-/// A typed attribute value. Types stay as they came.
+/// A typed attribute value. The original type is preserved.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum Value {
     /// UTF-8 text.
     Str(String),
-    /// A whole number.
+    /// An integer.
     Int(i64),
-    /// A floating-point number. NaN is kept, and matches no comparison.
+    /// A floating-point number. NaN is preserved and matches no comparison.
     Float(f64),
-    /// True or false.
+    /// A boolean.
     Bool(bool),
 }
 
@@ -51,14 +51,14 @@ impl fmt::Display for Value {
     }
 }
 
-/// What was noticed about an entry at arrival. Stored with it.
+/// Flags set on an entry at arrival and stored with it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct EntryFlags(pub u8);
 
 impl EntryFlags {
-    /// The source had no timestamp: the observed time stands in for it.
+    /// The source had no timestamp, so the observed time is used.
     pub const TIMESTAMP_OBSERVED: u8 = 1;
-    /// The timestamp lies more than an hour after arrival.
+    /// The timestamp is more than an hour after the arrival time.
     pub const TIMESTAMP_FUTURE: u8 = 2;
 
     /// Whether the timestamp is the observed time.
@@ -67,7 +67,7 @@ impl EntryFlags {
         self.0 & Self::TIMESTAMP_OBSERVED != 0
     }
 
-    /// Whether the timestamp lay in the future at arrival.
+    /// Whether the timestamp was in the future at arrival.
     #[must_use]
     pub const fn is_timestamp_future(self) -> bool {
         self.0 & Self::TIMESTAMP_FUTURE != 0

@@ -1,40 +1,40 @@
-//! A vector that came with an entry, and what no vector may be.
+//! Vectors supplied with entries, and their validation.
 
 use std::fmt;
 
-/// Numbers that an entry's vector has at most: above any common model's.
+/// Maximum dimension of an entry vector; larger than that of any common model.
 pub const VECTOR_DIMENSION_MAX: usize = 4_096;
 
-/// A vector that came with an entry: made elsewhere, kept exactly.
+/// A vector supplied with an entry. It is computed externally and stored exactly.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct EntryVector {
-    /// The name of the field. All vectors of a field of a namespace have one dimension.
+    /// The field name. Within a namespace, all vectors of a field have the same dimension.
     pub field: String,
-    /// Its numbers; none where only the field was read.
+    /// The components; empty if only the field name was read.
     pub values: Vec<f32>,
 }
 
-/// Why numbers are no vector.
+/// The reason a vector is invalid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum VectorFault {
-    /// None, or more than [`VECTOR_DIMENSION_MAX`].
+    /// No components, or more than [`VECTOR_DIMENSION_MAX`].
     Count {
-        /// How many.
+        /// The number of components.
         found: usize,
     },
     /// NaN or an infinity.
     NotFinite {
-        /// Where the first one is, from 0.
+        /// Zero-based index of the first such component.
         position: usize,
     },
-    /// It has no direction: all numbers are zero, or as good as.
+    /// All components are zero or nearly zero, so the vector has no direction.
     Zero,
-    /// Its length, squared, is beyond what f32 can hold.
+    /// The squared norm overflows f32.
     TooLong,
 }
 
 impl VectorFault {
-    /// What is wrong with these numbers, if anything.
+    /// Validates the components and returns the first problem, if any.
     #[must_use]
     pub fn of(values: &[f32]) -> Option<Self> {
         if values.is_empty() || values.len() > VECTOR_DIMENSION_MAX {
@@ -47,7 +47,7 @@ impl VectorFault {
         if squared < f64::from(f32::MIN_POSITIVE) {
             return Some(Self::Zero);
         }
-        // Four times: the squared distance of two vectors must be finite, too.
+        // The factor of four ensures that the squared distance between two vectors is also finite.
         (squared * 4.0 > f64::from(f32::MAX)).then_some(Self::TooLong)
     }
 
@@ -66,10 +66,10 @@ impl VectorFault {
 impl fmt::Display for VectorFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Count { found } => write!(f, "it has {found} numbers: a vector has 1 to {VECTOR_DIMENSION_MAX}"),
-            Self::NotFinite { position } => write!(f, "its number at position {position} is NaN or infinite"),
-            Self::Zero => f.write_str("it is zero, so it has no direction and nothing is like it: leave it out"),
-            Self::TooLong => f.write_str("its length, squared, is beyond what 32-bit floats hold: scale it down"),
+            Self::Count { found } => write!(f, "it has {found} dimensions; expected 1 to {VECTOR_DIMENSION_MAX}"),
+            Self::NotFinite { position } => write!(f, "its value at position {position} is NaN or infinite"),
+            Self::Zero => f.write_str("it is a zero vector, so its similarity is undefined; omit it"),
+            Self::TooLong => f.write_str("its squared norm overflows a 32-bit float; scale it down"),
         }
     }
 }

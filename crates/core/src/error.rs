@@ -1,39 +1,39 @@
-//! What an error tells its caller to do, and what it tells people. Crates have error enums of their own; at a boundary each maps to one kind.
+//! Error classification and formatting. Each crate has its own error enums, which map to an error kind at API boundaries.
 
 use std::error::Error;
 use std::fmt;
 
-/// What the caller should do about an error.
+/// Classifies an error by how the caller should handle it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum ErrorKind {
-    /// Mend the input: trying again changes nothing.
+    /// The input must be fixed; retrying does not help.
     InvalidInput,
-    /// The caller may not do this.
+    /// The caller lacks permission.
     PermissionDenied,
-    /// The thing that was named does not exist.
+    /// The named resource does not exist.
     NotFound,
-    /// What was to be made exists, or a compare-and-swap lost.
+    /// The resource already exists, or a compare-and-swap failed.
     Conflict,
-    /// A limit was reached: slow down, then try again.
+    /// A limit was reached: slow down and retry.
     Throttled,
-    /// Space or a quota that waiting does not free: a human must act.
+    /// Space or a quota is exhausted. Waiting does not help; an operator must intervene.
     Exhausted,
-    /// A part is away for now: try again.
+    /// A component is temporarily unavailable: retry.
     Unavailable,
     /// The outcome is unknown: repeat the same request with the same key.
     Unknown,
-    /// Stored bytes are damaged. The object's name stands in the message.
+    /// Stored data is corrupt. The message names the object.
     Corrupt,
-    /// The caller's epoch is over: it must start again under a new one.
+    /// The caller's epoch has ended: it must restart under a new one.
     Fenced,
-    /// Not built yet, or not in this configuration.
+    /// Not implemented, or not available in this configuration.
     Unsupported,
-    /// A bug of ours.
+    /// A bug in Siltstone.
     Internal,
 }
 
 impl ErrorKind {
-    /// Whether the same request may succeed later without anybody's help.
+    /// Whether the same request may succeed later without intervention.
     #[must_use]
     pub const fn is_retryable(self) -> bool {
         matches!(self, Self::Throttled | Self::Unavailable | Self::Unknown)
@@ -65,13 +65,13 @@ impl fmt::Display for ErrorKind {
     }
 }
 
-/// An error and what caused it, in one line. Causes that repeat what is said already are left out.
+/// Formats an error and its causes on one line, omitting causes whose text is already included.
 #[must_use]
 pub fn with_causes(error: &dyn Error) -> String {
     text_with_causes(error.to_string(), error.source())
 }
 
-/// The same for what is not an error of its own: a text, and what caused it.
+/// The same for a plain message and its cause.
 #[must_use]
 pub fn text_with_causes(mut text: String, mut cause: Option<&(dyn Error + 'static)>) -> String {
     while let Some(error) = cause {

@@ -18,7 +18,7 @@ macro_rules! id {
 }
 
 id!(
-    /// The tenant wall. Given once by the metadata group, never used again for another name.
+    /// A namespace (tenant). Assigned once by the metadata group and never reused for another name.
     NamespaceId(u32)
 );
 id!(
@@ -31,16 +31,16 @@ id!(
     WriterId(u32)
 );
 id!(
-    /// One life of a writer or of a job, given by the metadata group in increasing order and never again. A command of a
-    /// fenced epoch changes nothing (EP-1). Every object key carries the epoch of its maker.
+    /// One run of a writer or a job. The metadata group assigns epochs in increasing order and never reuses them. Commands from a fenced epoch
+    /// have no effect (EP-1). Every object key contains the epoch that created the object.
     Epoch(u64)
 );
 id!(
-    /// One flush of one writer: the epoch and a counter within it make the object's key.
+    /// One flush of one writer. The object key consists of the epoch and a counter within it.
     BatchId(u64)
 );
 id!(
-    /// An object on the object store that carries packs and segments.
+    /// An object in the object store that contains packs and segments.
     ObjectId(u64)
 );
 id!(
@@ -64,16 +64,16 @@ id!(
     CommitIndex(u64)
 );
 id!(
-    /// One life of a metadata group: a restored group is a new incarnation.
+    /// One incarnation of a metadata group. Restoring a group starts a new one.
     Incarnation(u64)
 );
 
-/// What an acknowledgement carries: every view at or past it covers the acknowledged entries (AK-1).
+/// Returned with an acknowledgement. Every view at or past the token includes the acknowledged entries (AK-1).
 ///
 /// Its text form is `incarnation-index`, both in lower-case hexadecimal.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct CommitToken {
-    /// The life of the metadata group that gave the token.
+    /// The incarnation of the metadata group that issued the token.
     pub incarnation: Incarnation,
     /// The log index of the commit.
     pub index: CommitIndex,
@@ -98,11 +98,11 @@ impl std::str::FromStr for CommitToken {
     }
 }
 
-/// A text that is no commit token.
+/// The error returned when a string is not a valid commit token.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("read commit token {text:?}: it is two hexadecimal numbers with a '-' between them")]
+#[error("invalid commit token {text:?}: expected two hexadecimal numbers separated by '-'")]
 pub struct ParseCommitTokenError {
-    /// The text as it came.
+    /// The invalid input.
     pub text: String,
 }
 

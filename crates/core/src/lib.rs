@@ -1,7 +1,7 @@
-//! The words that every other crate speaks: ids, row addresses, entries, severities, the clock, caller scopes and error kinds,
-//! the two-level bitmap, the pattern split and the analyzer.
+//! Types shared by all other crates: ids, row addresses, entries, severities, the clock, caller scopes, error kinds, the two-level bitmap, the
+//! pattern splitter and the analyzer.
 //!
-//! Everything here is pure and synchronous. What is deliberately not here: stored bytes (`siltstone-format`), I/O of any kind, async.
+//! Everything here is pure and synchronous. Not handled here: storage formats (`siltstone-format`), I/O and async.
 
 pub mod address;
 pub mod analyze;

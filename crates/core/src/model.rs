@@ -3,27 +3,28 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The longest id, in bytes.
+/// Maximum id length in bytes.
 pub const MODEL_ID_BYTES_MAX: usize = 96;
 
-/// Names a model *and* the rule that makes a pattern's text: `NAME+pRULE`, such as `siltstone-static-1+p1`. Vectors of two ids never meet.
+/// Identifies a model *and* the rule that derives a pattern's text: `NAME+pRULE`, such as `siltstone-static-1+p1`. Vectors with different ids are
+/// never compared.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct ModelId(Box<str>);
 
-/// Why a text is no model id.
+/// The error returned when a string is not a valid model id.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("name a model {id:?}: an id has 1 to 96 of the characters a-z A-Z 0-9 . _ + -, and begins with a letter or digit")]
+#[error("invalid model id {id:?}: expected 1 to 96 characters from a-z A-Z 0-9 . _ + -, starting with a letter or digit")]
 pub struct ModelIdError {
-    /// What was given.
+    /// The invalid input.
     pub id: String,
 }
 
 impl ModelId {
-    /// Checks an id.
+    /// Validates an id.
     ///
     /// # Errors
-    /// [`ModelIdError`] where it is empty, too long, or has other characters: it is part of object keys.
+    /// [`ModelIdError`] if the id is empty, too long or contains other characters. Ids are restricted because they appear in object keys.
     pub fn new(id: &str) -> Result<Self, ModelIdError> {
         let is_sound = id.len() <= MODEL_ID_BYTES_MAX
             && id.bytes().next().is_some_and(|first| first.is_ascii_alphanumeric())

@@ -1,8 +1,8 @@
-//! Parts that a program may be built without, as the one that shows sample logs is: S3, transformers, Parquet and others. Each is a feature of the
-//! package `siltstone`.
+//! Optional features that a binary may be built without, as the demo binary is: S3, transformers, Parquet and others. Each is a Cargo feature of
+//! the `siltstone` package.
 
-/// What is said where a part is asked for that was left out. `part` is what people call it, such as "S3".
+/// Returns the error message for a feature that is not compiled in. `part` is its display name, such as "S3".
 #[must_use]
 pub fn left_out(part: &str) -> String {
-    format!("this program was built without {part}; `cargo install --path cli` builds the whole one")
+    format!("this binary was built without {part}; run `cargo install --path cli` to build with all features")
 }

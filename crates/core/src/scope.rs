@@ -1,11 +1,11 @@
-//! Who calls, and what they may read, write and administer.
+//! Caller identity and permissions to read, write and administer namespaces.
 //!
-//! A [`CallerScope`] is made by an `Authenticator` alone (see the serving crate); a request may narrow it, never widen it.
+//! Only an `Authenticator` creates a [`CallerScope`] (see the serving crate). A request may narrow it but never widen it.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// The name of who calls: part of the key that makes delivery exactly-once.
+/// The caller's name. It is part of the deduplication key that makes delivery exactly-once.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Principal(pub String);
 
@@ -18,9 +18,9 @@ impl fmt::Display for Principal {
 /// A set of namespace names.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum NamespaceSet {
-    /// Every namespace, those that do not exist yet included.
+    /// All namespaces, including those that do not exist yet.
     All,
-    /// Just these.
+    /// Only the listed namespaces.
     Only(BTreeSet<String>),
 }
 
@@ -39,7 +39,7 @@ impl NamespaceSet {
     }
 }
 
-/// What a caller may do. Every ingest, query, listing and peer call carries one.
+/// A caller's permissions. Every ingest, query, listing and peer call carries a scope.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CallerScope {
     principal: Principal,
@@ -49,13 +49,13 @@ pub struct CallerScope {
 }
 
 impl CallerScope {
-    /// A scope, for the use of authenticators alone: any other caller of this function is a hole in the tenant wall.
+    /// Creates a scope. Only authenticators may call this; any other use breaks tenant isolation.
     #[must_use]
     pub const fn from_authenticator(principal: Principal, read: NamespaceSet, write: NamespaceSet, administer: NamespaceSet) -> Self {
         Self { principal, read, write, administer }
     }
 
-    /// This scope, with nothing outside `names` left in it: what a header may do.
+    /// Restricts the scope to `names`. This is all that a request header may do to a scope.
     #[must_use]
     pub fn narrow(self, names: &BTreeSet<String>) -> Self {
         Self {
@@ -66,7 +66,7 @@ impl CallerScope {
         }
     }
 
-    /// Who calls.
+    /// The caller's identity.
     #[must_use]
     pub const fn principal(&self) -> &Principal {
         &self.principal
@@ -75,7 +75,7 @@ impl CallerScope {
     /// Checks that every one of these namespaces may be read.
     ///
     /// # Errors
-    /// [`ScopeError::NoNamespace`] for an empty list, [`ScopeError::Read`] for the first that is not allowed.
+    /// [`ScopeError::NoNamespace`] for an empty list, or [`ScopeError::Read`] for the first namespace that is not permitted.
     pub fn check_read<'a>(&self, names: impl IntoIterator<Item = &'a str>) -> Result<(), ScopeError> {
         let mut any = false;
         for name in names {
@@ -105,7 +105,7 @@ impl CallerScope {
         self.administer.contains(name)
     }
 
-    /// Whether every namespace may be administered, those that do not exist yet included.
+    /// Whether all namespaces may be administered, including those that do not exist yet.
     #[must_use]
     pub const fn administers_all(&self) -> bool {
         matches!(self.administer, NamespaceSet::All)
@@ -121,18 +121,18 @@ impl CallerScope {
     }
 }
 
-/// Why a scope does not allow a call.
+/// The reason a scope does not permit a call.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ScopeError {
-    /// A query must say where it looks.
-    #[error("choose namespaces: a query names at least one (--namespace NAME); there is no default and no \"all\"")]
+    /// The query specifies no namespace.
+    #[error("no namespace specified: a query requires at least one (--namespace NAME); there is no default and no \"all\"")]
     NoNamespace,
-    /// Not this caller's namespace.
-    #[error("read namespace {namespace:?}: {principal} is not allowed to; ask an administrator of that namespace")]
+    /// The caller may not read the namespace.
+    #[error("permission denied: {principal} cannot read namespace {namespace:?}; request access from an administrator of that namespace")]
     Read {
-        /// Who calls.
+        /// The caller.
         principal: Principal,
-        /// What was asked for.
+        /// The requested namespace.
         namespace: String,
     },
 }

@@ -1,4 +1,4 @@
-//! How bad an entry is.
+//! Entry severity levels.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -9,7 +9,7 @@ use std::fmt;
 pub struct Severity(u8);
 
 impl Severity {
-    /// Not given.
+    /// No severity was specified.
     pub const UNSPECIFIED: Self = Self(0);
     /// The first number of the range `trace`.
     pub const TRACE: Self = Self(1);
@@ -26,7 +26,7 @@ impl Severity {
     /// The largest number.
     pub const MAX: u8 = 24;
 
-    /// A severity from OpenTelemetry's number; what is outside 0..=24 is unspecified.
+    /// Converts an OpenTelemetry severity number. Values outside 0..=24 become unspecified.
     #[must_use]
     pub const fn from_number(number: u8) -> Self {
         if number <= Self::MAX { Self(number) } else { Self::UNSPECIFIED }
@@ -38,7 +38,7 @@ impl Severity {
         self.0
     }
 
-    /// The name of the range that the number lies in.
+    /// The name of the range that contains the number.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self.0 {
@@ -52,14 +52,14 @@ impl Severity {
         }
     }
 
-    /// The first and the last number that a name stands for, in any case: the names of ranges, those that people and loggers use for them, and
-    /// OpenTelemetry's short names of single numbers (`INFO2` is 10). `None` for any other word.
+    /// Returns the first and last severity for a case-insensitive name: a range name, a common alias, or OpenTelemetry's short name for a single
+    /// number (`INFO2` is 10). Returns `None` for any other word.
     #[must_use]
     pub fn range_of_name(name: &str) -> Option<(Self, Self)> {
         let mut letters = [0; WORD_BYTES_MAX];
         let first = match lower(name, &mut letters)? {
             b"unspecified" => return Some((Self::UNSPECIFIED, Self::UNSPECIFIED)),
-            // PostgreSQL's most verbose level; its others are OpenTelemetry's too.
+            // `debug5` is PostgreSQL's most verbose level; `debug2` to `debug4` are also OpenTelemetry names.
             b"trace" | b"verbose" | b"finest" | b"debug5" => Self::TRACE,
             b"debug" | b"fine" | b"finer" | b"config" | b"dbug" | b"debug1" => Self::DEBUG,
             b"info" | b"information" | b"informational" | b"notice" | b"log" => Self::INFO,
@@ -84,8 +84,8 @@ impl Severity {
         Some((first, Self(first.0 + 3)))
     }
 
-    /// The severity that a logger's word means, in any case: the first number of a name's range, or that of an abbreviation (`WRN`, `E`). People are
-    /// not offered abbreviations, so that a slip in a query is told. `None` for any other word.
+    /// Parses a logger's case-insensitive level: a range name, which maps to its first number, or an abbreviation (`WRN`, `E`). Queries do not
+    /// accept abbreviations, so that typos are reported. Returns `None` for any other word.
     #[must_use]
     pub fn of_word(word: &str) -> Option<Self> {
         if let Some((first, _)) = Self::range_of_name(word) {
@@ -105,14 +105,14 @@ impl Severity {
         }
     }
 
-    /// As [`of_word`](Self::of_word), and unspecified for any other word.
+    /// Like [`of_word`](Self::of_word), but returns unspecified for any other word.
     #[must_use]
     pub fn from_name(name: &str) -> Self {
         Self::of_word(name).unwrap_or_default()
     }
 }
 
-/// More than the longest word has.
+/// Longer than the longest recognized word.
 const WORD_BYTES_MAX: usize = 16;
 
 fn lower<'a>(word: &str, letters: &'a mut [u8; WORD_BYTES_MAX]) -> Option<&'a [u8]> {

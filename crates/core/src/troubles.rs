@@ -1,28 +1,28 @@
-//! When a log tells of what goes wrong again and again.
+//! Rate-limits log messages about recurring failures.
 //!
-//! A member that is away is called many times a second. Its log says so once when it begins, at most once a minute while it lasts, and once when it
-//! is over: whoever reads it at night sees what is wrong, and not one line ten thousand times.
+//! An unavailable member is called many times per second. The failure is logged when it starts, at most once a minute while it lasts, and when it
+//! ends, so that repeated lines do not flood the log.
 //!
-//! What is deliberately not here: the log, and the time.
+//! Not handled here: writing the log and reading the clock.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// How often the same is told.
+/// Minimum interval between reports of the same failure.
 const TELL_EVERY: Duration = Duration::from_secs(60);
 
-/// Reasons of one thing that are remembered: some hold words that change each time.
+/// Maximum number of reasons remembered per key, because some reasons contain text that changes every time.
 const REASONS_MAX: usize = 8;
 
-/// What goes wrong, by what it goes wrong with.
+/// Tracks ongoing failures by key and decides when to log them.
 #[derive(Debug)]
 pub struct Troubles<K>(BTreeMap<K, Trouble>);
 
 #[derive(Debug)]
 struct Trouble {
-    /// Since when; `None` where it is over, or began so soon after the last time that nobody was told.
+    /// Start of the failure; `None` if it has ended, or recurred so soon that it was not reported.
     since: Option<Instant>,
-    /// What was told, and when.
+    /// The reasons that were reported, and when.
     told: Vec<(String, Instant)>,
 }
 
@@ -36,7 +36,7 @@ impl<K> Troubles<K>
 where
     K: Ord,
 {
-    /// Something goes wrong with this, or still does. Returns for how long, where it is to be told: not where the same was told within a minute.
+    /// Records a failure. Returns its duration so far if it should be logged, or `None` if the same reason was reported within the last minute.
     pub fn note(&mut self, with: K, reason: &str, now: Instant) -> Option<Duration> {
         let trouble = self.0.entry(with).or_insert_with(|| Trouble { since: None, told: Vec::new() });
         trouble.told.retain(|(_, at)| now.saturating_duration_since(*at) < TELL_EVERY);
@@ -47,14 +47,14 @@ where
         Some(now.saturating_duration_since(*trouble.since.get_or_insert(now)))
     }
 
-    /// Nothing goes wrong with this. Returns how long it did, where that is to be told: where its beginning was.
+    /// Records a success. Returns the duration of the failure that ended, if its start was reported.
     pub fn end(&mut self, with: &K, now: Instant) -> Option<Duration> {
         let since = self.0.get_mut(with)?.since.take()?;
         Some(now.saturating_duration_since(since))
     }
 }
 
-/// Numbers do not count: times and ports change by themselves.
+/// Compares reasons ignoring digits, because times and ports vary.
 fn is_same(told: &str, reason: &str) -> bool {
     told.chars().filter(|char| !char.is_ascii_digit()).eq(reason.chars().filter(|char| !char.is_ascii_digit()))
 }

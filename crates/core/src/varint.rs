@@ -1,35 +1,35 @@
-//! Unsigned integers in as few bytes as they need: seven bits a byte, the lowest first; the top bit says that more follow (LEB128).
+//! Variable-length unsigned integers (LEB128): seven bits per byte, least significant first, with the top bit as a continuation flag.
 //!
-//! Each number has one form, the shortest, and [`take`] reads no other: so equal things have equal bytes, and more damage is found. Segments and
-//! vector indexes of version 1 were always read by a more lenient rule, which is [`take_padded`]. Nothing else uses it: a new format, or a new
-//! version of an old one, is read by [`take`].
+//! [`take`] accepts only the shortest encoding of a number, so equal values have equal bytes and more corruption is detected. Version 1 segments
+//! and vector indexes have always been read with the more lenient [`take_padded`]. Nothing else uses it: new formats and new versions of existing
+//! formats must use [`take`].
 //!
-//! What is deliberately not here: the block that a damaged number lies in (each format's reader names it), and the numbers within commands and
-//! manifests, which postcard reads and writes.
+//! Not handled here: naming the block that contains a corrupt number (each format's reader does that), and the numbers in commands and manifests,
+//! which postcard encodes.
 
-/// Bytes that 64 bits take.
+/// Maximum encoded length of a 64-bit value.
 const LEN_MAX: usize = 10;
 
-/// Why bytes do not begin with a number.
+/// The reason the input does not start with a valid varint.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("read a number: {}", self.what())]
+#[error("failed to decode a varint: {}", self.what())]
 pub enum VarintError {
-    /// The bytes end before it does.
+    /// The input ends in the middle of the number.
     CutOff,
     /// It has more than 64 bits.
     TooLarge,
-    /// It has a shorter form.
+    /// It is not in its shortest encoding.
     Padded,
 }
 
 impl VarintError {
-    /// What is wrong, for the error of a block.
+    /// A description for use in a block's error message.
     #[must_use]
     pub const fn what(self) -> &'static str {
         match self {
-            Self::CutOff => "a number is cut off",
+            Self::CutOff => "a number is truncated",
             Self::TooLarge => "a number has more than 64 bits",
-            Self::Padded => "a number is longer than it need be",
+            Self::Padded => "a number has an overlong encoding",
         }
     }
 }
@@ -44,7 +44,7 @@ pub fn put(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
-/// Takes a number off the front, which must be in its shortest form. After an error, nothing is taken.
+/// Consumes a number, which must be in its shortest encoding, from the front of `bytes`. Consumes nothing on error.
 #[inline]
 pub fn take(bytes: &mut &[u8]) -> Result<u64, VarintError> {
     match take_short(bytes) {
@@ -53,10 +53,10 @@ pub fn take(bytes: &mut &[u8]) -> Result<u64, VarintError> {
     }
 }
 
-/// As [`take`], but the number may be followed by zeros up to the length of the longest: the rule of segments and vector indexes of version 1.
+/// Like [`take`], but accepts zero padding up to the maximum length, as version 1 segments and vector indexes require.
 ///
 /// # Errors
-/// [`VarintError`], never [`VarintError::Padded`].
+/// Never returns [`VarintError::Padded`].
 #[inline]
 pub fn take_padded(bytes: &mut &[u8]) -> Result<u64, VarintError> {
     match take_short(bytes) {
@@ -65,7 +65,7 @@ pub fn take_padded(bytes: &mut &[u8]) -> Result<u64, VarintError> {
     }
 }
 
-/// Most numbers have one byte: these are read where they are asked for, without a call.
+/// Inlined fast path for one-byte numbers, the most common case.
 #[inline]
 fn take_short(bytes: &mut &[u8]) -> Option<u64> {
     let (first, rest) = bytes.split_first()?;
@@ -94,7 +94,7 @@ fn take_long(bytes: &mut &[u8], may_be_padded: bool) -> Result<u64, VarintError>
     Err(VarintError::CutOff)
 }
 
-/// Small numbers of either sign become small numbers without one.
+/// Zigzag encoding: maps signed numbers of small magnitude to small unsigned numbers.
 #[must_use]
 #[inline]
 pub const fn zigzag(value: i64) -> u64 {

@@ -1,4 +1,4 @@
-//! The one codec beside the readers that it replaced, which are kept here as they were: what was stored under their rules is read for ever.
+//! Compares the shared codec with unchanged copies of the readers it replaced, because data stored under their rules must stay readable.
 
 use super::*;
 use proptest::prelude::*;
@@ -17,7 +17,7 @@ const GOLDEN: [(u64, &[u8]); 10] = [
     (u64::MAX, &[0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1]),
 ];
 
-/// How batches, packs, objects, manifests and sets of rows were read: a number, and how many bytes it took.
+/// The former reader for batches, packs, objects, manifests and row sets. Returns a number and its encoded length.
 fn read_formats(bytes: &[u8]) -> Option<(u64, usize)> {
     let mut value = 0_u64;
     for (position, &byte) in bytes.iter().take(10).enumerate() {
@@ -34,7 +34,7 @@ fn read_formats(bytes: &[u8]) -> Option<(u64, usize)> {
     None
 }
 
-/// How segments of version 1 were read.
+/// The former reader for version 1 segments.
 fn read_segments(bytes: &[u8]) -> Option<(u64, usize)> {
     let mut value = 0;
     for (index, byte) in bytes.iter().enumerate().take(10) {
@@ -46,7 +46,7 @@ fn read_segments(bytes: &[u8]) -> Option<(u64, usize)> {
     None
 }
 
-/// How vector indexes of version 1 were read: 32 bits in five bytes.
+/// The former reader for version 1 vector indexes: 32 bits in five bytes.
 fn read_vector_indexes(bytes: &[u8]) -> Option<(u64, usize)> {
     let mut value = 0_u64;
     for (index, byte) in bytes.iter().enumerate().take(5) {
@@ -68,7 +68,7 @@ where
     value.ok().map(|value| (value, bytes.len() - rest.len()))
 }
 
-/// Bytes of which many begin with a number of many bytes: most have their top bit set, or are small.
+/// Byte strings that often start with a multi-byte number: most bytes have their top bit set or are small.
 fn numbers() -> impl Strategy<Value = Vec<u8>> {
     prop::collection::vec(prop_oneof![3 => 0x80_u8..=0xff, 1 => Just(0x80), 1 => 0_u8..3, 1 => any::<u8>()], 0..14)
 }

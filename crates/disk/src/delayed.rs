@@ -1,6 +1,6 @@
-//! A disk whose syncs take longer than they need, or never end, as told while it runs: for tests of processes on slow and stuck disks.
+//! A disk whose syncs are delayed or hang, controllable at run time, for testing processes on slow or stuck disks.
 //!
-//! What is deliberately not here: slow reads and writes, virtual time (simulations let time pass themselves).
+//! Not handled here: slow reads and writes, and virtual time (simulations advance time themselves).
 
 use crate::{DirEntry, Disk, DiskFile};
 use parking_lot::{Condvar, Mutex};
@@ -10,20 +10,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// A control file is read again so often while a sync waits.
+/// Interval at which a waiting sync rereads the control file.
 const POLL: Duration = Duration::from_millis(20);
 
 /// How long a sync waits before it begins.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SyncDelay {
-    /// So long.
+    /// A fixed delay.
     For(Duration),
-    /// Until it is told otherwise.
+    /// Wait until the setting changes.
     Hang,
 }
 
 impl SyncDelay {
-    /// Reads `hang`, or a number of milliseconds. Anything else, and a file that is not there or just being written, is no delay.
+    /// Parses `hang` or a number of milliseconds. Anything else, including a missing or partially written file, means no delay.
     fn parse(text: &str) -> Self {
         match text.trim() {
             "hang" => Self::Hang,
@@ -31,7 +31,7 @@ impl SyncDelay {
         }
     }
 
-    /// How long one that began `waited` ago has to wait on; `None` when it may begin.
+    /// Returns the remaining wait for a sync that has already waited for `waited`, or `None` if it may proceed.
     fn rest(self, waited: Duration) -> Option<Duration> {
         match self {
             Self::Hang => Some(Duration::MAX),
@@ -40,7 +40,7 @@ impl SyncDelay {
     }
 }
 
-/// Sets the delay of disks within this process. What waits already hears of a change at once: less of a delay lets it go, more holds it on.
+/// Controls the delay of disks in this process. Changes apply immediately to syncs that are already waiting.
 #[derive(Debug)]
 pub struct DelaySwitch {
     delay: Mutex<SyncDelay>,
@@ -54,14 +54,14 @@ impl Default for DelaySwitch {
 }
 
 impl DelaySwitch {
-    /// Sets the delay of every sync, those that wait included.
+    /// Sets the delay for all syncs, including those already waiting.
     pub fn set(&self, delay: SyncDelay) {
         *self.delay.lock() = delay;
         self.changed.notify_all();
     }
 }
 
-/// Where a disk learns its delay from.
+/// The source of a disk's delay setting.
 #[derive(Clone)]
 enum Source {
     Switch(Arc<DelaySwitch>),
@@ -75,7 +75,7 @@ impl Source {
             Self::Switch(switch) => {
                 let mut delay = switch.delay.lock();
                 while let Some(rest) = delay.rest(begun.elapsed()) {
-                    // A wait that can't overflow the clock: a hanging sync looks again once an hour.
+                    // Cap the wait so that it cannot overflow the clock: a hanging sync rechecks once an hour.
                     switch.changed.wait_for(&mut delay, rest.min(Duration::from_secs(3_600)));
                 }
             }
@@ -97,14 +97,14 @@ pub struct DelayedDisk {
 }
 
 impl DelayedDisk {
-    /// Delays the syncs of a disk by what a switch says.
+    /// Delays the syncs of a disk according to a switch.
     #[must_use]
     pub const fn new(disk: Arc<dyn Disk>, switch: Arc<DelaySwitch>) -> Self {
         Self { disk, source: Source::Switch(switch) }
     }
 
-    /// Delays the syncs of a disk by what a file says, which may be changed at any time: milliseconds, or `hang`. No file is no delay. Put a new
-    /// file in place by renaming it, so that nobody reads half a number.
+    /// Delays the syncs of a disk according to a control file, which contains milliseconds or `hang` and may change at any time. A missing file
+    /// means no delay. Replace the file by renaming, so that a partial number is never read.
     #[must_use]
     pub const fn controlled_by(disk: Arc<dyn Disk>, path: PathBuf) -> Self {
         Self { disk, source: Source::File(path) }

@@ -2,7 +2,7 @@ use super::*;
 use crate::LossyDisk;
 use std::sync::mpsc;
 
-/// A sync in a thread; the channel tells when it returned.
+/// Runs a sync on another thread. The channel signals when it returns.
 fn sync_aside(disk: &DelayedDisk) -> mpsc::Receiver<()> {
     let file = match disk.open(Path::new("/a")) {
         Ok(file) => file,

@@ -1,7 +1,7 @@
-//! Files behind one small blocking trait, so that the WAL and the directory store run on the machine's disk and, in tests, on a disk that
-//! forgets at a crash what was not synced, or on one that is slow.
+//! A small blocking file system trait, so that the WAL and the directory store can run on a real disk and, in tests, on a slow disk or one that
+//! loses unsynced writes in a crash.
 //!
-//! What is deliberately not here: async (callers choose their threads), checksums, retries other than the short wait for a free descriptor.
+//! Not handled here: async (callers choose their threads), checksums, and retries other than a short wait for a free file descriptor.
 
 mod delayed;
 mod lock;
@@ -19,7 +19,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Whether a file could not be opened because this process, or the whole machine, has no descriptor left. Nothing was changed on the disk then.
+/// Whether an open failed because the process or the system ran out of file descriptors. Such a failure changes nothing on disk.
 #[must_use]
 pub fn is_out_of_descriptors(error: &io::Error) -> bool {
     let code = error.raw_os_error();
@@ -28,23 +28,23 @@ pub fn is_out_of_descriptors(error: &io::Error) -> bool {
 
 /// A disk. All paths are absolute or relative to the process, as with `std::fs`.
 ///
-/// To ensure correctness, an implementation and its callers agree on this:
+/// Implementations and callers must follow this contract:
 /// - bytes written are durable only after `sync_data` or `sync_all` of their file returned `Ok`;
 /// - a new name, a rename or an unlink is durable only after `sync_dir` of its directory returned `Ok`;
-/// - after an `Err` from any sync the state on the medium is unknown: the caller must not sync again and go on. The exception is an error of which
-///   [`is_out_of_descriptors`] is true: the directory was not opened, so no sync was tried, and one may be tried later.
+/// - after any sync returns `Err`, the on-disk state is unknown, and the caller must not retry the sync and continue. The exception is an error
+///   for which [`is_out_of_descriptors`] is true: the directory was not opened, so no sync was attempted and it may be retried.
 pub trait Disk: Send + Sync + 'static {
     /// Creates a directory and its parents; each new name still needs `sync_dir` of its parent.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
     /// Opens a file that must exist, for reading and writing.
     fn open(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>>;
-    /// Opens a file that must exist, for reading. A disk that makes no difference opens it as [`Disk::open`] does.
+    /// Opens an existing file for reading. Defaults to [`Disk::open`].
     fn open_read(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         self.open(path)
     }
     /// Creates a file that must not exist, for reading and writing.
     fn create_new(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>>;
-    /// Renames, replacing what stands at `to`.
+    /// Renames, replacing any existing file at `to`.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Renames; fails with `AlreadyExists` and changes nothing when `to` exists.
     fn rename_no_replace(&self, from: &Path, to: &Path) -> io::Result<()>;
@@ -54,7 +54,7 @@ pub trait Disk: Send + Sync + 'static {
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
     /// The names in a directory, sorted.
     fn list_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>>;
-    /// What stands at a path; `NotFound` when nothing does.
+    /// Returns the metadata for a path, or `NotFound`.
     fn stat(&self, path: &Path) -> io::Result<DirEntry>;
 }
 
@@ -66,7 +66,7 @@ pub trait DiskFile: Send + Sync {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
     /// Makes the file's bytes and length durable.
     fn sync_data(&self) -> io::Result<()>;
-    /// Cuts or grows the file.
+    /// Truncates or extends the file.
     fn set_len(&self, len: u64) -> io::Result<()>;
     /// The file's length.
     fn len(&self) -> io::Result<u64>;
@@ -77,7 +77,7 @@ pub trait DiskFile: Send + Sync {
     /// Reads exactly `len` bytes at `offset`.
     ///
     /// # Errors
-    /// `UnexpectedEof` when the file ends before.
+    /// `UnexpectedEof` if the file is too short.
     fn read_exact_at(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; len];
         let mut filled = 0;
@@ -91,22 +91,22 @@ pub trait DiskFile: Send + Sync {
     }
 }
 
-/// A name in a directory.
+/// A directory entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DirEntry {
     /// The name, without its directory.
     pub name: String,
     /// Whether it is a directory.
     pub is_dir: bool,
-    /// Bytes of a file.
+    /// File size in bytes.
     pub len: u64,
     /// When it was last written, in milliseconds since the Unix epoch.
     pub modified_ms: i64,
 }
 
-/// Creates a directory with its parents and makes every name on the way to it durable.
+/// Creates a directory and its parents, and makes every component of the path durable.
 ///
-/// A parent that stood before and that this process may not open is left alone: its name was somebody else's to sync.
+/// Skips existing ancestors that this process has no permission to open, because their creator was responsible for syncing them.
 ///
 /// # Errors
 /// The first failure of `create_dir_all` or of a `sync_dir`.
@@ -114,7 +114,7 @@ pub fn create_dir_durable(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     let stood_before: Vec<bool> = path.ancestors().map(|ancestor| is_root(ancestor) || disk.stat(ancestor).is_ok()).collect();
     disk.create_dir_all(path)?;
     for (ancestor, stood) in path.ancestors().zip(stood_before) {
-        // The parent of a relative path's first name is the working directory.
+        // The parent of a relative path's first component is the working directory.
         let ancestor = if ancestor.as_os_str().is_empty() { Path::new(".") } else { ancestor };
         match disk.sync_dir(ancestor) {
             Err(error) if stood && error.kind() == io::ErrorKind::PermissionDenied => {}

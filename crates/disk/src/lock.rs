@@ -1,17 +1,17 @@
-//! One process a data directory.
+//! Ensures that only one process uses a data directory.
 //!
-//! The lock is advisory (`flock`) and goes with the process, however it dies. Always on the machine's own disk: simulated disks are
-//! not shared between processes.
+//! The lock is advisory (`flock`) and is released when the process exits for any reason. It always uses the real disk, because simulated disks
+//! are not shared between processes.
 
 use siltstone_core::ErrorKind;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
-/// The file that carries the lock and, as text, the number of the process that holds it.
+/// The lock file. It contains the holder's process id as text.
 const LOCK_FILE: &str = "LOCK";
 
-/// A held lock. Dropping it lets the directory go; the file stays, as removing it would race with the next holder.
+/// A held lock, released on drop. The file is not removed, because that would race with the next holder.
 #[derive(Debug)]
 pub struct DirLock {
     _file: File,
@@ -25,21 +25,21 @@ pub enum LockError {
     InUse {
         /// The directory.
         path: PathBuf,
-        /// The holder's process number as it wrote it, or `unknown`.
+        /// The process id that the holder recorded, or `unknown`.
         process: String,
     },
     /// The lock file could not be opened, locked or written.
-    #[error("lock data directory {}", path.display())]
+    #[error("failed to lock data directory {}", path.display())]
     Io {
         /// The directory.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
 }
 
 impl LockError {
-    /// What the caller should do about it.
+    /// The kind of error, which determines how the caller handles it.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -54,7 +54,7 @@ impl LockError {
     }
 }
 
-/// Takes the exclusive lock of a directory that exists.
+/// Takes the exclusive lock on an existing directory.
 ///
 /// # Errors
 /// [`LockError::InUse`] when another process (or another lock of this one) holds it.
@@ -71,9 +71,8 @@ pub fn lock_dir(path: &Path) -> Result<DirLock, LockError> {
     Ok(DirLock { _file: file })
 }
 
-/// Keeps writers out of a directory and changes nothing there: for whoever only reads, also from a network's file system, where a file that is open
-/// for reading can't be locked for one alone. `None` where there is no lock to take, as nobody ever
-/// held one.
+/// Takes a shared lock, which keeps writers out without modifying the directory. This also works on network file systems, where a file opened
+/// read-only cannot be locked exclusively. Returns `None` if the directory has never been locked and so has no lock file.
 pub fn lock_dir_to_read(path: &Path) -> Result<Option<DirLock>, LockError> {
     let mut file = match File::open(path.join(LOCK_FILE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -87,7 +86,7 @@ fn locked(path: &Path, file: &mut File, lock: fn(&File) -> Result<(), TryLockErr
     match lock(file) {
         Ok(()) => Ok(()),
         Err(TryLockError::WouldBlock) => {
-            // The holder may be about to write its number: a best effort for the message only. A number is short, the file may not be.
+            // Best effort, for the message only: the holder may not have written its id yet. Limit the read in case the file is large.
             let mut text = String::new();
             let process = match file.take(20).read_to_string(&mut text) {
                 Ok(_) if !text.trim().is_empty() => text.trim().to_owned(),

@@ -1,4 +1,4 @@
-//! The machine's disk.
+//! The real file system.
 
 use crate::{DirEntry, Disk, DiskFile, is_out_of_descriptors};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
@@ -11,13 +11,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 
-/// A process without a free descriptor has one again as soon as a file or a connection is closed: what opens a file waits so often...
+/// Number of attempts to open a file when out of descriptors. One becomes available as soon as any file or connection is closed.
 const OPEN_TRIES: u32 = 50;
 
-/// ...and so long each time, a second in all. Nothing was changed on the disk by an open that failed, so to try again is always right.
+/// Pause between attempts, one second in total. A failed open changes nothing on disk, so retrying is always safe.
 const OPEN_PAUSE: Duration = Duration::from_millis(20);
 
-/// Opens something, waiting a moment for a free descriptor.
+/// Calls `open`, retrying briefly while no file descriptor is available.
 fn patiently<T>(mut open: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     for _ in 1..OPEN_TRIES {
         match open() {
@@ -28,7 +28,7 @@ fn patiently<T>(mut open: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     open()
 }
 
-/// The machine's disk, through `std::fs`.
+/// The real file system, accessed through `std::fs`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RealDisk;
 
@@ -55,8 +55,8 @@ impl Disk for RealDisk {
 
     fn rename_no_replace(&self, from: &Path, to: &Path) -> io::Result<()> {
         match renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
-            // Some file systems (NFS, older FUSE ones) lack the flag. A hard link refuses to replace as well; a crash between the two calls
-            // leaves both names, of which the old one is a temporary file's.
+            // Some file systems (NFS, older FUSE ones) lack the flag. A hard link also fails if the target exists. A crash between the two calls
+            // leaves both names, but the old one belongs to a temporary file.
             Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => {
                 fs::hard_link(from, to)?;
                 fs::remove_file(from)

@@ -1,4 +1,4 @@
-//! The simulator's own random numbers (SplitMix64, Steele et al. 2014): a seed means the same crash for ever, whatever a library does.
+//! The simulator's own random number generator (SplitMix64, Steele et al. 2014), so that a seed reproduces the same crash across library upgrades.
 
 pub(crate) struct Rng(u64);
 
@@ -15,7 +15,7 @@ impl Rng {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `bound`; 0 when `bound` is 0. The bias of a remainder does not matter to a test.
+    /// Returns a number below `bound`, or 0 if `bound` is 0. Modulo bias does not matter in tests.
     pub(crate) const fn below(&mut self, bound: u64) -> u64 {
         let number = self.next();
         if bound == 0 { 0 } else { number % bound }

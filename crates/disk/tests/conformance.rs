@@ -1,4 +1,4 @@
-//! What every disk does, on the machine's and on the simulated one.
+//! Behaviour common to all disks, tested on the real and the simulated one.
 
 use siltstone_disk::{Disk, LossyDisk, RealDisk, create_dir_durable};
 use std::io::ErrorKind;

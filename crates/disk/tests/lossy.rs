@@ -1,4 +1,4 @@
-//! The simulator itself: it keeps what was synced, forgets the rest by its seed alone, and fails as told.
+//! Tests the simulator: it keeps synced data, loses the rest deterministically by seed, and injects faults as configured.
 
 use proptest::prelude::*;
 use siltstone_disk::{Disk, DiskFile, Fault, FaultKind, LossyDisk, create_dir_durable};
@@ -42,7 +42,7 @@ fn path(file: u8) -> PathBuf {
 }
 
 fn apply(disk: &LossyDisk, op: &Op) {
-    // Operations on names that are not there fail; that is part of the game.
+    // Operations on missing files are expected to fail.
     let _ = match *op {
         Op::Create(file) => disk.create_new(&path(file)).map(drop),
         Op::Write { file, offset, len, fill } => {
@@ -91,7 +91,7 @@ proptest! {
         apply(&disk, &Op::SyncDir);
         let synced = contents(&disk);
         prop_assert_eq!(&contents(&disk.crash_image(seed)), &synced);
-        // Later un-synced changes of *other* files take nothing away from a file that was left alone.
+        // Later unsynced changes to *other* files must not affect an untouched file.
         let touched = |op: &Op, name: &str| match op {
             Op::Create(file) | Op::Write { file, .. } | Op::SetLen { file, .. } | Op::Remove(file) => path(*file).ends_with(name),
             Op::Rename(from, to) => path(*from).ends_with(name) || path(*to).ends_with(name),

@@ -1,5 +1,5 @@
-//! Prints what logs weigh as rows, batches and packs, and how fast each is made: `cargo run --release --example sizes`. The real lines beside the
-//! repository, or where there are none the project's own.
+//! Prints the size of logs as rows, batches and packs, and the throughput of each encoding: `cargo run --release --example sizes`. Uses the real
+//! sample logs next to the repository if present, otherwise the project's own.
 
 use siltstone_core::pattern::{Split, split};
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, EntryFlags, NamespaceId, Severity};
@@ -58,14 +58,14 @@ fn main() {
         let object = writer.finish();
         best("decode them", body_bytes, || {
             for range in &ranges {
-                decode_slice(&object.bytes[range.offset as usize..][..range.len as usize], range).expect("what was written");
+                decode_slice(&object.bytes[range.offset as usize..][..range.len as usize], range).expect("freshly encoded data decodes");
             }
         });
     }
     measure_packs(&chunks, body_bytes);
 }
 
-/// Chunks of a pack.
+/// Chunks per pack.
 const PACK_CHUNKS: usize = 32;
 
 fn measure_packs(chunks: &[Rows], body_bytes: usize) {
@@ -88,9 +88,9 @@ fn measure_packs(chunks: &[Rows], body_bytes: usize) {
         .iter()
         .map(|pack| {
             let range = ByteRange { offset: 0, len: pack.bytes.len() as u32 };
-            let reader = PackReader::open(&pack.bytes[pack.footer.offset as usize..], &pack.footer, &range).expect("what was written");
+            let reader = PackReader::open(&pack.bytes[pack.footer.offset as usize..], &pack.footer, &range).expect("freshly encoded data decodes");
             let patterns = reader.patterns_range();
-            let patterns = reader.decode_patterns(&pack.bytes[patterns.offset as usize..][..patterns.len as usize]).expect("what was written");
+            let patterns = reader.decode_patterns(&pack.bytes[patterns.offset as usize..][..patterns.len as usize]).expect("freshly encoded data decodes");
             (&pack.bytes, reader, patterns)
         })
         .collect::<Vec<_>>();
@@ -108,7 +108,7 @@ fn measure_packs(chunks: &[Rows], body_bytes: usize) {
         for (bytes, reader, patterns) in &readers {
             for entry in reader.chunks() {
                 let range = entry.range_of_all();
-                reader.decode_rows(entry, patterns, &bytes[range.offset as usize..][..range.len as usize]).expect("what was written");
+                reader.decode_rows(entry, patterns, &bytes[range.offset as usize..][..range.len as usize]).expect("freshly encoded data decodes");
             }
         }
     });
@@ -120,13 +120,13 @@ fn measure_packs(chunks: &[Rows], body_bytes: usize) {
             let wanted = [entry.rows as usize / 2];
             let bodies = reader
                 .decode_bodies(entry, patterns, &bytes[range.offset as usize..][..range.len as usize], Some(&wanted))
-                .expect("what was written");
+                .expect("freshly encoded data decodes");
             let mut body = Vec::new();
             assert!(bodies.append(wanted[0], &mut body));
             rebuilt += 1;
         }
     }
-    println!("one row of each chunk: {:.0} us a row", start.elapsed().as_secs_f64() * 1e6 / f64::from(rebuilt));
+    println!("one row of each chunk: {:.0} us per row", start.elapsed().as_secs_f64() * 1e6 / f64::from(rebuilt));
 }
 
 /// The lines of each namespace in order, in full chunks.
@@ -172,7 +172,7 @@ fn read_lines() -> Vec<Line> {
     let mut last_ns = 0;
     let of_line = |line: siltstone_testkit::Line| {
         let next = NamespaceId(namespaces.len() as u32);
-        // A line without a time gets one that moves on like a clock, as ingest would give it.
+        // A line without a timestamp gets a steadily advancing one, as it would at ingest.
         let timestamp_ns = line.timestamp_ms.map_or(last_ns + 1_234_567, |ms| ms * 1_000_000);
         last_ns = timestamp_ns;
         Line {

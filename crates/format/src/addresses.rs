@@ -1,4 +1,4 @@
-//! Row addresses of an index's rows, in the order of the rows: `count varint`, the first address, then the distances, all LEB128.
+//! The row addresses of a vector index, in row order: `count varint`, the first address, then the deltas, all LEB128.
 
 use crate::manifest::CheckedRange;
 use crate::wire::{DecodeError, Reader, check_range, put_varint};
@@ -6,13 +6,13 @@ use siltstone_core::RowAddress;
 
 const BLOCK: &str = "a vector index's addresses";
 
-/// The stored form of addresses, which rise.
+/// Encodes strictly ascending addresses.
 ///
 /// # Panics
-/// When they do not: a bug of the caller.
+/// If the addresses are not strictly ascending, which is a bug in the caller.
 #[must_use]
 pub fn encode_addresses(addresses: &[RowAddress]) -> Vec<u8> {
-    assert!(addresses.is_sorted_by(|left, right| left < right), "the addresses of an index rise");
+    assert!(addresses.is_sorted_by(|left, right| left < right), "the addresses of an index must be strictly ascending");
     let mut bytes = Vec::with_capacity(8 + addresses.len());
     put_varint(&mut bytes, addresses.len() as u64);
     let mut before = 0;
@@ -23,10 +23,7 @@ pub fn encode_addresses(addresses: &[RowAddress]) -> Vec<u8> {
     bytes
 }
 
-/// Addresses from the bytes of their range.
-///
-/// # Errors
-/// [`DecodeError`] when the bytes are not those that were written there.
+/// Verifies and decodes addresses from the bytes of their range.
 pub fn decode_addresses(bytes: &[u8], range: &CheckedRange) -> Result<Vec<RowAddress>, DecodeError> {
     check_range(BLOCK, bytes, range)?;
     let mut reader = Reader::new(BLOCK, bytes);
@@ -35,7 +32,7 @@ pub fn decode_addresses(bytes: &[u8], range: &CheckedRange) -> Result<Vec<RowAdd
     let mut before = 0_u64;
     for at in 0..count {
         let distance = reader.varint()?;
-        before = before.checked_add(distance).filter(|_| at == 0 || distance != 0).ok_or_else(|| reader.corrupt("its addresses do not rise"))?;
+        before = before.checked_add(distance).filter(|_| at == 0 || distance != 0).ok_or_else(|| reader.corrupt("the addresses are not ascending"))?;
         addresses.push(RowAddress::from_u64(before));
     }
     reader.end()?;

@@ -1,6 +1,6 @@
-//! Blocks as zstd frames, or as they are where that is no shorter: `codec u8 · raw length varint · bytes`.
+//! Block compression: `codec u8 · raw length varint · bytes`. The bytes are a zstd frame, or uncompressed if that is no longer.
 //!
-//! What is not here: checksums. Each format says where its blocks' checksums stand.
+//! Not handled here: checksums. Each format defines where its block checksums are stored.
 
 use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, Reader, put_varint};
@@ -10,35 +10,35 @@ use zstd::bulk::{Compressor, Decompressor};
 const CODEC_STORED: u8 = 0;
 const CODEC_ZSTD: u8 = 1;
 
-/// No zstd frame makes more of a byte: a block of 128 KiB takes 4 bytes at least (RFC 8878, section 3.1.1.2).
+/// The maximum zstd expansion ratio: a 128 KiB block takes at least 4 bytes (RFC 8878, section 3.1.1.2).
 const EXPANSION_MAX: usize = 128 * 1024 / 4;
 
-/// The longest raw block: what a block of rows may hold, lengths of variables (hardly longer than the variables) and attributes' numbers
-/// (each value of one counts for more than it takes), and something for the rows' own.
+/// Maximum raw block size: the content of a block of rows, the variable lengths (barely longer than the variables), the attribute numbers (each
+/// value is accounted as larger than its encoding), and an allowance for per-row data.
 const RAW_BYTES_MAX: usize = 3 * ROWS_BYTES_MAX + (1 << 20);
 
-/// Compresses blocks of one format at one level. Its memory is used again.
+/// Compresses blocks at a fixed level, reusing its memory.
 pub(crate) struct BlockCompressor {
     zstd: Compressor<'static>,
 }
 
 impl BlockCompressor {
     pub(crate) fn new(level: i32) -> Self {
-        let mut zstd = Compressor::new(level).expect("a zstd level of ours exists");
-        // The block says how long it is and has a checksum of its own.
-        zstd.include_contentsize(false).expect("a parameter that zstd has");
+        let mut zstd = Compressor::new(level).expect("the zstd level is valid");
+        // The block stores its own length and has its own checksum.
+        zstd.include_contentsize(false).expect("zstd supports this parameter");
         Self { zstd }
     }
 
     /// Appends `raw` to `out` as a block.
     pub(crate) fn block(&mut self, raw: &[u8], out: &mut Vec<u8>) {
-        assert!(raw.len() <= RAW_BYTES_MAX, "a block of {} bytes could not be read again", raw.len());
+        assert!(raw.len() <= RAW_BYTES_MAX, "a block of {} bytes exceeds the size that can be decoded", raw.len());
         let start = out.len();
         out.push(CODEC_ZSTD);
         put_varint(out, raw.len() as u64);
         let frame = out.len();
         out.resize(frame + zstd::zstd_safe::compress_bound(raw.len()), 0);
-        let length = self.zstd.compress_to_buffer(raw, &mut out[frame..]).expect("the buffer is as long as zstd may need");
+        let length = self.zstd.compress_to_buffer(raw, &mut out[frame..]).expect("the buffer has the size of the compression bound");
         out.truncate(frame + length);
         if length >= raw.len() {
             out.truncate(frame);
@@ -49,11 +49,11 @@ impl BlockCompressor {
 }
 
 thread_local! {
-    /// A decompressor is some 100 KB, and a chunk has ten blocks.
-    static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::new(Decompressor::new().expect("memory for zstd"));
+    /// Reused, because a decompressor takes about 100 KB and a chunk has ten blocks.
+    static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::new(Decompressor::new().expect("failed to allocate a zstd decompressor"));
 }
 
-/// The raw bytes of a block, which is all of `bytes`.
+/// Decompresses the block that spans all of `bytes`.
 pub(crate) fn decompress(block: &'static str, bytes: &[u8]) -> Result<Vec<u8>, DecodeError> {
     let mut reader = Reader::new(block, bytes);
     let codec = reader.u8()?;
@@ -61,13 +61,13 @@ pub(crate) fn decompress(block: &'static str, bytes: &[u8]) -> Result<Vec<u8>, D
     let frame = reader.bytes(reader.remaining())?;
     match codec {
         CODEC_STORED if frame.len() == length => Ok(frame.to_vec()),
-        CODEC_STORED => Err(reader.corrupt("a stored block has another length than it says")),
-        CODEC_ZSTD if length / EXPANSION_MAX > frame.len() => Err(reader.corrupt("no frame of this length holds so much")),
+        CODEC_STORED => Err(reader.corrupt("an uncompressed block does not match its declared length")),
+        CODEC_ZSTD if length / EXPANSION_MAX > frame.len() => Err(reader.corrupt("the declared length is too large for the zstd frame")),
         CODEC_ZSTD => {
             let raw = DECOMPRESSOR.with_borrow_mut(|zstd| zstd.decompress(frame, length));
-            let raw = raw.map_err(|_| reader.corrupt("a zstd frame is broken"))?;
-            if raw.len() == length { Ok(raw) } else { Err(reader.corrupt("a zstd frame has another length than it says")) }
+            let raw = raw.map_err(|_| reader.corrupt("a zstd frame is corrupt"))?;
+            if raw.len() == length { Ok(raw) } else { Err(reader.corrupt("a zstd frame does not match its declared length")) }
         }
-        _ => Err(reader.corrupt("an unknown codec")),
+        _ => Err(reader.corrupt("unknown codec")),
     }
 }

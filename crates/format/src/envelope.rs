@@ -1,4 +1,4 @@
-//! The envelope around every record that stands alone (commands, replies, snapshot parts): magic, version, length, checksum, payload.
+//! The envelope of every standalone record (commands, replies, snapshot parts): magic, version, length, checksum, payload.
 //!
 //! ```text
 //! 0   4  magic
@@ -8,7 +8,7 @@
 //! 14  …  payload (postcard)
 //! ```
 //!
-//! What is not here: what a payload means, and the choice among versions (each format's own `decode`).
+//! Not handled here: the meaning of a payload, and version dispatch (each format's own `decode`).
 
 use serde::{Serialize, de::DeserializeOwned};
 use siltstone_core::ErrorKind;
@@ -16,65 +16,65 @@ use siltstone_core::ErrorKind;
 /// Bytes before the payload.
 pub const HEADER_LEN: usize = 14;
 
-/// Why bytes are no record.
+/// An error encoding or decoding a record.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum EnvelopeError {
-    /// Fewer bytes than the header or its length field asks for.
-    #[error("read {what}: {len} bytes are too few, {needed} are needed")]
+    /// The input is shorter than the header or its length field requires.
+    #[error("failed to read {what}: truncated at {len} bytes, expected {needed}")]
     Short {
-        /// What was read.
+        /// The kind of record.
         what: &'static str,
-        /// The bytes that there are.
+        /// Available bytes.
         len: usize,
-        /// The bytes that are needed.
+        /// Required bytes.
         needed: usize,
     },
     /// Bytes after the record's end.
-    #[error("read {what}: {extra} bytes follow its end")]
+    #[error("failed to read {what}: {extra} unexpected trailing bytes")]
     Trailing {
-        /// What was read.
+        /// The kind of record.
         what: &'static str,
-        /// How many bytes are too many.
+        /// Number of trailing bytes.
         extra: usize,
     },
-    /// Another kind of record, or none.
-    #[error("read {what}: it does not begin with its magic number")]
+    /// A different kind of record, or not a record.
+    #[error("failed to read {what}: invalid magic number")]
     Magic {
-        /// What was read.
+        /// The kind of record.
         what: &'static str,
     },
-    /// The bytes were changed.
-    #[error("read {what}: its checksum is {found:08x}, not {expected:08x}")]
+    /// The record is corrupt.
+    #[error("failed to read {what}: checksum mismatch: found {found:08x}, expected {expected:08x}")]
     Checksum {
-        /// What was read.
+        /// The kind of record.
         what: &'static str,
         /// The checksum in the header.
         expected: u32,
-        /// The checksum of the bytes.
+        /// The computed checksum.
         found: u32,
     },
-    /// Written by a newer program, or never.
-    #[error("read {what}: version {version} is not known to this program, which reads up to version {version_max}")]
+    /// The version is newer than this binary supports, or invalid.
+    #[error("failed to read {what}: unsupported version {version}; this binary reads up to version {version_max}")]
     Version {
-        /// What was read.
+        /// The kind of record.
         what: &'static str,
         /// The version in the header.
         version: u16,
-        /// The newest version that is read.
+        /// The newest supported version.
         version_max: u16,
     },
-    /// The checksum is right, yet the payload is not what the version says.
-    #[error("read {what}: {detail}")]
+    /// The checksum is valid, but the payload does not match the format of its version.
+    #[error("failed to read {what}: {detail}")]
     Payload {
-        /// What was read.
+        /// The kind of record.
         what: &'static str,
-        /// What is wrong.
+        /// A description of the problem.
         detail: String,
     },
-    /// More than the length field can say.
-    #[error("write {what}: {len} bytes do not fit one record")]
+    /// The payload is too long for the length field.
+    #[error("failed to write {what}: {len} bytes exceed the maximum record size")]
     TooLong {
-        /// What was written.
+        /// The kind of record.
         what: &'static str,
         /// The payload's length.
         len: usize,
@@ -82,7 +82,7 @@ pub enum EnvelopeError {
 }
 
 impl EnvelopeError {
-    /// What the caller should do about it.
+    /// The kind of error, which determines how the caller handles it.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
@@ -96,7 +96,7 @@ impl EnvelopeError {
 /// A kind of record: its name for messages, its magic number and the newest version.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Kind {
-    /// The name that errors use.
+    /// The name used in error messages.
     pub what: &'static str,
     /// The first four bytes.
     pub magic: [u8; 4],
@@ -105,10 +105,10 @@ pub struct Kind {
 }
 
 impl Kind {
-    /// The record of a value.
+    /// Encodes a value as a record.
     ///
     /// # Errors
-    /// [`EnvelopeError::TooLong`] past 4 GiB, [`EnvelopeError::Payload`] when the value cannot be serialized.
+    /// [`EnvelopeError::TooLong`] above 4 GiB, or [`EnvelopeError::Payload`] if the value cannot be serialized.
     pub fn encode<T>(&self, value: &T) -> Result<Vec<u8>, EnvelopeError>
     where
         T: Serialize + ?Sized,
@@ -126,10 +126,7 @@ impl Kind {
         Ok(bytes)
     }
 
-    /// The value of a record that fills `bytes`.
-    ///
-    /// # Errors
-    /// Any [`EnvelopeError`] of reading; never a panic, whatever the bytes.
+    /// Decodes a record that spans all of `bytes`. Never panics, regardless of the input.
     pub fn decode<T>(&self, bytes: &[u8]) -> Result<T, EnvelopeError>
     where
         T: DeserializeOwned,
@@ -138,7 +135,7 @@ impl Kind {
         if rest.is_empty() { Ok(value) } else { Err(EnvelopeError::Trailing { what: self.what, extra: rest.len() }) }
     }
 
-    /// The value of the record at the start of `bytes`, and the bytes after it.
+    /// Decodes the record at the start of `bytes`, and returns its value and the remaining bytes.
     pub fn decode_prefix<'a, T>(&self, bytes: &'a [u8]) -> Result<(T, &'a [u8]), EnvelopeError>
     where
         T: DeserializeOwned,
@@ -150,17 +147,17 @@ impl Kind {
         if extra.is_empty() { Ok((value, rest)) } else { Err(EnvelopeError::Trailing { what: self.what, extra: extra.len() }) }
     }
 
-    /// The version of a record of this kind, from its first bytes alone; `None` for any other. Nothing else is checked.
+    /// Reads the version from the header, or returns `None` if this is not a record of this kind. Checks nothing else.
     #[must_use]
     pub fn version_of(&self, bytes: &[u8]) -> Option<u16> {
         let header = bytes.first_chunk::<HEADER_LEN>()?;
         (header[..4] == self.magic).then(|| u16::from_le_bytes([header[4], header[5]]))
     }
 
-    /// The checked bytes of the record at the start of `bytes`, and the bytes after it.
+    /// Verifies the record at the start of `bytes`, and returns its bytes and the remaining bytes.
     ///
     /// # Errors
-    /// As [`Kind::decode`], but for the payload.
+    /// The same as [`Kind::decode`], except that the payload is not decoded.
     pub fn split<'a>(&self, bytes: &'a [u8]) -> Result<(&'a [u8], &'a [u8]), EnvelopeError> {
         let what = self.what;
         let Some(header) = bytes.first_chunk::<HEADER_LEN>() else {

@@ -1,7 +1,7 @@
-//! Every byte that Siltstone stores: batches, packs, objects, segments' envelopes, manifests, commands and snapshots.
+//! Siltstone's storage formats: batches, packs, objects, segment envelopes, manifests, commands and snapshots.
 //!
-//! Each format has a version, a checksum over each block and a page in `docs/formats/`. What is deliberately not here: I/O, and what the
-//! inside of a segment means (`siltstone-segment`).
+//! Each format has a version, a checksum per block and a page in `docs/formats/`. Not handled here: I/O, and the contents of segments
+//! (`siltstone-segment`).
 
 pub mod addresses;
 pub mod batch;

@@ -1,7 +1,7 @@
-//! Sets of pattern vectors: what the embedder stores of one namespace (NS-1) and one model. See `docs/formats/pattern-vectors.md`.
+//! Sets of pattern vectors, stored by the embedder per namespace (NS-1) and model. See `docs/formats/pattern-vectors.md`.
 //!
-//! A vector is kept as whole numbers of 8 bits and a scale: on unit vectors that moves a cosine by some 0.003, and takes a quarter of the bytes. What
-//! is not here: vectors of entries (`siltstone-vector`), models, and which pattern is like which.
+//! Vectors are quantized to 8-bit integers with a scale. This takes a quarter of the space and changes the cosine of unit vectors by about 0.003.
+//! Not handled here: entry vectors (`siltstone-vector`), models, and similarity search over patterns.
 
 use crate::envelope::{EnvelopeError, Kind};
 use serde::{Deserialize, Serialize};
@@ -10,13 +10,13 @@ use siltstone_core::{ErrorKind, ModelId};
 
 const VECTORS: Kind = Kind { what: "pattern vectors", magic: *b"SLpv", version: 1 };
 
-/// The largest whole number of a vector.
+/// The largest quantized component.
 const NUMBER_MAX: f32 = 127.0;
 
-/// The most numbers that a vector has.
+/// Maximum vector dimension.
 pub const DIMENSION_MAX: usize = 4_096;
 
-/// Vectors of patterns, by rising hash.
+/// Pattern vectors, in ascending hash order.
 #[derive(Clone, PartialEq, Debug)]
 pub struct PatternVectors {
     stored: Stored,
@@ -27,38 +27,38 @@ struct Stored {
     model: ModelId,
     dimension: u16,
     hashes: Vec<PatternHash>,
-    /// What a vector's whole numbers are multiplied with.
+    /// Per-vector factors by which the quantized components are multiplied.
     scales: Vec<f32>,
-    /// Row by row.
+    /// Quantized components in row-major order.
     numbers: Vec<i8>,
 }
 
-/// Why vectors cannot be kept or read.
+/// An error building or reading pattern vectors.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum PatternVectorsError {
-    /// The bytes are no record.
+    /// The record envelope is invalid.
     #[error(transparent)]
     Envelope(#[from] EnvelopeError),
-    /// The parts do not fit each other.
-    #[error("read pattern vectors: {detail}")]
+    /// The data is inconsistent.
+    #[error("invalid pattern vectors: {detail}")]
     Inconsistent {
-        /// What does not fit.
+        /// A description of the inconsistency.
         detail: &'static str,
     },
-    /// A vector has another number of numbers.
-    #[error("keep the vector of pattern {pattern}: it has {found} numbers, the model {model} gives {dimension}")]
+    /// A vector has the wrong dimension.
+    #[error("failed to store the vector of pattern {pattern}: it has {found} dimensions, but model {model} has {dimension}")]
     Dimension {
         /// The pattern.
         pattern: PatternHash,
         /// The model.
         model: ModelId,
-        /// What a vector has.
+        /// The expected dimension.
         dimension: usize,
-        /// What this one has.
+        /// The actual dimension.
         found: usize,
     },
     /// NaN or infinity.
-    #[error("keep the vector of pattern {pattern}: the model {model} gave a number that is not finite")]
+    #[error("failed to store the vector of pattern {pattern}: model {model} returned a value that is not finite")]
     NotFinite {
         /// The pattern.
         pattern: PatternHash,
@@ -68,7 +68,7 @@ pub enum PatternVectorsError {
 }
 
 impl PatternVectorsError {
-    /// What the caller should do about it.
+    /// The kind of error, which determines how the caller handles it.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
@@ -80,7 +80,7 @@ impl PatternVectorsError {
 }
 
 impl PatternVectors {
-    /// Vectors of a model, in any order; of a pattern that comes twice the first is kept.
+    /// Builds a set from a model's vectors, given in any order. If a pattern occurs twice, the first vector is kept.
     ///
     /// # Errors
     /// [`PatternVectorsError::Dimension`], [`PatternVectorsError::NotFinite`]; [`PatternVectorsError::Inconsistent`] for a dimension of 0 or above
@@ -106,16 +106,16 @@ impl PatternVectors {
         Ok(Self { stored })
     }
 
-    /// The vectors of several sets of one model (VE-1); of a pattern that stands twice the first is kept.
+    /// Merges several sets of the same model (VE-1). If a pattern occurs twice, the first vector is kept.
     ///
     /// # Errors
-    /// [`PatternVectorsError::Inconsistent`] where the sets are of different models or dimensions, or there is none.
+    /// [`PatternVectorsError::Inconsistent`] if the sets differ in model or dimension, or `sets` is empty.
     pub fn join(sets: &[&Self]) -> Result<Self, PatternVectorsError> {
         let Some(first) = sets.first() else {
-            return Err(PatternVectorsError::Inconsistent { detail: "there is nothing to join" });
+            return Err(PatternVectorsError::Inconsistent { detail: "no sets to merge" });
         };
         if sets.iter().any(|set| set.model() != first.model() || set.dimension() != first.dimension()) {
-            return Err(PatternVectorsError::Inconsistent { detail: "vectors of two models never meet" });
+            return Err(PatternVectorsError::Inconsistent { detail: "cannot merge vectors from different models" });
         }
         let mut stored = Stored::empty(first.model(), first.dimension())?;
         let mut rows: Vec<(PatternHash, usize, usize)> =
@@ -130,47 +130,44 @@ impl PatternVectors {
         Ok(Self { stored })
     }
 
-    /// The stored form.
+    /// Encodes the set.
     ///
     /// # Errors
-    /// [`PatternVectorsError::Envelope`] past 4 GiB.
+    /// [`PatternVectorsError::Envelope`] above 4 GiB.
     pub fn encode(&self) -> Result<Vec<u8>, PatternVectorsError> {
         Ok(VECTORS.encode(&self.stored)?)
     }
 
-    /// Vectors from their stored form.
-    ///
-    /// # Errors
-    /// [`PatternVectorsError`] for any bytes that are not one whole set.
+    /// Decodes and validates a set that spans all of `bytes`.
     pub fn decode(bytes: &[u8]) -> Result<Self, PatternVectorsError> {
         let stored: Stored = VECTORS.decode(bytes)?;
         let inconsistent = |detail| PatternVectorsError::Inconsistent { detail };
         let (rows, dimension) = (stored.hashes.len(), usize::from(stored.dimension));
         if dimension == 0 || dimension > DIMENSION_MAX || stored.scales.len() != rows || Some(stored.numbers.len()) != rows.checked_mul(dimension) {
-            return Err(inconsistent("hashes, scales and numbers are not of one length"));
+            return Err(inconsistent("the lengths of hashes, scales and values do not match"));
         }
         if !stored.hashes.windows(2).all(|pair| pair[0] < pair[1]) {
-            return Err(inconsistent("the hashes do not rise"));
+            return Err(inconsistent("the hashes are not ascending"));
         }
         if !stored.scales.iter().all(|scale| scale.is_finite() && *scale >= 0.0) {
-            return Err(inconsistent("a scale is no positive number"));
+            return Err(inconsistent("a scale is negative or not finite"));
         }
         Ok(Self { stored })
     }
 
-    /// The model that made the vectors.
+    /// The model that produced the vectors.
     #[must_use]
     pub const fn model(&self) -> &ModelId {
         &self.stored.model
     }
 
-    /// Numbers in a vector.
+    /// The vector dimension.
     #[must_use]
     pub fn dimension(&self) -> usize {
         usize::from(self.stored.dimension)
     }
 
-    /// The patterns, rising; row by row.
+    /// The pattern hash of each row, ascending.
     #[must_use]
     pub fn hashes(&self) -> &[PatternHash] {
         &self.stored.hashes
@@ -182,7 +179,7 @@ impl PatternVectors {
         self.stored.hashes.binary_search(&pattern).ok()
     }
 
-    /// Bytes that it takes in memory.
+    /// Heap size in bytes.
     #[must_use]
     pub fn heap_bytes(&self) -> usize {
         self.stored.numbers.len() + self.stored.hashes.len() * (size_of::<PatternHash>() + size_of::<f32>())
@@ -206,23 +203,23 @@ impl Stored {
             Ok(stored @ 1..) if dimension <= DIMENSION_MAX => {
                 Ok(Self { model: model.clone(), dimension: stored, hashes: Vec::new(), scales: Vec::new(), numbers: Vec::new() })
             }
-            _ => Err(PatternVectorsError::Inconsistent { detail: "a vector has 1 to 4096 numbers" }),
+            _ => Err(PatternVectorsError::Inconsistent { detail: "the dimension must be 1 to 4096" }),
         }
     }
 }
 
-/// A query's vector, in whole numbers of which [`DIMENSION_MAX`] products with a stored one fit 32 bits.
+/// A query vector, quantized so that the sum of [`DIMENSION_MAX`] products with a stored vector fits in 32 bits.
 #[derive(Clone, PartialEq, Debug)]
 pub struct QueryVector {
     numbers: Vec<i16>,
     scale: f32,
 }
 
-/// The largest whole number of a query: 4,096 × 127 × 4,000 < 2³¹.
+/// The largest quantized query component: 4,096 × 127 × 4,000 < 2³¹.
 const QUERY_NUMBER_MAX: f32 = 4_000.0;
 
 impl QueryVector {
-    /// The vector of a query; numbers that are not finite count as 0.
+    /// Quantizes a query vector. Non-finite components are treated as 0.
     #[must_use]
     pub fn new(vector: &[f32]) -> Self {
         let finite = |number: &f32| if number.is_finite() { *number } else { 0.0 };
@@ -231,7 +228,7 @@ impl QueryVector {
         Self { numbers, scale }
     }
 
-    /// Whether it says nothing.
+    /// Whether all components are zero.
     #[must_use]
     pub fn is_zero(&self) -> bool {
         self.numbers.iter().all(|number| *number == 0)

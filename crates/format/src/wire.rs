@@ -1,7 +1,7 @@
-//! The alphabet of batches, packs and objects: little-endian numbers, varints, zigzag, length-prefixed bytes; and a reader that cannot run past the
-//! end, nor be made to allocate more than the bytes it holds could fill.
+//! Encoding primitives for batches, packs and objects: little-endian numbers, varints, zigzag and length-prefixed bytes. The reader never reads
+//! past the end and never allocates more than its input could fill.
 //!
-//! What is not here: compression (`compress`) and the meaning of any block.
+//! Not handled here: compression (`compress`) and the meaning of any block.
 
 use crate::manifest::CheckedRange;
 use siltstone_core::ErrorKind;
@@ -10,36 +10,36 @@ use siltstone_core::varint;
 /// Why stored bytes could not be read.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum DecodeError {
-    /// The bytes are not those that were written.
-    #[error("decode {block}: the checksum is {found:08x} instead of {expected:08x}")]
+    /// The checksum does not match.
+    #[error("failed to decode {block}: checksum mismatch: found {found:08x}, expected {expected:08x}")]
     Checksum {
-        /// Which part.
+        /// The block being decoded.
         block: &'static str,
-        /// What was written.
+        /// The stored checksum.
         expected: u32,
-        /// What the bytes give.
+        /// The computed checksum.
         found: u32,
     },
-    /// The bytes contradict the format.
-    #[error("decode {block}: {what}")]
+    /// The bytes violate the format.
+    #[error("failed to decode {block}: {what}")]
     Corrupt {
-        /// Which part.
+        /// The block being decoded.
         block: &'static str,
-        /// What does not hold.
+        /// A description of the violation.
         what: &'static str,
     },
-    /// The bytes are of a version that this program does not know.
-    #[error("decode {block}: version {found} is not known here")]
+    /// This binary does not support the version.
+    #[error("failed to decode {block}: unsupported version {found}")]
     Version {
-        /// Which part.
+        /// The block being decoded.
         block: &'static str,
-        /// The version it states.
+        /// The stored version.
         found: u32,
     },
 }
 
 impl DecodeError {
-    /// What the caller should do.
+    /// The kind of error, which determines how the caller handles it.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
@@ -54,10 +54,10 @@ pub(crate) fn crc(bytes: &[u8]) -> u32 {
     crc32c::crc32c(bytes)
 }
 
-/// Checks that `bytes` are those of the range.
+/// Checks `bytes` against the range's length and checksum.
 pub(crate) fn check_range(block: &'static str, bytes: &[u8], range: &CheckedRange) -> Result<(), DecodeError> {
     if bytes.len() != range.len as usize {
-        return Err(DecodeError::Corrupt { block, what: "it has another length than its range" });
+        return Err(DecodeError::Corrupt { block, what: "the length does not match its range" });
     }
     check_crc(block, bytes, range.crc32c)
 }
@@ -75,7 +75,7 @@ pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-/// Reads a block from its beginning.
+/// A bounds-checked sequential reader for one block.
 #[derive(Clone, Debug)]
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
@@ -96,13 +96,13 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn bytes(&mut self, length: usize) -> Result<&'a [u8], DecodeError> {
-        let (bytes, rest) = self.rest.split_at_checked(length).ok_or_else(|| self.corrupt("it ends too early"))?;
+        let (bytes, rest) = self.rest.split_at_checked(length).ok_or_else(|| self.corrupt("unexpected end of data"))?;
         self.rest = rest;
         Ok(bytes)
     }
 
     fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
-        let (bytes, rest) = self.rest.split_first_chunk().ok_or_else(|| self.corrupt("it ends too early"))?;
+        let (bytes, rest) = self.rest.split_first_chunk().ok_or_else(|| self.corrupt("unexpected end of data"))?;
         self.rest = rest;
         Ok(*bytes)
     }
@@ -126,34 +126,34 @@ impl<'a> Reader<'a> {
     /// A varint that is at most `max`.
     pub(crate) fn varint_max(&mut self, max: usize) -> Result<usize, DecodeError> {
         let value = self.varint()?;
-        if value <= max as u64 { Ok(value as usize) } else { Err(self.corrupt("a number is beyond its bound")) }
+        if value <= max as u64 { Ok(value as usize) } else { Err(self.corrupt("a number is out of range")) }
     }
 
     pub(crate) fn varint_u32(&mut self) -> Result<u32, DecodeError> {
-        self.varint()?.try_into().map_err(|_| self.corrupt("a number is beyond its bound"))
+        self.varint()?.try_into().map_err(|_| self.corrupt("a number is out of range"))
     }
 
-    /// A count of things that take `each` bytes or more: what the rest cannot hold is refused before anything is allocated for it.
+    /// Reads a count of items of at least `each` bytes. Rejects a count that the remaining input cannot hold, before anything is allocated.
     pub(crate) fn count(&mut self, each: usize) -> Result<usize, DecodeError> {
         let most = self.rest.len() / each.max(1);
-        self.varint_max(most).map_err(|_| self.corrupt("it counts more than it holds"))
+        self.varint_max(most).map_err(|_| self.corrupt("a count exceeds the remaining data"))
     }
 
-    /// Bytes with their length before them.
+    /// Reads length-prefixed bytes.
     pub(crate) fn prefixed(&mut self) -> Result<&'a [u8], DecodeError> {
         let length = self.count(1)?;
         self.bytes(length)
     }
 
-    /// UTF-8 text with its length before it.
+    /// Reads a length-prefixed UTF-8 string.
     pub(crate) fn text(&mut self) -> Result<&'a str, DecodeError> {
         let bytes = self.prefixed()?;
-        str::from_utf8(bytes).map_err(|_| self.corrupt("a text is not UTF-8"))
+        str::from_utf8(bytes).map_err(|_| self.corrupt("a string is not valid UTF-8"))
     }
 
-    /// Nothing may be left.
+    /// Checks that all input was consumed.
     pub(crate) fn end(&self) -> Result<(), DecodeError> {
-        if self.rest.is_empty() { Ok(()) } else { Err(self.corrupt("something follows its end")) }
+        if self.rest.is_empty() { Ok(()) } else { Err(self.corrupt("unexpected trailing bytes")) }
     }
 }
 

@@ -27,7 +27,7 @@ fn a_colour_is_no_part_of_a_word() {
     }
     assert_eq!(words_of("\u{1b}[mERROR \u{1b}[Kdb1 \u{1b}[?25lhidden \u{1b}(Bplain"), ["error", "db1", "hidden", "plain"]);
     assert_eq!(words_of("\u{1b}]8;;http://shop/7\u{1b}\\name\u{1b}]8;;\u{1b}\\"), ["8", "http", "shop", "7", "name", "8"]);
-    // Numbers behind a colour are numbers, and brackets are brackets.
+    // Numbers and brackets after a colour sequence are ordinary text.
     assert_eq!(words_of("\u{1b}[32m10;20 done[5m] \\t10[3]"), ["10", "20", "done", "5m", "10", "3"]);
 }
 
@@ -38,7 +38,7 @@ fn an_escape_is_no_part_of_a_word() {
     assert_eq!(words_of(r"\u8fde\u63a5\u5931\u8d25\ufffd, \ud83d\ude42"), ["连", "接", "失", "败"]);
     assert_eq!(words_of("boom#012Caused by: x#012#011at Net"), ["boom", "caused", "by", "x", "012", "at", "net"]);
     assert_eq!(words_of("order #012, PR #17"), ["order", "012", "pr", "17"]);
-    // A backslash before anything else only separates.
+    // Before any other character, a backslash is only a separator.
     assert_eq!(words_of(r"5\8 a\1b \0end"), ["5", "8", "a", "1b", "end"]);
 }
 
@@ -51,7 +51,7 @@ fn backslashes_of_windows_paths_escape_nothing() {
         (r"in \\nas-7\team\reports", &["in", "nas", "7", "team", "reports"]),
         (r"src\test\util.rs", &["src", "test", "util", "rs"]),
         (r"Illuminate\Database\QueryException", &["illuminate", "database", "queryexception"]),
-        // In JSON a backslash is written twice, and what is one string decides for no other.
+        // JSON doubles backslashes, and each string is classified independently.
         (r#"{"file":"C:\\new\\table","msg":"boom\nCaused"}"#, &["file", "c", "new", "table", "msg", "boom", "caused"]),
         (r#"open "C:\temp" failed"#, &["open", "c", "temp", "failed"]),
     ] {
@@ -63,7 +63,7 @@ fn backslashes_of_windows_paths_escape_nothing() {
 fn scripts_without_spaces_are_found_character_by_character() {
     assert_eq!(words_of("数据库连接失败，ok"), ["数", "据", "库", "连", "接", "失", "败", "ok"]);
     assert_eq!(words_of("ガ\u{30ab}\u{3099}サーバー用户17登录"), ["ガ", "ガ", "サ", "ー", "バ", "ー", "用", "户", "17", "登", "录"]);
-    // A vowel sign or a tone belongs to the letter that bears it.
+    // A vowel sign or tone mark belongs to its base letter.
     assert_eq!(words_of("ที่นี่"), ["ที่", "นี่"]);
     assert_eq!(words_of("연결 실패 हिन्दी привет"), ["연결", "실패", "हिन्दी", "привет"]);
 }
@@ -98,7 +98,7 @@ fn errors_and_longer_texts_are_prose_and_names_are_not() {
 }
 
 fn texts() -> impl Strategy<Value = Vec<u8>> {
-    // What the rules speak of, in any order.
+    // The fragments that the rules cover, in any order.
     let marks = "\u{1b} [ [ ; : \\ \\ \\\\ \" { } # ^[ ( ? . C: \u{11} \u{10} u\u{308} \u{301} \u{345}";
     let words = "31m 31 m n t nil u001b u 1b x1b 033 012 e C nas bin ERROR u00e9 ufeff u0e31 é 失败 ที่ 7 0 x xff İ ß";
     let parts: Vec<&str> = [" "].into_iter().chain(marks.split(' ')).chain(words.split(' ')).collect();
@@ -142,7 +142,7 @@ proptest! {
 
     #[test]
     fn both_normal_forms_have_the_same_words(text in "\\PC{0,40}") {
-        // A letter of an escape bears no accent.
+        // The letter of an escape cannot take an accent.
         let text = text.replace('\\', "/");
         prop_assert_eq!(words_of(text.nfd().collect::<String>()), words_of(text.nfc().collect::<String>()));
     }

@@ -1,33 +1,33 @@
-//! What stands before a word and decides where it begins: an escape or a control sequence of a terminal. The rules stand at the module above.
+//! The context that precedes a word and determines where it starts: an escape or a terminal control sequence. The parent module defines the rules.
 //!
-//! It is read off a pattern, once for all of its rows.
+//! The context is derived once per pattern and applies to all of its rows.
 
 use super::cut::{self, is_of_word};
 use crate::pattern::{ESCAPE_BYTE, Piece, SLOT_BYTE, pieces};
 
 const ESC: u8 = 0x1b;
 
-/// What stands before a word.
+/// The context that precedes a word.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Before {
-    /// Nothing that concerns it.
+    /// Nothing that affects the word.
     Other,
-    /// A backslash that escapes.
+    /// A backslash that starts an escape.
     Backslash,
     /// `\u{`.
     Brace,
-    /// `#`: a syslog daemon writes `#012` for a line end.
+    /// `#`: syslog daemons write `#012` for a newline.
     Hash,
     /// `ESC[`.
     Sequence,
-    /// What continues a control sequence, if the variable before it was part of one: `[` after a written `ESC`, or `;`.
+    /// Continues a control sequence if the previous variable was part of one: `[` after an escaped `ESC`, or `;`.
     Number,
 }
 
-/// What stands before the slots of a pattern: decides what the tokens of its variables are.
+/// The context preceding each slot of a pattern, which determines how its variables are tokenized.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Slots {
-    /// Of each slot; empty where nothing stands before any.
+    /// One per slot; empty if no slot has a context.
     before: Box<[Before]>,
 }
 
@@ -35,12 +35,12 @@ pub struct Slots {
 #[derive(Clone, Debug)]
 pub struct VariableReader<'a> {
     before: std::slice::Iter<'a, Before>,
-    /// Whether the variable before was all of it part of a control sequence, which goes on.
+    /// Whether the previous variable was entirely part of a control sequence that is still open.
     is_open: bool,
 }
 
 impl Slots {
-    /// What a pattern has before its slots.
+    /// Computes the slot contexts of a pattern.
     #[must_use]
     pub fn of(pattern: &[u8]) -> Self {
         let mut all = Vec::new();
@@ -57,7 +57,7 @@ impl Slots {
         Self { before: all.into() }
     }
 
-    /// Whether nothing stands before any: then a variable of ASCII characters is one token.
+    /// Whether no slot has a context, in which case an ASCII variable is a single token.
     #[must_use]
     pub fn are_plain(&self) -> bool {
         self.before.is_empty()
@@ -88,8 +88,8 @@ impl VariableReader<'_> {
 }
 
 impl Before {
-    /// Calls `each` with the words of a run of letters and digits behind this. `is_open` says whether the variable before leaves a control sequence
-    /// open, then whether this run does.
+    /// Calls `each` with the words of an alphanumeric run that follows this context. On entry, `is_open` is whether the previous variable left a
+    /// control sequence open; on return, whether this run does.
     pub(super) fn words<F>(self, run: &[u8], is_open: &mut bool, scratch: &mut String, each: &mut F)
     where
         F: FnMut(&str),
@@ -99,7 +99,7 @@ impl Before {
             Self::Other => None,
             Self::Backslash => escape(run),
             Self::Brace => hexadecimal(run).map(|character| (run.len(), character)),
-            // A number may stand behind `#` as well: an escape has text behind it.
+            // `#` may also precede an ordinary number; an escape is followed by text.
             Self::Hash => control(run).filter(|(length, character)| *length < run.len() || *character == char::from(ESC)),
             Self::Number if !was_open || !run.first().is_some_and(u8::is_ascii_digit) => None,
             Self::Sequence | Self::Number => {
@@ -120,7 +120,7 @@ impl Before {
     }
 }
 
-/// The escape that a run behind a backslash begins with: how long it is, and what it stands for. A byte from `0x80` on is no character by itself.
+/// Parses the escape at the start of a run after a backslash, and returns its length and character. A byte of `0x80` or more is not a character.
 fn escape(run: &[u8]) -> Option<(usize, char)> {
     match run {
         [b'n' | b'r' | b't', ..] => Some((1, '\0')),
@@ -141,13 +141,13 @@ fn control(run: &[u8]) -> Option<(usize, char)> {
     }
 }
 
-/// The character of a number in hexadecimal digits; of a number that is none, one that separates.
+/// Parses a hexadecimal code point. An invalid code point yields a separator.
 fn hexadecimal(digits: &[u8]) -> Option<char> {
     let digits = str::from_utf8(digits).ok().filter(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()))?;
     u32::from_str_radix(digits, 16).ok().map(|number| char::from_u32(number).unwrap_or('\0'))
 }
 
-/// A part of a pattern, with what stands before it.
+/// A run or slot of a pattern, with its preceding context.
 pub(super) enum Part<'a> {
     /// Letters and digits of the pattern.
     Run(&'a [u8], Before),
@@ -189,7 +189,7 @@ where
     }
 }
 
-/// A pattern as one string in which the slot byte stands for slots alone. Escaped bytes of a pattern are no letters: any separator does.
+/// Flattens a pattern so that the slot byte marks only slots. Escaped bytes are not letters, so any separator can replace them.
 fn marked(pattern: &[u8]) -> Vec<u8> {
     let mut marked = Vec::with_capacity(pattern.len());
     for piece in pieces(pattern) {
@@ -201,7 +201,7 @@ fn marked(pattern: &[u8]) -> Vec<u8> {
     marked
 }
 
-/// Whether a byte is a slot or of a word.
+/// Whether a byte is a slot or a word byte.
 const fn is_part(byte: u8) -> bool {
     byte == SLOT_BYTE || is_of_word(byte)
 }
@@ -210,12 +210,12 @@ fn run_length(text: &[u8]) -> usize {
     text.iter().position(|byte| !is_of_word(*byte)).unwrap_or(text.len())
 }
 
-/// Whether a run behind a backslash is the first part of `\u{1b}`, or of a sequence that begins with `\e[`.
+/// Whether a run after a backslash is the start of `\u{1b}` or of a sequence that begins with `\e[`.
 fn begins_longer_escape(run: &[u8], behind: &[u8]) -> bool {
     matches!((run, behind), (b"u", [b'{', ..]) | (b"e", [b'[', SLOT_BYTE, ..]))
 }
 
-/// What stands before the run or slot at `start`; `last` stands before the slot before it.
+/// Returns the context of the run or slot at `start`. `last` is the context of the previous slot.
 fn before(marked: &[u8], start: usize, is_escaped: bool, last: Before) -> Before {
     let is_slot = marked[start] == SLOT_BYTE;
     let behind = &marked[..start];
@@ -241,13 +241,13 @@ fn before(marked: &[u8], start: usize, is_escaped: bool, last: Before) -> Before
     }
 }
 
-/// Whether a text ends with a backslash that is not escaped itself. The one behind `ESC` ends a title or a link.
+/// Whether a text ends with an unescaped backslash. A backslash after `ESC` terminates a title or a link instead.
 fn ends_with_escape(text: &[u8]) -> bool {
     let backslashes = text.iter().rev().take_while(|byte| **byte == b'\\').count();
     backslashes % 2 == 1 && !text.ends_with(&[ESC, b'\\'])
 }
 
-/// Whether backslashes of a text between quotation marks are those of Windows paths.
+/// Whether the backslashes in a text between quotation marks are Windows path separators.
 fn has_path(stretch: &[u8]) -> bool {
     let mut at = 0;
     while let Some(distance) = stretch[at..].iter().position(|byte| *byte == b'\\') {
@@ -266,18 +266,18 @@ fn has_path(stretch: &[u8]) -> bool {
     false
 }
 
-/// Whether a text ends with a drive, as `C:`.
+/// Whether a text ends with a drive, such as `C:`.
 fn is_drive(text: &[u8]) -> bool {
     matches!(text, [before @ .., letter, b':'] if letter.is_ascii_alphabetic() && !before.last().is_some_and(|byte| is_part(*byte)))
 }
 
-/// Whether a backslash stands before a word of letters that an escape never begins with. Words with digits are in variables, and tell nothing here.
+/// Whether a backslash precedes a word that cannot start an escape. Words with digits are variables and are not considered here.
 fn begins_no_escape(before: &[u8], behind: &[u8]) -> bool {
     let (run, rest) = behind.split_at(run_length(behind));
     !run.is_empty() && before.last() != Some(&ESC) && !begins_longer_escape(run, rest) && escape(run).is_none()
 }
 
-/// Whether a text begins with a host's name and one backslash, as `nas\team`.
+/// Whether a text starts with a host name and one backslash, such as `nas\team`.
 fn is_host(text: &[u8]) -> bool {
     let name = text.iter().take_while(|byte| is_part(**byte) || matches!(**byte, b'.' | b'-' | b'_' | b'$')).count();
     name > 0 && text[name..].starts_with(b"\\") && !text[name..].starts_with(b"\\\\")

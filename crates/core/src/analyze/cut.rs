@@ -1,9 +1,9 @@
-//! A text without escapes and control sequences into its words.
+//! Splits a text without escapes or control sequences into words.
 
 use super::characters::{is_mark, is_whole_word};
 use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
 
-/// What an ASCII byte means for a token.
+/// Byte classes for tokenizing.
 const SEPARATOR: u8 = 0;
 const LOWER: u8 = 1;
 const UPPER: u8 = 2;
@@ -54,7 +54,7 @@ where
             unicode_run(run, scratch, each);
             continue;
         }
-        let run = str::from_utf8(run).expect("letters and digits of ASCII");
+        let run = str::from_utf8(run).expect("the run contains only ASCII letters and digits");
         if seen & UPPER != 0 {
             scratch.clear();
             scratch.push_str(run);
@@ -66,7 +66,7 @@ where
     }
 }
 
-/// A run with bytes from `0x80` on: characters that are no part of a word, and bytes that are no characters, cut it.
+/// Tokenizes a run that contains non-ASCII bytes, splitting at non-word characters and invalid UTF-8.
 #[cold]
 fn unicode_run<F>(run: &[u8], scratch: &mut String, each: &mut F)
 where
@@ -95,7 +95,7 @@ where
     end(scratch, each);
 }
 
-/// Gives the word that was gathered, if any.
+/// Emits the accumulated word, if any.
 fn end<F>(word: &mut String, each: &mut F)
 where
     F: FnMut(&str),

@@ -1,26 +1,27 @@
-//! The default analyzer, "log": text into tokens with positions.
+//! The default analyzer, "log", which splits text into tokens with positions.
 //!
 //! A token is a word:
-//! - a run of alphanumeric characters ([`char::is_alphanumeric`]) with the marks behind them that combine with them, in lower case
-//!   ([`char::to_lowercase`], one character at a time) and in Unicode's normal form C;
-//! - of a script that is written without spaces, each character with its marks ([`is_whole_word`]).
+//! - a run of alphanumeric characters ([`char::is_alphanumeric`]) and their combining marks, lower-cased ([`char::to_lowercase`], one character
+//!   at a time) and in Unicode normalization form C;
+//! - in a script written without spaces, each character with its marks ([`is_whole_word`]).
 //!
-//! No part of a word are
-//! - bytes that are not UTF-8: they separate;
-//! - colours and other control sequences of terminals: `ESC`, `[`, numbers, a letter. `ESC` is the character, or is written `\u001b`, `\x1b`, `\033`,
-//!   `\u{1b}`, `\e`, `^[` or `#033`, and a number follows;
-//! - escapes: `\n`, `\r`, `\t`, `\x0a`, `\012`, `#012` (a syslog daemon's) separate. `\u00e9` is the letter, and begins a word with the letters
-//!   behind it. Any other character behind a backslash is itself.
+//! The following are never part of a word:
+//! - invalid UTF-8, which acts as a separator;
+//! - colours and other terminal control sequences: `ESC`, `[`, numbers, a letter. `ESC` is either the character itself or one of `\u001b`,
+//!   `\x1b`, `\033`, `\u{1b}`, `\e`, `^[` and `#033`, with a number following;
+//! - escapes: `\n`, `\r`, `\t`, `\x0a`, `\012` and `#012` (from syslog daemons) are separators. `\u00e9` is decoded and forms a word with the
+//!   letters that follow it. Any other character after a backslash is taken literally.
 //!
-//! Windows writes paths with backslashes, which escape nothing: `C:\new\table` has the words `new` and `table`. So the text between two `"` (or the
-//! ends) has no escapes where it has a drive (`C:\new`), a host (`\\nas\team`) or a backslash before a word that begins with no escape (`\bin`).
+//! Backslashes in Windows paths are not escapes: `C:\new\table` has the words `new` and `table`. The text between two `"` (or the ends of the
+//! input) is treated as having no escapes if it contains a drive (`C:\new`), a host (`\\nas\team`) or a backslash before a word that does not
+//! start with an escape (`\bin`).
 //!
 //! Positions count tokens from 0.
 //!
-//! Bodies of one pattern share postings: the splitter cuts at ASCII bytes that are neither letters nor digits, and so does this. The tokens of a body
-//! are therefore those of its pattern's literals and of its variables, in order. What a variable's tokens are depends on it, on what the pattern has
-//! before its slot, and, within a control sequence, on the variable before it ([`Slots`]). What is not here: stop words, folding of accents, limits
-//! on a token's length (the dictionary's owner sets them).
+//! Bodies with the same pattern share postings. Both the splitter and the analyzer split at non-alphanumeric ASCII bytes, so the tokens of a body
+//! are those of its pattern's literals and its variables, in order. A variable's tokens depend on the variable, on the pattern text before its
+//! slot and, within a control sequence, on the previous variable ([`Slots`]). Not handled here: stop words, accent folding and token length
+//! limits (set by the dictionary's owner).
 
 mod characters;
 mod context;
@@ -34,10 +35,10 @@ pub use prose::Prose;
 use crate::pattern::{Piece, Split, pieces, split};
 use context::{Part, has_context, parts_in_context};
 
-/// The version of the rules. What was indexed under another version is indexed again.
+/// The version of the tokenization rules. Data indexed under another version is reindexed.
 pub const ANALYZER_VERSION: u32 = 2;
 
-/// Calls `each` with every token of `text` and its position. `scratch` holds a token while it is lower-cased: give the same one again and again.
+/// Calls `each` with every token of `text` and its position. `scratch` is a buffer for lower-casing; reuse it across calls.
 pub fn tokens<F>(text: &[u8], scratch: &mut String, mut each: F)
 where
     F: FnMut(&str, u32),
@@ -50,7 +51,7 @@ where
     if has_context(text) { tokens_in_context(text, scratch, &mut count) } else { cut::words(text, scratch, &mut count) }
 }
 
-/// The context of a word is what the rules for patterns see of it, so the text is split as a body is.
+/// A word's context is defined in terms of patterns, so the text is first split like a body.
 #[cold]
 fn tokens_in_context<F>(text: &[u8], scratch: &mut String, each: &mut F)
 where
@@ -61,12 +62,12 @@ where
     tokens_of_row(parts.pattern(), parts.variables(text), scratch, each);
 }
 
-/// A part of a pattern as a phrase check sees it.
+/// An element of a pattern, for phrase matching.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PatternToken<'a> {
-    /// A token of the pattern's own words.
+    /// A token from the pattern's literal text.
     Word(&'a str),
-    /// The variable of this slot, which yields any number of tokens, none included.
+    /// The variable in this slot, which yields zero or more tokens.
     Slot(u32),
 }
 

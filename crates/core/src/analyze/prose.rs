@@ -1,11 +1,11 @@
-//! Which attributes hold text that people read, as an exception's, and not the name or number of something.
+//! Decides which attributes hold human-readable text, such as an exception message, rather than an identifier or a number.
 
-/// Parts of names of attributes that hold an error's text, whatever it looks like: `exception.type`, `error.message`, `stack_trace`.
+/// Name components of attributes that always hold error text: `exception.type`, `error.message`, `stack_trace`.
 const ERRORS: [&str; 12] =
     ["error", "err", "errors", "exception", "exc_info", "stack", "stack_trace", "stacktrace", "backtrace", "traceback", "cause", "reason"];
 
-/// Beginnings of names that say where an entry comes from: all entries of a process have the same text there, and its words would find every one of
-/// them. Source: OpenTelemetry's semantic conventions for resources, Fluent Bit's Kubernetes filter, and `systemd.journal-fields(7)` for `_`.
+/// Name prefixes of attributes that describe an entry's origin. All entries of a process share these values, so their words would match every
+/// entry. Source: OpenTelemetry's resource semantic conventions, Fluent Bit's Kubernetes filter, and `systemd.journal-fields(7)` for `_`.
 const SOURCES: [&str; 16] = [
     "service.",
     "host.",
@@ -25,19 +25,19 @@ const SOURCES: [&str; 16] = [
     "_",
 ];
 
-/// Whether the words of an attribute's texts are words of their entries.
+/// Whether the words in an attribute's string values are indexed as words of the entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Prose {
-    /// It says where entries come from.
+    /// The attribute describes the entry's origin.
     Never,
-    /// Those of texts with a space or a line end in them.
+    /// Only for values that contain whitespace.
     Sentences,
-    /// It holds an error's text.
+    /// The attribute holds error text.
     Always,
 }
 
 impl Prose {
-    /// What an attribute of this name holds.
+    /// Classifies an attribute by name.
     #[must_use]
     pub fn of(name: &str) -> Self {
         let is_error = |part: &str| ERRORS.iter().any(|error| part.eq_ignore_ascii_case(error));
@@ -48,7 +48,7 @@ impl Prose {
         }
     }
 
-    /// Whether the words of this text are words of its entry.
+    /// Whether the words of this value are indexed as words of the entry.
     #[must_use]
     pub fn has(self, text: &str) -> bool {
         match self {

@@ -1,9 +1,9 @@
-//! One chunk's rows as 2,048 bits. Bit `offset % 64` of word `offset / 64` stands for `offset`.
+//! One chunk's rows as 2,048 bits. Bit `offset % 64` of word `offset / 64` represents `offset`.
 
 use super::{OFFSETS, Run};
 use std::fmt;
 
-/// Words of a block.
+/// Number of words in a block.
 pub const BLOCK_WORDS: usize = OFFSETS / 64;
 
 /// 2,048 bits: four AVX-512 registers, aligned so that each load is one cache line.
@@ -17,7 +17,7 @@ const fn low_mask(last: u32) -> u64 {
 }
 
 impl Block {
-    /// No row.
+    /// No rows.
     pub const EMPTY: Self = Self([0; BLOCK_WORDS]);
 
     /// All 2,048 rows.
@@ -29,17 +29,17 @@ impl Block {
         self.0.get(usize::from(offset) / 64).is_some_and(|word| word >> (offset % 64) & 1 == 1)
     }
 
-    /// The bit of `offset`, which must lie in the chunk.
+    /// Returns the bit for `offset`, which must be within the chunk.
     #[inline]
     pub(super) fn bit(&self, offset: u16) -> u64 {
         debug_assert!(usize::from(offset) < OFFSETS);
-        // The remainder changes nothing, and spares a check.
+        // The modulo is a no-op that eliminates a bounds check.
         self.0[usize::from(offset) / 64 % BLOCK_WORDS] >> (offset % 64) & 1
     }
 
-    /// Sets every offset of an ascending list; how many were not set before.
+    /// Sets every offset of an ascending list and returns how many were newly set.
     ///
-    /// Four places of the list by turns: neighbours are often in one word, and would wait for one another.
+    /// Interleaves four quarters of the list, because adjacent offsets often share a word and would form a dependency chain.
     ///
     /// # Panics
     /// When an offset is 2,048 or more.

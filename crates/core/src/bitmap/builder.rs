@@ -2,18 +2,18 @@
 
 use super::{BitmapError, Block, OFFSETS, Offsets, RowSet, Run};
 
-/// Takes rows in ascending order and stores each chunk in its smallest form. The rows of the chunk at hand are gathered as
-/// a list where lists lie in the set, so a chunk that stays a list is never copied.
+/// Accepts rows in ascending order and stores each chunk in its smallest form. The current chunk's rows are collected directly in the set's list
+/// arena, so a chunk that stays a list is never copied.
 ///
-/// A row that was just given may be given again: it counts once.
+/// Repeating the most recent row is allowed; it counts once.
 #[derive(Default, Debug)]
 pub struct RowSetBuilder {
     set: RowSet,
-    /// The chunk at hand, once it has a row.
+    /// The current chunk, once it has a row.
     ordinal: u32,
-    /// The offset that would lengthen the last run of the chunk at hand; 0 while it has no row.
+    /// The offset that would extend the current chunk's last run; 0 while it has no rows.
     next: u16,
-    /// How many runs its rows make.
+    /// Number of runs in the current chunk.
     runs: u32,
 }
 
@@ -27,7 +27,7 @@ impl RowSetBuilder {
     /// Adds the row at `offset` of the chunk `ordinal`.
     ///
     /// # Errors
-    /// [`BitmapError::NotAscending`] or [`BitmapError::OffsetTooLarge`]; the set is then as it was.
+    /// [`BitmapError::NotAscending`] or [`BitmapError::OffsetTooLarge`]; the set is left unchanged.
     #[inline]
     pub fn push(&mut self, ordinal: u32, offset: u16) -> Result<(), BitmapError> {
         if self.next > 0 && ordinal == self.ordinal && offset >= self.next && usize::from(offset) < OFFSETS {
@@ -46,7 +46,7 @@ impl RowSetBuilder {
         self.push(ordinal, (row % OFFSETS as u64) as u16)
     }
 
-    /// Adds the rows of `run`, whose start must not come before the last row given.
+    /// Adds the rows of `run`, which must not start before the last row added.
     pub fn push_run(&mut self, ordinal: u32, run: Run) -> Result<(), BitmapError> {
         if usize::from(run.last) >= OFFSETS {
             return Err(BitmapError::OffsetTooLarge { offset: u32::from(run.last) });
@@ -62,7 +62,7 @@ impl RowSetBuilder {
         } else if ordinal < self.ordinal || run.start + 1 < self.next {
             return Err(late);
         } else {
-            // The last row given may come again.
+            // The last row added may be repeated.
             first = first.max(self.next);
             self.runs += u32::from(run.start > self.next);
         }
@@ -71,7 +71,7 @@ impl RowSetBuilder {
         Ok(())
     }
 
-    /// Adds a whole chunk's rows; the chunk must come after all before it. An empty block adds nothing.
+    /// Adds all rows of a chunk, which must come after all previous chunks. An empty block adds nothing.
     pub fn push_block(&mut self, ordinal: u32, block: &Block) -> Result<(), BitmapError> {
         self.begin(ordinal, BitmapError::NotAscending { ordinal, offset: 0 })?;
         if self.set.lowers.push_block(block) {
@@ -80,7 +80,7 @@ impl RowSetBuilder {
         Ok(())
     }
 
-    /// Adds a whole chunk's rows as they are held in another set; the chunk must come after all before it.
+    /// Adds all rows of a chunk in the form they have in another set. The chunk must come after all previous chunks.
     pub fn push_offsets(&mut self, ordinal: u32, offsets: Offsets<'_>) -> Result<(), BitmapError> {
         self.begin(ordinal, BitmapError::NotAscending { ordinal, offset: 0 })?;
         self.set.lowers.push(offsets);
@@ -88,7 +88,7 @@ impl RowSetBuilder {
         Ok(())
     }
 
-    /// Ends the chunk at hand and begins `ordinal`, which must come after it; else nothing changes.
+    /// Finishes the current chunk and starts `ordinal`. Fails without changes unless `ordinal` comes after it.
     fn begin(&mut self, ordinal: u32, late: BitmapError) -> Result<(), BitmapError> {
         let last = if self.next == 0 { self.set.last_ordinal() } else { Some(self.ordinal) };
         if last.is_some_and(|last| ordinal <= last) {
@@ -107,7 +107,7 @@ impl RowSetBuilder {
         }
     }
 
-    /// The set.
+    /// Returns the finished set.
     #[must_use]
     pub fn finish(mut self) -> RowSet {
         self.flush();

@@ -1,4 +1,4 @@
-//! What can go wrong with a bitmap: input that is not ascending, and stored bytes that are damaged.
+//! Bitmap errors: invalid input and corrupt stored data.
 
 use crate::error::ErrorKind;
 use thiserror::Error;
@@ -7,35 +7,35 @@ use thiserror::Error;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 pub enum BitmapError {
     /// An offset does not fit a chunk.
-    #[error("take offset {offset}: a chunk has 2,048 rows")]
+    #[error("offset {offset} is out of range: a chunk has 2,048 rows")]
     OffsetTooLarge {
-        /// The offset that was given.
+        /// The invalid offset.
         offset: u32,
     },
     /// A row number has more than 43 bits.
-    #[error("take row {row}: its chunk ordinal has more than 32 bits")]
+    #[error("row {row} is out of range: its chunk ordinal has more than 32 bits")]
     RowTooLarge {
-        /// The row that was given.
+        /// The invalid row.
         row: u64,
     },
     /// Rows must be given in ascending order.
-    #[error("take row {offset} of ordinal {ordinal}: it does not come after the row before it")]
+    #[error("row {offset} of ordinal {ordinal} is out of order: rows must be added in ascending order")]
     NotAscending {
-        /// The chunk ordinal of the row that came too late.
+        /// The chunk ordinal of the out-of-order row.
         ordinal: u32,
         /// Its offset.
         offset: u16,
     },
     /// This CPU lacks the instructions.
-    #[error("choose kernels {level}: this CPU lacks the instructions")]
+    #[error("failed to select {level} kernels: this CPU does not support the required instructions")]
     LevelMissing {
-        /// The level that was asked for.
+        /// The requested level.
         level: &'static str,
     },
 }
 
 impl BitmapError {
-    /// What the caller should do.
+    /// The kind of error, which determines how the caller handles it.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {

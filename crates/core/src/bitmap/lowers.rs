@@ -1,4 +1,4 @@
-//! The lower containers of one set, in arenas: a chunk costs a 16-byte head and its items, and no allocation of its own.
+//! The lower-level containers of a set, stored in arenas. A chunk costs a 16-byte head plus its items and needs no allocation of its own.
 
 use super::{Block, Form, LIST_MAX, Offsets, RUNS_MAX, Run};
 use std::slice;
@@ -25,12 +25,12 @@ pub(super) struct Head {
     at: usize,
 }
 
-/// Containers in the order of their ordinals. Heads may be dropped or moved; the items they named then stay behind unused.
+/// Containers in ordinal order. Heads may be dropped or moved, which leaves their items unused in the arenas.
 #[derive(Clone, Default, Debug)]
 pub(super) struct Lowers {
     pub(super) heads: Vec<Head>,
     lists: Vec<u16>,
-    /// Offsets up to here belong to containers; those after it are being gathered for the next one.
+    /// Offsets before this index belong to containers; the rest are being collected for the next container.
     gathered_from: usize,
     runs: Vec<Run>,
     blocks: Vec<Block>,
@@ -56,18 +56,18 @@ impl Lowers {
         u64::from(self.heads[index].count)
     }
 
-    /// Makes room for `containers` containers and `offsets` offsets in lists.
+    /// Reserves capacity for `containers` containers and `offsets` list offsets.
     pub(super) fn reserve(&mut self, containers: usize, offsets: usize) {
         self.heads.reserve(containers);
         self.lists.reserve(offsets);
     }
 
-    /// How many offsets lie in lists.
+    /// Total number of offsets stored in lists.
     pub(super) fn listed(&self) -> usize {
         self.lists.len()
     }
 
-    /// How many rows the containers from `index` on hold.
+    /// Total number of rows in the containers from `index` on.
     pub(super) fn count_from(&self, index: usize) -> u64 {
         self.heads[index..].iter().map(|head| u64::from(head.count)).sum()
     }
@@ -78,7 +78,7 @@ impl Lowers {
         true
     }
 
-    /// Adds a container as it is.
+    /// Adds a container without changing its form.
     pub(super) fn push(&mut self, offsets: Offsets<'_>) {
         match offsets.form {
             Form::List([one]) => self.push_one(*one),
@@ -113,13 +113,13 @@ impl Lowers {
         }
     }
 
-    /// Takes the next offset, larger than all before it, of the container that [`Lowers::push_gathered`] will add.
+    /// Appends an offset, larger than all previous ones, to the container that [`Lowers::push_gathered`] will add.
     #[inline]
     pub(super) fn gather(&mut self, offset: u16) {
         self.lists.push(offset);
     }
 
-    /// Adds the offsets that were gathered, one or more, which make `runs` runs.
+    /// Adds the collected offsets, at least one, which form `runs` runs.
     pub(super) fn push_gathered(&mut self, runs: usize) {
         let at = self.gathered_from;
         let list = &self.lists[at..];
@@ -153,9 +153,9 @@ impl Lowers {
         self.lists.truncate(at);
     }
 
-    /// Lets `fill` write up to `room` offsets, ascending, and adds what it wrote. False when it wrote none.
+    /// Calls `fill` to write up to `room` ascending offsets and adds them. Returns false if it wrote none.
     ///
-    /// `room` must be [`LIST_MAX`] at most, but for slack that `fill` may scribble on.
+    /// `room` must not exceed [`LIST_MAX`], except for slack that `fill` may overwrite.
     #[inline]
     pub(super) fn push_list_with<F>(&mut self, room: usize, fill: F) -> bool
     where
@@ -164,7 +164,7 @@ impl Lowers {
         let at = self.lists.len();
         self.lists.resize(at + room, 0);
         let count = fill(&mut self.lists[at..]);
-        debug_assert!(count <= LIST_MAX, "a list passed LIST_MAX");
+        debug_assert!(count <= LIST_MAX, "a list exceeds LIST_MAX");
         self.lists.truncate(at + count);
         let Some((first, last)) = self.lists[at..].first().copied().zip(self.lists.last().copied()) else { return false };
         let span = Run { start: first, last };
@@ -177,7 +177,7 @@ impl Lowers {
         self.head(Kind::List, count as u32, NO_RUN, at)
     }
 
-    /// Lets `fill` append runs, ascending and apart, and adds them in the form that suits them. False when there are none.
+    /// Calls `fill` to append ascending, non-adjacent runs and adds them in the most suitable form. Returns false if there are none.
     pub(super) fn push_runs_with<F>(&mut self, fill: F) -> bool
     where
         F: FnOnce(&mut Vec<Run>),
@@ -216,7 +216,7 @@ impl Lowers {
         true
     }
 
-    /// Lets `fill` write a block over an empty one and say how many bits it has, and adds it as a block, list or run. False when it is empty.
+    /// Calls `fill` to populate an empty block and return its bit count, then adds it as a block, list or run. Returns false if it is empty.
     #[inline]
     pub(super) fn push_block_with<F>(&mut self, fill: F) -> bool
     where
@@ -241,7 +241,7 @@ impl Lowers {
         })
     }
 
-    /// Adds a block in its smallest form. False when it is empty.
+    /// Adds a block in its smallest form. Returns false if it is empty.
     pub(super) fn push_block(&mut self, block: &Block) -> bool {
         let (count, runs) = (block.count(), block.count_runs() as usize);
         match canonical(count as usize, runs) {
@@ -262,7 +262,7 @@ impl Lowers {
     }
 }
 
-/// The form that `count` rows in `runs` maximal runs take: the smallest of those allowed, a list before runs where both are as small.
+/// The form for `count` rows in `runs` maximal runs: the smallest allowed, preferring a list to runs on a tie.
 pub(super) enum Canonical {
     Empty,
     List,

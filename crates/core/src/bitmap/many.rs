@@ -1,19 +1,18 @@
-//! OR and AND over many sets at once. A chunk that one set alone has is copied or counted as it is; only chunks that
-//! several have are gathered in a block.
+//! OR and AND over many sets. A chunk present in only one set is copied or counted directly; only shared chunks are merged into a block.
 
 use super::upper::{PAGE_ORDINALS, ones};
 use super::{Block, RowSet, kernels};
 
-/// What was gathered for one ordinal of the page at hand.
+/// The accumulated rows for one ordinal of the current page.
 #[derive(Clone, Copy)]
 enum Slot {
-    /// One set has it: which one, and where its container lies.
+    /// Present in one set: the index of the set and of its container.
     Single(u32, usize),
-    /// Several have it: which block holds their rows.
+    /// Present in several sets: the index of the block that holds their rows.
     Gathered(usize),
 }
 
-/// The page at hand over all sets.
+/// The union of the current page across all sets.
 struct Page {
     present: [u64; PAGE_ORDINALS as usize / 64],
     slots: Vec<Slot>,
@@ -51,7 +50,7 @@ impl Page {
     }
 }
 
-/// Gathers page by page and calls `take` with each page's number.
+/// Merges the sets page by page and calls `take` with each page and its number.
 fn gather<F>(sets: &[&RowSet], mut take: F)
 where
     F: FnMut(u32, &Page),
@@ -107,7 +106,7 @@ impl RowSet {
         out
     }
 
-    /// The rows in all of `sets`, the smallest first; none when there are no sets.
+    /// The rows in all of `sets`, intersecting the smallest first. Empty if there are no sets.
     #[must_use]
     pub fn and_all(sets: &[&Self]) -> Self {
         let mut sorted = sets.to_vec();

@@ -1,15 +1,15 @@
-//! The two-level bitmap over rows `(chunk ordinal, offset)`: what every posting over rows is, whatever it stands for.
+//! The two-level bitmap over rows `(chunk ordinal, offset)`, used for every posting list of rows.
 //!
-//! The upper level says which chunk ordinals have rows, 512 at a time; the lower level holds, for those chunks alone, which of
-//! 2,048 offsets: a list, runs, or a block of 2,048 bits. Operations go level by level: a chunk that the upper level rules out costs
-//! nothing, and counts of sets whose chunks do not overlap are summed without opening them.
+//! The upper level records which chunk ordinals have rows, in pages of 512. For those chunks only, the lower level records which of the 2,048
+//! offsets are present, as a list, runs or a 2,048-bit block. Operations proceed level by level: a chunk ruled out by the upper level costs
+//! nothing, and the counts of non-overlapping chunks are summed without reading them.
 //!
 //! - [`RowSet`]: an owned set; [`RowSetBuilder`] makes one from rows in ascending order.
 //! - [`Block`]: one chunk's rows as bits, to be filled in any order.
-//! - [`Offsets`]: one chunk's rows as they lie in a set.
+//! - [`Offsets`]: a borrowed view of one chunk's rows in a set.
 //! - [`kernels`]: the inner loops, for each instruction set.
 //!
-//! Not done here: what an ordinal stands for (a segment maps ordinals to chunk ids), ranks, and rows with payloads.
+//! Not handled here: the meaning of an ordinal (a segment maps ordinals to chunk ids), ranks, and rows with payloads.
 
 mod block;
 mod builder;
@@ -35,5 +35,5 @@ mod ops_test;
 #[cfg(test)]
 mod sample;
 
-/// Offsets of a chunk.
+/// Number of offsets in a chunk.
 pub(crate) const OFFSETS: usize = crate::CHUNK_ROWS_MAX;

@@ -1,4 +1,4 @@
-//! One chunk's rows as they lie in a set: a list, runs or a block, borrowed.
+//! A borrowed view of one chunk's rows in a set: a list, runs or a block.
 
 use super::{Block, BlockIter, OFFSETS};
 
@@ -18,33 +18,33 @@ impl Run {
         self.last as u32 - self.start as u32 + 1
     }
 
-    /// Never: a run holds one offset at least.
+    /// Always false: a run holds at least one offset.
     #[must_use]
     pub const fn is_empty(self) -> bool {
         false
     }
 }
 
-/// How one chunk's rows are held. A list has at most [`LIST_MAX`] offsets and runs number at most [`RUNS_MAX`]: past
-/// that a block is no larger, and quicker.
+/// The representation of one chunk's rows. A list has at most [`LIST_MAX`] offsets and a run list at most [`RUNS_MAX`] runs; beyond that, a block
+/// is faster.
 #[derive(Clone, Copy, Debug)]
 pub enum Form<'a> {
     /// Ascending offsets, 2 bytes each.
     List(&'a [u16]),
-    /// Ascending runs that neither meet nor touch, 4 bytes each.
+    /// Ascending runs that neither overlap nor touch, 4 bytes each.
     Runs(&'a [Run]),
     /// 2,048 bits, 256 bytes.
     Block(&'a Block),
 }
 
-/// Offsets in a list at most: those of one AVX-512 register. A list gets as large as a block at 128, but a block's operations
-/// take some 10 ns whatever it holds, and a list's grow with it.
+/// Maximum number of offsets in a list: one AVX-512 register. A list only reaches the size of a block at 128 offsets, but block operations take
+/// about 10 ns regardless of content, while list operations grow with the length.
 pub const LIST_MAX: usize = 32;
 
-/// Runs in a run list at most: where it (4 bytes a run) gets as large as a block.
+/// Maximum number of runs in a run list: at 4 bytes per run, the size of a block.
 pub const RUNS_MAX: usize = std::mem::size_of::<Block>() / std::mem::size_of::<Run>();
 
-/// One chunk's rows and how many they are.
+/// One chunk's rows and their count.
 #[derive(Clone, Copy, Debug)]
 pub struct Offsets<'a> {
     pub(super) count: u16,
@@ -52,13 +52,13 @@ pub struct Offsets<'a> {
 }
 
 impl<'a> Offsets<'a> {
-    /// How many rows there are, 1 to 2,048.
+    /// The number of rows, 1 to 2,048.
     #[must_use]
     pub const fn count(&self) -> u32 {
         self.count as u32
     }
 
-    /// How they are held.
+    /// The representation of the rows.
     #[must_use]
     pub const fn form(&self) -> Form<'a> {
         self.form
@@ -129,7 +129,7 @@ impl<'a> Offsets<'a> {
         }
     }
 
-    /// Whether both hold the same rows, in whatever form.
+    /// Whether both hold the same rows, regardless of representation.
     #[must_use]
     pub fn same_rows(&self, other: &Offsets<'_>) -> bool {
         self.count == other.count
@@ -158,11 +158,11 @@ pub enum OffsetsIter<'a> {
     List(std::slice::Iter<'a, u16>),
     /// From runs.
     Runs {
-        /// The runs not begun.
+        /// The remaining runs.
         runs: std::slice::Iter<'a, Run>,
-        /// The next offset of the run at hand.
+        /// The next offset in the current run.
         at: u16,
-        /// Where the run at hand ends, exclusive.
+        /// The exclusive end of the current run.
         end: u16,
     },
     /// From a block.

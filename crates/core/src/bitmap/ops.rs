@@ -7,14 +7,14 @@ use super::pair;
 use super::upper::{Page, PageBuilder, walk};
 use std::cmp::Ordering;
 
-/// A page of either set, or both pages of one number.
+/// A page from one set, or the pages of both sets with the same number.
 enum Step<'a> {
     Left(&'a Page),
     Right(&'a Page),
     Both(&'a Page, &'a Page),
 }
 
-/// Pages of two sets side by side, ascending.
+/// Merges the pages of two sets in ascending order.
 fn steps<'a>(a: &'a [Page], b: &'a [Page]) -> impl Iterator<Item = Step<'a>> {
     let (mut i, mut j) = (0, 0);
     std::iter::from_fn(move || {
@@ -117,14 +117,14 @@ impl RowSet {
         out
     }
 
-    /// An empty set with room for `chunks` chunks and `offsets` offsets in lists.
+    /// An empty set with capacity for `chunks` chunks and `offsets` list offsets.
     fn with_room(chunks: usize, offsets: usize) -> Self {
         let mut set = Self::default();
         set.lowers.reserve(chunks, offsets);
         set
     }
 
-    /// Lets `fill` add one page's containers and enter their ordinals. Pages must be added in ascending order.
+    /// Calls `fill` to add one page's containers and record their ordinals. Pages must be added in ascending order.
     fn add_page<F>(&mut self, number: u32, fill: F)
     where
         F: FnOnce(&mut Lowers, &mut PageBuilder),
@@ -142,7 +142,7 @@ impl RowSet {
         self.upper.pages.push(Page { rank, ..*page });
     }
 
-    /// How many rows are in both sets, without making the set. Chunks that only one side has are never opened.
+    /// Counts the rows in both sets without building the intersection. Chunks present on only one side are never read.
     #[must_use]
     pub fn and_count(&self, other: &Self) -> u64 {
         self.and_count_with(kernels::active(), other)

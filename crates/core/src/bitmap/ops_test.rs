@@ -1,4 +1,4 @@
-//! Whole sets against a plain set of numbers, at every level of kernels that this CPU has.
+//! Tests set operations against a plain set of numbers, at every kernel level this CPU supports.
 
 use super::sample::{Model, every_kernels, model, ordinal, print_levels, row, rows, set};
 use super::{BitmapError, Block, OFFSETS, RowSet, RowSetBuilder, Run};
@@ -24,7 +24,7 @@ proptest! {
             prop_assert_eq!(model(&or), &a | &b);
             prop_assert_eq!(model(&not), &a - &b);
             for out in [&and, &or, &not] {
-                // However a set was made, it equals and counts as one built from its rows.
+                // Regardless of how a set was produced, it equals a set built from its rows and has the same count.
                 prop_assert_eq!(out, &set(&model(out)));
                 prop_assert_eq!(out.count(), model(out).len() as u64);
             }

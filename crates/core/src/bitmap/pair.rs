@@ -23,7 +23,7 @@ pub(super) fn and_count(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>) -> u3
     }
 }
 
-/// Rows in both. False when there are none, and then nothing was added.
+/// Intersection. Returns false and adds nothing if the result is empty.
 #[inline]
 pub(super) fn and(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut Lowers) -> bool {
     match (a.form, b.form) {
@@ -43,7 +43,7 @@ pub(super) fn and(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut L
     }
 }
 
-/// Rows in either.
+/// Union.
 #[inline]
 pub(super) fn or(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut Lowers) {
     match (a.form, b.form) {
@@ -82,7 +82,7 @@ pub(super) fn or(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut Lo
     }
 }
 
-/// Rows of `a` that are not in `b`. False when there are none, and then nothing was added.
+/// Rows of `a` that are not in `b`. Returns false and adds nothing if the result is empty.
 #[inline]
 pub(super) fn and_not(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut Lowers) -> bool {
     match (a.form, b.form) {
@@ -108,7 +108,7 @@ pub(super) fn and_not(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &m
     }
 }
 
-/// Whether `run` takes in every set bit of `block`.
+/// Whether `run` covers every set bit of `block`.
 fn covers(run: Run, block: &Block) -> bool {
     let span = Offsets { count: 0, form: Form::Block(block) }.span();
     run.start <= span.start && span.last <= run.last
@@ -119,7 +119,7 @@ fn within(offsets: Offsets<'_>, run: Run) -> bool {
     run.start <= span.start && span.last <= run.last
 }
 
-/// Keeps those of `list` whose bit is `keep`.
+/// Keeps the offsets in `list` whose bit equals `keep`.
 fn probe(kernels: &Kernels, list: &[u16], block: &Block, keep: bool, out: &mut Lowers) -> bool {
     out.push_list_with(list.len() + LIST_SLACK, |out| kernels.probe(list, block, keep, out))
 }
@@ -137,7 +137,7 @@ fn count_list_in_runs(list: &[u16], runs: &[Run]) -> u32 {
     count
 }
 
-/// Keeps those of `list` that are in `runs` (`inside`), or those that are not.
+/// Keeps the offsets in `list` that are inside `runs` or, if `inside` is false, outside them.
 fn filter_by_runs(list: &[u16], runs: &[Run], inside: bool, out: &mut Lowers) -> bool {
     out.push_list_with(list.len(), |out| {
         let (mut count, mut at) = (0, 0);
@@ -152,7 +152,7 @@ fn filter_by_runs(list: &[u16], runs: &[Run], inside: bool, out: &mut Lowers) ->
     })
 }
 
-/// The union of two lists into `out`, which holds as many as both; how many were written.
+/// Writes the union of two lists to `out`, which must have room for both, and returns its length.
 fn merge(a: &[u16], b: &[u16], out: &mut [u16]) -> usize {
     let (mut i, mut j, mut count) = (0, 0, 0);
     while i < a.len() && j < b.len() {
@@ -188,7 +188,7 @@ where
     }
 }
 
-/// Appends the union of two ascending sequences of runs, joined where they meet or touch.
+/// Appends the union of two ascending sequences of runs, coalescing runs that overlap or touch.
 fn join<A, B>(a: A, b: B, out: &mut Vec<Run>)
 where
     A: Iterator<Item = Run>,
@@ -211,14 +211,14 @@ where
     out.extend(last);
 }
 
-/// Appends the parts of `a` that no run of `b` takes.
+/// Appends the parts of `a` not covered by any run of `b`.
 fn subtract<B>(a: &[Run], b: B, out: &mut Vec<Run>)
 where
     B: Iterator<Item = Run>,
 {
     let mut b = b.peekable();
     for run in a {
-        // The part of `run` from `start` on is not yet decided; u32, as it may pass the last offset.
+        // The part of `run` from `start` on is still undecided. A u32, because it may exceed the last offset.
         let mut start = u32::from(run.start);
         while let Some(hole) = b.peek() {
             if u32::from(hole.last) < start {

@@ -15,7 +15,7 @@ pub struct RowSet {
 }
 
 impl RowSet {
-    /// No row.
+    /// An empty set.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -52,7 +52,7 @@ impl RowSet {
         Ok(builder.finish())
     }
 
-    /// Enters the ordinal of the container that was pushed last into the upper level.
+    /// Records the ordinal of the most recently pushed container in the upper level.
     pub(super) fn note(&mut self, ordinal: u32) {
         let index = self.lowers.heads.len() - 1;
         self.upper.push(ordinal, index);
@@ -65,7 +65,7 @@ impl RowSet {
         Some(page.number * super::upper::PAGE_ORDINALS + word as u32 * 64 + 63 - page.bits[word].leading_zeros())
     }
 
-    /// How many rows there are. Costs nothing.
+    /// The number of rows, in constant time.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.count

@@ -1,4 +1,4 @@
-//! Rows for property tests: chunks of every form, at ordinals around every boundary, and the plain set that is the referee.
+//! Property test inputs: chunks of every form at ordinals around every boundary, and the plain set used as the reference model.
 
 use super::kernels::{Kernels, Level};
 use super::{OFFSETS, RowSet};
@@ -6,7 +6,7 @@ use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
-/// The referee: `ordinal << 11 | offset`.
+/// The reference model: a set of `ordinal << 11 | offset`.
 pub(super) type Model = BTreeSet<u64>;
 
 /// One chunk's offsets: none to all, scattered, in runs, or all but a few.
@@ -44,19 +44,19 @@ pub(super) fn row(ordinal: u32, offset: u16) -> u64 {
 }
 
 pub(super) fn set(model: &Model) -> RowSet {
-    RowSet::from_sorted(model.iter().copied()).expect("a model ascends")
+    RowSet::from_sorted(model.iter().copied()).expect("a model is sorted")
 }
 
 pub(super) fn model(set: &RowSet) -> Model {
     set.rows().collect()
 }
 
-/// Every table of kernels that this CPU has.
+/// Every kernel table that this CPU supports.
 pub(super) fn every_kernels() -> Vec<&'static Kernels> {
     Level::available().filter_map(Kernels::at).collect()
 }
 
-/// Says which paths a test took, and that there was one.
+/// Prints the levels a test ran at, and asserts that there was at least one.
 pub(super) fn print_levels(test: &str) {
     let names: Vec<_> = Level::available().map(Level::as_str).collect();
     let absent: Vec<_> = Level::ALL.iter().filter(|level| !level.is_available()).map(|level| level.as_str()).collect();

@@ -1,15 +1,15 @@
 //! The upper level: which chunk ordinals a set has rows in, 512 at a time.
 
-/// Ordinals of one page: one AVX-512 register, one cache line.
+/// Ordinals per page: one AVX-512 register, one cache line.
 pub(super) const PAGE_ORDINALS: u32 = 512;
 
 const PAGE_WORDS: usize = PAGE_ORDINALS as usize / 64;
 
-/// The ordinals `number * 512 .. (number + 1) * 512`, of which one at least is present.
+/// The ordinals `number * 512 .. (number + 1) * 512`, at least one of which is present.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Page {
     pub(super) number: u32,
-    /// How many ordinals the pages before this one have: where this page's first container lies.
+    /// Number of ordinals in earlier pages, which is the index of this page's first container.
     pub(super) rank: usize,
     pub(super) bits: [u64; PAGE_WORDS],
 }
@@ -21,14 +21,14 @@ impl Page {
     }
 }
 
-/// Present ordinals in pages, ascending; absent pages cost nothing, so a damaged ordinal cannot make a large upper level.
+/// The present ordinals, in ascending pages. Absent pages take no space, so a corrupt ordinal cannot inflate the upper level.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(super) struct Upper {
     pub(super) pages: Vec<Page>,
 }
 
 impl Upper {
-    /// Adds an ordinal that is larger than all before it, whose container is number `rank`.
+    /// Adds an ordinal, larger than all previous ones, whose container has index `rank`.
     pub(super) fn push(&mut self, ordinal: u32, rank: usize) {
         let number = ordinal / PAGE_ORDINALS;
         if self.pages.last().is_none_or(|page| page.number != number) {
@@ -43,7 +43,7 @@ impl Upper {
         page.bits[bit as usize / 64] |= 1 << (bit % 64);
     }
 
-    /// Where `ordinal`'s container lies.
+    /// Returns the index of `ordinal`'s container.
     pub(super) fn index(&self, ordinal: u32) -> Option<usize> {
         let number = ordinal / PAGE_ORDINALS;
         let page = &self.pages[self.pages.binary_search_by_key(&number, |page| page.number).ok()?];
@@ -74,8 +74,8 @@ pub(super) fn ones(mut bits: u64) -> impl Iterator<Item = u32> {
     })
 }
 
-/// Walks the ordinals of two pages of one number that `choose` keeps, ascending: the ordinal's bit within the page and, where
-/// present, the index of each side's container.
+/// Walks, in ascending order, the ordinals that `choose` selects from two pages with the same number. Passes `take` the ordinal's bit within the
+/// page and the index of each side's container, if present.
 #[inline]
 pub(super) fn walk<C, F>(a: &Page, b: &Page, choose: C, mut take: F)
 where
@@ -96,7 +96,7 @@ where
     }
 }
 
-/// Gathers the ordinals of one page while their containers are added.
+/// Collects the ordinals of one page while their containers are added.
 pub(super) struct PageBuilder {
     number: u32,
     rank: usize,
@@ -104,18 +104,18 @@ pub(super) struct PageBuilder {
 }
 
 impl PageBuilder {
-    /// A page whose first container will be number `rank`.
+    /// A page whose first container will have index `rank`.
     pub(super) fn new(number: u32, rank: usize) -> Self {
         Self { number, rank, bits: [0; PAGE_WORDS] }
     }
 
-    /// Enters the ordinal at `bit`, when `present`.
+    /// Records the ordinal at `bit` if `present`.
     #[inline]
     pub(super) fn enter(&mut self, bit: u32, present: bool) {
         self.bits[bit as usize / 64] |= u64::from(present) << (bit % 64);
     }
 
-    /// Where the page's first container lies.
+    /// The index of the page's first container.
     pub(super) fn rank(&self) -> usize {
         self.rank
     }

@@ -1,13 +1,13 @@
-//! The pattern split: a body into the words that stay and the tokens that vary, and back to the exact bytes.
+//! The pattern splitter: splits a body into constant text and variables, and reconstructs the exact bytes.
 //!
-//! A *run* is a maximal run of bytes that are ASCII letters, ASCII digits or at least `0x80`. A run with an ASCII digit in it is a *variable*;
-//! everything else stays in the *pattern*, where one placeholder byte stands for each variable. A body that holds the placeholder or the escape
-//! byte has it escaped, so that every sequence of bytes comes back exactly.
+//! A *run* is a maximal sequence of bytes that are ASCII letters, ASCII digits or at least `0x80`. A run that contains an ASCII digit is a
+//! *variable*. Everything else stays in the *pattern*, where one placeholder byte represents each variable. Placeholder and escape bytes in a
+//! body are escaped, so every byte sequence round-trips exactly.
 //!
-//! The rules are lexical: no training, no state, the same answer everywhere. The splitter cuts only at ASCII bytes that are neither letters nor
-//! digits, where every analyzer that shares pattern postings cuts too; so a token lies within one literal piece or within one variable.
+//! The rules are purely lexical: no training, no state, and the same result everywhere. The splitter splits only at non-alphanumeric ASCII bytes,
+//! as does every analyzer that shares pattern postings, so a token is always within one literal piece or one variable.
 //!
-//! What is not here: numbering of patterns (each block of rows numbers its own), storage, and tokens (`analyze`).
+//! Not handled here: pattern numbering (each block of rows numbers its own), storage, and tokens (`analyze`).
 
 mod hash;
 mod pieces;
@@ -25,8 +25,8 @@ pub use split::{BODY_BYTES_MAX, Split, split};
 /// The version of the splitting rules and of the pattern's escapes. Patterns of different versions never share a hash.
 pub const SPLITTER_VERSION: u32 = 1;
 
-/// In a pattern: a variable stands here. (ASCII "device control 1": rare in text, and no part of any token.)
+/// Marks the position of a variable in a pattern. ASCII "device control 1" is rare in text and never part of a token.
 pub const SLOT_BYTE: u8 = 0x11;
 
-/// In a pattern: the next byte is itself, not a slot and not an escape. (ASCII "data link escape".)
+/// Marks the next byte of a pattern as a literal rather than a slot or an escape. ASCII "data link escape".
 pub const ESCAPE_BYTE: u8 = 0x10;

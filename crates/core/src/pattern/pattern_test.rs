@@ -9,7 +9,7 @@ fn split_of(body: &[u8]) -> (Vec<u8>, Vec<Vec<u8>>) {
     (parts.pattern().to_vec(), variables)
 }
 
-/// The rules, byte by byte.
+/// A byte-by-byte reference implementation.
 fn split_plainly(body: &[u8]) -> (Vec<u8>, Vec<Vec<u8>>) {
     let is_run = |byte: u8| byte.is_ascii_alphanumeric() || byte >= 0x80;
     let (mut pattern, mut variables) = (Vec::new(), Vec::new());
@@ -106,7 +106,7 @@ proptest! {
     }
 }
 
-/// Splits and joins all lines; how many patterns they have.
+/// Splits and rejoins all lines, and returns the number of distinct patterns.
 fn patterns_of(lines: &[siltstone_testkit::Line]) -> usize {
     let mut patterns = std::collections::HashSet::new();
     let (mut parts, mut joined) = (Split::default(), Vec::new());

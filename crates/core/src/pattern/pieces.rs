@@ -1,17 +1,17 @@
-//! The reading side: a pattern's literal runs and slots, and the body from a pattern and its variables.
+//! Reading patterns: iterating over literals and slots, and reconstructing a body from a pattern and its variables.
 
 use super::{ESCAPE_BYTE, SLOT_BYTE};
 
 /// A part of a pattern.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Piece<'a> {
-    /// Bytes of the body. An escape may cut a literal in two; it cuts before a byte that belongs to no token.
+    /// Bytes of the body. An escape may split a literal in two, but only before a byte that is not part of any token.
     Literal(&'a [u8]),
-    /// The place of the next variable.
+    /// The position of the next variable.
     Slot,
 }
 
-/// The parts of a pattern, in order. Any bytes can be read: an escape at the very end stands for nothing.
+/// Iterates over the parts of a pattern. Accepts any bytes; a trailing escape is ignored.
 #[derive(Clone, Debug)]
 pub struct Pieces<'a> {
     rest: &'a [u8],
@@ -34,7 +34,7 @@ impl<'a> Iterator for Pieces<'a> {
 
     fn next(&mut self) -> Option<Piece<'a>> {
         let (first, rest) = self.rest.split_first()?;
-        // The first byte of a literal is taken as it is if an escape precedes it.
+        // After an escape, the first byte of a literal is taken verbatim.
         let (literal, from) = match *first {
             SLOT_BYTE => {
                 self.rest = rest;
@@ -54,10 +54,10 @@ impl<'a> Iterator for Pieces<'a> {
     }
 }
 
-/// Appends the body that a pattern and its variables stand for to `out`.
+/// Reconstructs a body from a pattern and its variables and appends it to `out`.
 ///
 /// # Errors
-/// [`JoinError`] when there are more or fewer variables than slots; `out` then holds a part.
+/// [`JoinError`] if the number of variables differs from the number of slots. `out` then holds partial output.
 pub fn join<'v, V>(pattern: &[u8], variables: V, out: &mut Vec<u8>) -> Result<(), JoinError>
 where
     V: IntoIterator<Item = &'v [u8]>,
@@ -72,9 +72,9 @@ where
     if variables.next().is_some() { Err(JoinError) } else { Ok(()) }
 }
 
-/// A pattern got another number of variables than it has slots.
+/// The number of variables differs from the pattern's number of slots.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("join a pattern and its variables: their numbers differ")]
+#[error("failed to reconstruct a body: the number of variables does not match the pattern's slots")]
 pub struct JoinError;
 
 const _: () = assert!(SLOT_BYTE & 0xfe == ESCAPE_BYTE, "one comparison finds both bytes");

@@ -1,6 +1,6 @@
-//! Classes of 64 bytes at a time, as bit masks. Plain 64-bit arithmetic, eight bytes a word.
+//! Classifies 64 bytes at a time into bit masks, using plain 64-bit arithmetic on eight bytes per word.
 
-/// What the bytes of a block of 64 are: bit `i` speaks of byte `i`.
+/// The byte classes of a 64-byte block. Bit `i` describes byte `i`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct Classes {
     /// ASCII letters, ASCII digits and bytes from `0x80` on.
@@ -11,7 +11,7 @@ pub(super) struct Classes {
     pub(super) special: u64,
 }
 
-/// Bytes of a block.
+/// Block size in bytes.
 pub(super) const BLOCK_BYTES: usize = 64;
 
 const HIGH: u64 = 0x8080_8080_8080_8080;

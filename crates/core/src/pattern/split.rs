@@ -1,19 +1,19 @@
-//! The cutting side: a body into a pattern and the places of its variables.
+//! Splits a body into a pattern and the positions of its variables.
 
 use super::scan::{BLOCK_BYTES, classify};
 use super::{ESCAPE_BYTE, SLOT_BYTE};
 
-/// The longest body that can be split: places of variables are 32-bit.
+/// The longest body that can be split, because variable positions are 32-bit.
 pub const BODY_BYTES_MAX: usize = u32::MAX as usize;
 
-/// What a body was split into. Made once, used for many bodies: its buffers are kept.
+/// The result of splitting a body. Reuse it across bodies to keep its buffers.
 #[derive(Clone, Debug, Default)]
 pub struct Split {
     pattern: Vec<u8>,
     variables: Vec<Variable>,
 }
 
-/// The place of a variable in the body.
+/// The position of a variable in the body.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Variable {
     start: u32,
@@ -21,7 +21,7 @@ struct Variable {
 }
 
 impl Split {
-    /// The pattern of the body that was split last.
+    /// The pattern of the most recently split body.
     #[must_use]
     pub fn pattern(&self) -> &[u8] {
         &self.pattern
@@ -42,12 +42,12 @@ impl Split {
     }
 }
 
-/// Splits `body` by the rules of this module's version, into buffers that are used again and again.
+/// Splits `body` into `out`, reusing its buffers.
 ///
 /// # Panics
-/// When `body` is longer than [`BODY_BYTES_MAX`]: whoever takes bodies in has refused it before.
+/// If `body` is longer than [`BODY_BYTES_MAX`]. Ingest rejects such bodies earlier.
 pub fn split(body: &[u8], out: &mut Split) {
-    assert!(body.len() <= BODY_BYTES_MAX, "a body of {} bytes was not refused", body.len());
+    assert!(body.len() <= BODY_BYTES_MAX, "a body of {} bytes should have been rejected", body.len());
     out.pattern.clear();
     out.variables.clear();
     let mut cutter = Cutter { body, out, copied: 0, run_start: 0, open_with_digit: 0 };
@@ -55,7 +55,7 @@ pub fn split(body: &[u8], out: &mut Split) {
     for (index, block) in blocks.iter().enumerate() {
         cutter.block(index * BLOCK_BYTES, block);
     }
-    // Zeros belong to no run: they close the one that is open. There is always at least one.
+    // Zero padding closes any open run. There is always at least one byte of padding.
     let mut last = [0; BLOCK_BYTES];
     last[..rest.len()].copy_from_slice(rest);
     cutter.block(blocks.len() * BLOCK_BYTES, &last);
@@ -65,19 +65,19 @@ pub fn split(body: &[u8], out: &mut Split) {
 struct Cutter<'a> {
     body: &'a [u8],
     out: &'a mut Split,
-    /// How much of the body is in the pattern or in a variable.
+    /// Number of body bytes already assigned to the pattern or a variable.
     copied: usize,
-    /// Where the run begins that reaches the end of the last block; the end of that block if none does.
+    /// Start of the run that reaches the end of the previous block, or the end of that block if there is none.
     run_start: usize,
-    /// 1 if a run that has a digit reaches the end of the last block, else 0.
+    /// 1 if a run with a digit reaches the end of the previous block, otherwise 0.
     open_with_digit: u64,
 }
 
 impl Cutter<'_> {
     fn block(&mut self, base: usize, block: &[u8; BLOCK_BYTES]) {
         let classes = classify(block);
-        // Adding a run's digits to the run carries a bit to the place just after the run's end; a run without digits stays as it is. A run from
-        // the block before that had a digit already carries into bit 0.
+        // Adding a run's digit bits to the run carries a bit to the position just past its end; a run without digits is unchanged. A run from the
+        // previous block that already had a digit carries into bit 0.
         let (sum, carry) = classes.run.carrying_add_once(classes.digit, self.open_with_digit);
         let mut ends = sum & !classes.run;
         if classes.special != 0 {
@@ -111,7 +111,7 @@ impl Cutter<'_> {
         let mut events = special | ends;
         while events != 0 {
             let event = events.trailing_zeros();
-            // A variable may end just where a special byte stands: the variable comes first.
+            // A variable may end exactly at a special byte, so emit the variable first.
             if ends >> event & 1 == 1 {
                 self.variable(base, run, event);
             }

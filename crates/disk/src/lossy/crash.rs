@@ -1,7 +1,7 @@
-//! What a loss of power leaves: everything synced, and of the rest whatever the seed says.
+//! Simulates power loss: synced data survives, and the seed decides the fate of the rest.
 //!
-//! A seed first picks one of four temperaments, so that a sweep over seeds meets the pure cases as well as the mixed ones. What is not
-//! simulated: bytes that were synced and rot later, and old contents of the medium appearing in a file.
+//! The seed first selects one of four crash modes, so that a sweep over seeds covers both the extreme and the mixed cases. Not simulated: bit rot
+//! in synced data, and stale disk contents appearing in a file.
 
 use super::node::{Change, DirNode, FileNode, Node, WriteFate, write_at};
 use crate::rng::Rng;
@@ -9,31 +9,31 @@ use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// What a disk writes in one piece.
+/// The unit that a disk writes atomically.
 const SECTOR_BYTES: usize = 512;
 
-/// How much of what was not synced is left.
+/// How much unsynced data survives.
 #[derive(Clone, Copy)]
 enum Temperament {
     LoseAll,
     KeepAll,
-    /// Everything before one change, and part of that one: a disk that writes in order.
+    /// Everything before one change survives, plus part of that change: a disk that writes in order.
     Prefix {
         cut: u64,
     },
-    /// Each change for itself: a disk that writes in any order.
+    /// Each change survives independently: a disk that reorders writes.
     Subset,
 }
 
 pub(super) struct Crash {
     rng: Rng,
     temperament: Temperament,
-    /// Old file to its image: a file of two names stays one file.
+    /// Maps each old file to its image, so that a file with two names stays one file.
     files: HashMap<*const Mutex<FileNode>, Arc<Mutex<FileNode>>>,
 }
 
 impl Crash {
-    /// `sequence` is the newest change's number.
+    /// `sequence` is the sequence number of the latest change.
     pub(super) fn new(seed: u64, sequence: u64, oldest_pending: u64) -> Self {
         let mut rng = Rng::new(seed);
         let temperament = match rng.below(8) {
@@ -45,7 +45,7 @@ impl Crash {
         Self { rng, temperament, files: HashMap::new() }
     }
 
-    /// The directory as it is found after power returns.
+    /// Returns the directory's state after power is restored.
     pub(super) fn dir_image(&mut self, dir: &Mutex<DirNode>) -> DirNode {
         let (mut names, modified_ms) = {
             let dir = dir.lock();
@@ -112,7 +112,7 @@ impl Crash {
         }
     }
 
-    /// Part of a write: its first bytes, or some of its sectors. A change of length is whole or not there.
+    /// Applies a torn write: a prefix, or some of its sectors. A length change is atomic.
     fn tear(&mut self, change: &Change, contents: &mut Vec<u8>) {
         let Change::Write { offset, bytes } = change else {
             if self.rng.coin() {
@@ -121,13 +121,13 @@ impl Crash {
             return;
         };
         if self.rng.coin() {
-            let kept = usize::try_from(self.rng.below(bytes.len() as u64 + 1)).expect("below a length");
+            let kept = usize::try_from(self.rng.below(bytes.len() as u64 + 1)).expect("at most the slice length");
             write_at(contents, *offset, &bytes[..kept]);
         } else {
             let mut at = *offset;
             let mut rest = bytes.as_slice();
             while !rest.is_empty() {
-                let room = SECTOR_BYTES - usize::try_from(at % SECTOR_BYTES as u64).expect("below a sector");
+                let room = SECTOR_BYTES - usize::try_from(at % SECTOR_BYTES as u64).expect("less than the sector size");
                 let (sector, after) = rest.split_at(room.min(rest.len()));
                 if self.rng.coin() {
                     write_at(contents, at, sector);
@@ -136,7 +136,7 @@ impl Crash {
                 rest = after;
             }
         }
-        // The file's new length may be on the medium without the bytes: they read as zeros.
+        // The new file length may be persisted without the data, which then reads as zeros.
         let end = super::node::to_index(*offset) + bytes.len();
         if contents.len() < end && self.rng.below(4) == 0 {
             contents.resize(end, 0);
@@ -144,7 +144,7 @@ impl Crash {
     }
 }
 
-/// The number of the oldest change that no sync has covered; `none` when all is synced.
+/// Returns the sequence number of the oldest unsynced change, or `none` if everything is synced.
 pub(super) fn oldest_pending(dir: &Mutex<DirNode>, none: u64) -> u64 {
     let dir = dir.lock();
     let mut oldest = dir.pending.first().map_or(none, |pending| pending.sequence.min(none));

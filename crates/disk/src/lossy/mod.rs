@@ -1,8 +1,8 @@
-//! A disk in memory that forgets at a crash what was not synced, and whose faults tests choose.
+//! An in-memory disk with fault injection that loses unsynced data in a crash.
 //!
-//! The model is harsher than most file systems, and never kinder than POSIX: un-synced writes survive in any subset and torn anywhere,
-//! names survive apart from the files' bytes, and a failed sync loses its data for good although reads still show it. What is
-//! deliberately not here: permissions, links, rot of synced bytes (tests flip bytes themselves).
+//! The model is harsher than most file systems and guarantees no more than POSIX: any subset of unsynced writes may survive, torn at any point;
+//! directory entries survive independently of file contents; and a failed sync loses its data permanently, although reads still return it. Not
+//! simulated: permissions, links, and bit rot in synced data (tests flip bytes themselves).
 
 mod crash;
 mod file;
@@ -19,16 +19,16 @@ use std::path::{Component, Path};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The simulated disk. Clones are handles on the same disk.
+/// The simulated disk. Clones are handles to the same disk.
 #[derive(Clone)]
 pub struct LossyDisk {
     shared: Arc<Shared>,
 }
 
-/// What a disk was asked to do since it was made.
+/// Operation counts since the disk was created.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct DiskCounts {
-    /// Operations that change something or sync: what [`LossyDisk::arm_crash_after`] counts.
+    /// Mutating operations and syncs, as counted by [`LossyDisk::arm_crash_after`].
     pub mutations: u64,
     /// Writes of file bytes.
     pub writes: u64,
@@ -36,7 +36,7 @@ pub struct DiskCounts {
     pub written_bytes: u64,
     /// Syncs of files.
     pub syncs: u64,
-    /// Syncs of files that wait at this moment because a test holds them.
+    /// File syncs that a test is currently blocking.
     pub syncs_waiting: u64,
     /// Syncs of directories.
     pub dir_syncs: u64,
@@ -49,14 +49,14 @@ pub struct DiskCounts {
 /// An error that a disk reports once.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Fault {
-    /// What the error says.
+    /// The error to return.
     pub kind: FaultKind,
-    /// Whether a change that reports it was made all the same, as a request may be whose answer was lost. Never of a failed sync of a file: what
-    /// that should have made durable is lost at a crash.
+    /// Whether the change takes effect despite the error, like a request whose response was lost. Does not apply to a failed file sync, whose
+    /// data is lost in a crash.
     pub takes_effect: bool,
 }
 
-/// What a [`Fault`]'s error says.
+/// The error that a [`Fault`] returns.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FaultKind {
     /// `EIO`.
@@ -68,13 +68,13 @@ pub enum FaultKind {
 struct Shared {
     root: Arc<Mutex<DirNode>>,
     state: Mutex<State>,
-    /// Told when held syncs may go on, or when the power is gone.
+    /// Notified when held syncs are released or power is lost.
     changed: Condvar,
 }
 
 #[derive(Default)]
 struct State {
-    /// The number of the newest change.
+    /// The sequence number of the latest change.
     sequence: u64,
     counts: DiskCounts,
     powered_off: bool,
@@ -87,8 +87,8 @@ struct State {
     now_ms: i64,
 }
 
-/// Whether an operation is the one during which the power fails, or one that is told to fail. It then happens all the same, un-synced, and reports
-/// the failure.
+/// Whether an operation succeeds, coincides with power loss, or has an injected fault. In the last two cases it still takes effect, unsynced, and
+/// returns an error.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Fate {
     Lives,
@@ -117,7 +117,7 @@ impl FaultKind {
 }
 
 impl State {
-    /// Counts an operation, and tells whether it is the one that fails.
+    /// Counts an operation and returns the fault if this is the one that should fail.
     fn fault(&mut self) -> Option<Fault> {
         let (left, fault) = self.operations_until_fault.as_mut()?;
         *left -= 1;
@@ -146,15 +146,15 @@ impl LossyDisk {
         Self { shared: Arc::new(Shared { root: Arc::new(Mutex::new(root)), state: Mutex::new(state), changed: Condvar::new() }) }
     }
 
-    /// Cuts the power and gives the disk as it is found when power returns: all that was synced, and a seeded part of the rest. Every
-    /// handle on this disk, and every file opened through one, fails from now on. The new disk has no faults set.
+    /// Cuts the power and returns the disk's state after restart: all synced data, plus a seed-dependent part of the rest. All handles to this
+    /// disk and its open files fail from now on. The new disk has no faults set.
     #[must_use]
     pub fn crash(&self, seed: u64) -> Self {
         self.power_off();
         self.crash_image(seed)
     }
 
-    /// What [`LossyDisk::crash`] would give at this moment, while this disk goes on: one run can be looked at after many crashes.
+    /// Returns what [`LossyDisk::crash`] would return now, but keeps this disk running, so that one run can be checked against many crashes.
     #[must_use]
     pub fn crash_image(&self, seed: u64) -> Self {
         let state = self.shared.state.lock();
@@ -163,57 +163,57 @@ impl LossyDisk {
         Self::with_root(image, state.now_ms)
     }
 
-    /// Cuts the power: all handles and files fail, held syncs too.
+    /// Cuts the power: all handles, files and held syncs fail.
     pub fn power_off(&self) {
         self.shared.state.lock().powered_off = true;
         self.shared.changed.notify_all();
     }
 
-    /// Whether the power is gone, by [`LossyDisk::power_off`], [`LossyDisk::crash`] or [`LossyDisk::arm_crash_after`].
+    /// Whether power was cut by [`LossyDisk::power_off`], [`LossyDisk::crash`] or [`LossyDisk::arm_crash_after`].
     #[must_use]
     pub fn is_powered_off(&self) -> bool {
         self.shared.state.lock().powered_off
     }
 
-    /// The power fails during the `mutations`-th changing operation from now (1 is the next): that one and all later ones, reads
-    /// included, report an error. Call [`LossyDisk::crash`] then.
+    /// Cuts the power during the `mutations`-th mutating operation from now (1 is the next). That operation and all later ones, including reads,
+    /// return an error. Call [`LossyDisk::crash`] afterwards.
     pub fn arm_crash_after(&self, mutations: u64) {
         self.shared.state.lock().mutations_left = Some(mutations.max(1));
     }
 
-    /// Files may grow by this many bytes more in all, then writes fail with `StorageFull` after writing what fits. `None` is no limit.
+    /// Limits the total further growth of files to `bytes`. Beyond that, a write stores what fits and fails with `StorageFull`. `None` means no
+    /// limit.
     pub fn set_space_left(&self, bytes: Option<u64>) {
         self.shared.state.lock().space_left_bytes = bytes;
     }
 
-    /// The `nth` sync of a file from now (1 is the next) fails with an I/O error, and what it should have written is lost at a crash
-    /// even after a later sync.
+    /// Fails the `nth` file sync from now (1 is the next) with an I/O error. Its data is lost in a crash, even after a later successful sync.
     pub fn fail_sync(&self, nth: u64) {
         self.shared.state.lock().syncs_until_error = Some(nth.max(1));
     }
 
-    /// The `nth` operation from now (1 is the next) fails once. Everything counts: reads, lists and opens as well as changes and syncs.
+    /// Fails the `nth` operation from now (1 is the next) once. All operations count: reads, lists, opens, changes and syncs.
     pub fn fail_operation(&self, nth: u64, fault: Fault) {
         self.shared.state.lock().operations_until_fault = Some((nth.max(1), fault));
     }
 
-    /// Each sync of a file takes this long.
+    /// Sets the duration of each file sync.
     pub fn set_sync_stall(&self, stall: Duration) {
         self.shared.state.lock().sync_stall = stall;
     }
 
-    /// Syncs of files wait from now on until [`LossyDisk::release_syncs`].
+    /// Blocks file syncs until [`LossyDisk::release_syncs`] is called.
     pub fn hold_syncs(&self) {
         self.shared.state.lock().syncs_held = true;
     }
 
-    /// Lets held syncs go on.
+    /// Unblocks held syncs.
     pub fn release_syncs(&self) {
         self.shared.state.lock().syncs_held = false;
         self.shared.changed.notify_all();
     }
 
-    /// What was done so far.
+    /// Returns the operation counts so far.
     #[must_use]
     pub fn counts(&self) -> DiskCounts {
         self.shared.state.lock().counts
@@ -221,7 +221,7 @@ impl LossyDisk {
 }
 
 impl Shared {
-    /// Starts a changing operation: refuses without power, counts, and says whether the power fails during it.
+    /// Starts a mutating operation: fails if powered off, otherwise counts it and returns its outcome.
     fn begin(&self) -> io::Result<(MutexGuard<'_, State>, Fate)> {
         let mut state = self.alive()?;
         let fault = state.fault();
@@ -246,7 +246,7 @@ impl Shared {
         Ok((state, fate))
     }
 
-    /// Starts an operation that changes nothing.
+    /// Starts a read-only operation.
     fn powered(&self) -> io::Result<MutexGuard<'_, State>> {
         let mut state = self.alive()?;
         state.fault().map_or(Ok(state), |fault| Err(fault.kind.error()))
@@ -317,7 +317,7 @@ impl Disk for LossyDisk {
                     let (state, fate) = self.shared.begin()?;
                     let next = Arc::new(Mutex::new(DirNode { modified_ms: state.now_ms, ..DirNode::default() }));
                     let mut parent = dir.lock();
-                    // Two threads may create it at once: the first wins and both go on with its directory.
+                    // Two threads may create it concurrently: the first wins, and both continue with its directory.
                     let next = match parent.live.get(&name) {
                         Some(Node::Dir(theirs)) => theirs.clone(),
                         Some(Node::File(_)) => return Err(io::ErrorKind::NotADirectory.into()),
@@ -409,7 +409,7 @@ fn dir_entry(name: String, node: &Node) -> DirEntry {
     }
 }
 
-/// A path's names from the root. The working directory of a simulated disk is its root.
+/// Returns a path's components from the root. The working directory of a simulated disk is its root.
 fn names(path: &Path) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
     for component in path.components() {

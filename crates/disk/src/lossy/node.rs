@@ -1,10 +1,10 @@
-//! Files and directories as the running system sees them, beside what the medium surely holds and what lies between the two.
+//! Simulated files and directories: their visible state, their durable state, and the pending changes between the two.
 
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What a name stands for. Clones share the file or directory.
+/// The target of a directory entry. Clones share the file or directory.
 #[derive(Clone)]
 pub(super) enum Node {
     File(Arc<Mutex<FileNode>>),
@@ -13,11 +13,11 @@ pub(super) enum Node {
 
 #[derive(Default)]
 pub(super) struct FileNode {
-    /// What reads see.
+    /// The contents visible to reads.
     pub(super) live: Vec<u8>,
-    /// What the medium holds at least.
+    /// The contents guaranteed to be on disk.
     pub(super) durable: Vec<u8>,
-    /// What may or may not be on the medium, oldest first.
+    /// Changes that may or may not be on disk, oldest first.
     pub(super) pending: Vec<PendingWrite>,
     pub(super) modified_ms: i64,
 }
@@ -33,9 +33,9 @@ pub(super) struct PendingWrite {
 pub(super) enum WriteFate {
     /// No sync has covered it yet.
     Open,
-    /// A sync of it failed: like a page that the system marked clean all the same, no later sync makes it durable.
+    /// Its sync failed. Like a page that the kernel marked clean anyway, no later sync makes it durable.
     Doomed,
-    /// It is durable, and stands here because a doomed one comes before it: whether that one is there or not, this one lies over it.
+    /// Durable, but kept here because it follows a doomed write and must be applied on top of it, whether or not that write survives.
     Durable,
 }
 
@@ -59,7 +59,7 @@ pub(super) struct PendingName {
     pub(super) change: NameChange,
 }
 
-/// A change of names inside one directory. A rename across directories is a `Link` there and an `Unlink` here, each on its own.
+/// A change to the entries of one directory. A rename across directories is an independent `Link` in the target and `Unlink` in the source.
 #[derive(Clone)]
 pub(super) enum NameChange {
     Link { name: String, node: Node },
@@ -68,15 +68,15 @@ pub(super) enum NameChange {
 }
 
 impl FileNode {
-    /// Writes or resizes as the running system sees it; the medium may or may not have it.
+    /// Applies a write or resize to the visible state, without making it durable.
     pub(super) fn change(&mut self, sequence: u64, change: Change, now_ms: i64) {
         change.apply(&mut self.live);
         self.pending.push(PendingWrite { sequence, change, fate: WriteFate::Open });
         self.modified_ms = now_ms;
     }
 
-    /// Makes all changes up to a sequence number durable, but for the bytes of writes whose sync has failed. A length is the file's own and not a
-    /// page's: the newest one is written by each sync.
+    /// Makes all changes up to `up_to` durable, except writes whose sync failed. The length is file metadata rather than page data, so every sync
+    /// persists the latest one.
     pub(super) fn sync(&mut self, up_to: u64) {
         let mut left = Vec::new();
         let mut follows_doomed = false;
@@ -95,7 +95,7 @@ impl FileNode {
         self.pending = left;
     }
 
-    /// A sync failed: what it should have written is in nobody's hands any more.
+    /// Records a failed sync: the writes it covered can no longer be made durable.
     pub(super) fn doom(&mut self, up_to: u64) {
         for pending in self.pending.iter_mut().filter(|pending| pending.sequence <= up_to && pending.fate == WriteFate::Open) {
             pending.fate = WriteFate::Doomed;

@@ -49,7 +49,7 @@ proptest! {
                     raw[index] = *byte;
                 }
             }
-            // Stored, not compressed: the columns themselves are read.
+            // Uncompressed, so that the input reaches the column decoders.
             let mut bytes = vec![1, 0];
             crate::wire::put_varint(&mut bytes, raw.len() as u64);
             bytes.extend_from_slice(&raw);

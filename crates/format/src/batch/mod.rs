@@ -1,8 +1,8 @@
-//! Batches: what one flush of one writer puts on the object store. Slices of open chunks, each a block of rows with a byte range and a checksum
-//! of its own, so that whoever serves one namespace reads its slices alone. `docs/formats/batch.md` has the layout.
+//! A batch is the object written by one flush of one writer. It contains slices of open chunks. Each slice is a block of rows with its own byte
+//! range and checksum, so serving a namespace requires reading only that namespace's slices. See `docs/formats/batch.md` for the layout.
 //!
-//! A batch lives until its chunks are sealed, so slices are compressed for speed. What is not here: which chunk and offset a slice's rows have
-//! (the manifest says), the envelope (`container`), and I/O.
+//! A batch is only needed until its chunks are sealed, so compression favours speed. Not handled here: the chunk and offset of a slice's rows
+//! (recorded in the manifest), the envelope (`container`), and I/O.
 
 mod slice;
 mod writer;

@@ -1,5 +1,5 @@
-//! A slice: `version u8`, then a block of rows as one compressed block. Version 2 has vectors after the columns of version 1; it is written only
-//! where there are any.
+//! A slice: `version u8`, then a block of rows as one compressed block. Version 2 appends vectors to the columns of version 1 and is written only
+//! for slices that have vectors.
 
 use crate::columns::{
     get_attributes, get_deltas, get_tags, get_vector_heads, get_vector_values, put_attributes, put_deltas, put_tags, put_vector_heads,
@@ -23,7 +23,7 @@ const SLICE_VERSION_VECTORS: u8 = 2;
 /// zstd's level for slices.
 const ZSTD_LEVEL: i32 = 1;
 
-/// Encodes slices one after the other in the same memory.
+/// Encodes slices, reusing its buffers.
 pub(super) struct SliceEncoder {
     compressor: BlockCompressor,
     raw: Vec<u8>,
@@ -45,10 +45,7 @@ impl SliceEncoder {
     }
 }
 
-/// Reads the bytes of a slice's range.
-///
-/// # Errors
-/// [`DecodeError`] when they are not the bytes that were written there, or of a version that is not known.
+/// Verifies and decodes a slice from the bytes of its range.
 pub fn decode_slice(bytes: &[u8], range: &CheckedRange) -> Result<Rows, DecodeError> {
     check_range(BLOCK, bytes, range)?;
     let mut reader = Reader::new(BLOCK, bytes);
@@ -64,7 +61,7 @@ pub fn decode_slice(bytes: &[u8], range: &CheckedRange) -> Result<Rows, DecodeEr
         get_vector_values(&mut reader, &mut rows.vectors)?;
     }
     reader.end()?;
-    rows.check().map_err(|_| reader.corrupt("its columns contradict each other"))?;
+    rows.check().map_err(|_| reader.corrupt("the columns are inconsistent"))?;
     Ok(rows)
 }
 
@@ -109,13 +106,13 @@ fn get_rows(reader: &mut Reader<'_>) -> Result<Rows, DecodeError> {
     let mut variables = 0_usize;
     for _ in 0..len {
         let id = reader.varint_u32()?;
-        let pattern = rows.patterns.get(id as usize).ok_or_else(|| reader.corrupt("a pattern number without a pattern"))?;
+        let pattern = rows.patterns.get(id as usize).ok_or_else(|| reader.corrupt("a pattern number is out of range"))?;
         rows.pattern_ids.push(id);
         rows.variable_starts.push(variables as u32);
         variables += pattern.slots as usize;
     }
     if variables > reader.remaining() {
-        return Err(reader.corrupt("it counts more than it holds"));
+        return Err(reader.corrupt("a count exceeds the remaining data"));
     }
     let mut end = 0;
     rows.variable_ends.reserve(variables);

@@ -1,11 +1,11 @@
-//! The batch around its slices: an envelope of kind [`ObjectKind::Batch`].
+//! Writes slices into an envelope of kind [`ObjectKind::Batch`].
 
 use super::slice::SliceEncoder;
 use crate::container::{ObjectBytes, ObjectKind, ObjectWriter, SectionKind};
 use crate::manifest::CheckedRange;
 use crate::rows::Rows;
 
-/// Makes one batch.
+/// Builds one batch.
 pub struct BatchWriter {
     object: ObjectWriter,
     encoder: SliceEncoder,
@@ -19,16 +19,16 @@ impl Default for BatchWriter {
 }
 
 impl BatchWriter {
-    /// A batch without slices.
+    /// An empty batch.
     #[must_use]
     pub fn new() -> Self {
         Self { object: ObjectWriter::new(ObjectKind::Batch), encoder: SliceEncoder::default(), slice: Vec::new() }
     }
 
-    /// Appends rows as a slice. The range is what the commit names, and what [`decode_slice`](super::decode_slice) checks.
+    /// Appends rows as a slice. The commit references the returned range, and [`decode_slice`](super::decode_slice) verifies it.
     ///
     /// # Panics
-    /// When the batch would pass the length of any object (see [`ObjectWriter::add`]): a writer flushes long before.
+    /// If the batch would exceed the maximum object size (see [`ObjectWriter::add`]). Writers flush long before that.
     pub fn add_slice(&mut self, rows: &Rows) -> CheckedRange {
         self.slice.clear();
         self.encoder.encode(rows, &mut self.slice);
@@ -41,7 +41,7 @@ impl BatchWriter {
         self.object.len_bytes()
     }
 
-    /// The whole object, to be put on the object store before any commit names it (MF-1).
+    /// Returns the complete object, which must be in the object store before any commit references it (MF-1).
     #[must_use]
     pub fn finish(self) -> ObjectBytes {
         self.object.finish()

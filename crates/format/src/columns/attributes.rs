@@ -1,7 +1,7 @@
 //! Attribute columns, in their order: `columns varint`, then each `name · type u8 · rows varint · (row delta varint) each · values`.
 //!
-//! Values by type: 0 text, a tag column; 1 whole numbers, zigzag differences; 2 floating-point, 8 bytes each; 3 truth, a byte each.
-//! A column that all rows have writes no row numbers.
+//! Values by type: 0 string, as a tag column; 1 integer, as zigzag deltas; 2 float, 8 bytes each; 3 boolean, one byte each. Row numbers are
+//! omitted for a column that is present in every row.
 
 use super::{get_deltas, get_tags, put_deltas, put_tags};
 use crate::rows::{ATTRIBUTE_BYTES, AttributeColumn, AttributeValues, ROWS_BYTES_MAX};
@@ -29,10 +29,10 @@ pub(crate) fn put_attributes(out: &mut Vec<u8>, columns: &[AttributeColumn], row
     }
 }
 
-/// Values that the attributes of a block of rows have at most.
+/// Maximum number of attribute values in a block of rows.
 const VALUES_MAX: usize = ROWS_BYTES_MAX / ATTRIBUTE_BYTES;
 
-/// Reads the columns of a block of `rows` rows. Their order is for the caller to check.
+/// Reads the columns of a block of `rows` rows. The caller must check their order.
 pub(crate) fn get_attributes(reader: &mut Reader<'_>, rows: usize) -> Result<Vec<AttributeColumn>, DecodeError> {
     // A name's length, a type, a count and one row's value.
     const COLUMN_BYTES_MIN: usize = 4;
@@ -41,8 +41,8 @@ pub(crate) fn get_attributes(reader: &mut Reader<'_>, rows: usize) -> Result<Vec
     let mut next = || {
         let column = get_attribute(reader, rows)?;
         values += column.rows.len();
-        // Columns of one value take few bytes, so that they are bounded by number.
-        if values <= VALUES_MAX { Ok(column) } else { Err(reader.corrupt("more attributes than a block of rows may hold")) }
+        // Single-valued columns take few bytes, so the number of values needs its own limit.
+        if values <= VALUES_MAX { Ok(column) } else { Err(reader.corrupt("too many attribute values for a block of rows")) }
     };
     (0..count).map(|_| next()).collect()
 }
@@ -52,7 +52,7 @@ fn get_attribute(reader: &mut Reader<'_>, rows: usize) -> Result<AttributeColumn
     let kind = reader.u8()?;
     let length = reader.varint_max(rows)?;
     if length == 0 {
-        return Err(reader.corrupt("an attribute that no row has"));
+        return Err(reader.corrupt("an attribute column has no rows"));
     }
     let rows = if length == rows { (0..rows as u32).collect() } else { get_rows(reader, length, rows)? };
     let values = match kind {
@@ -63,7 +63,7 @@ fn get_attribute(reader: &mut Reader<'_>, rows: usize) -> Result<AttributeColumn
             AttributeValues::Float((0..length).map(|_| float(reader)).collect::<Result<_, _>>()?)
         }
         3 => AttributeValues::Bool(reader.bytes(length)?.iter().map(|byte| truth(reader, *byte)).collect::<Result<_, _>>()?),
-        _ => return Err(reader.corrupt("an unknown type of attribute")),
+        _ => return Err(reader.corrupt("unknown attribute type")),
     };
     Ok(AttributeColumn { name, rows, values })
 }
@@ -74,7 +74,7 @@ pub(super) fn get_rows(reader: &mut Reader<'_>, length: usize, rows: usize) -> R
         .map(|_| {
             let row = reader.varint_max(rows)?.saturating_add(next);
             next = row + 1;
-            if row < rows { Ok(row as u32) } else { Err(reader.corrupt("a value of a row that is not there")) }
+            if row < rows { Ok(row as u32) } else { Err(reader.corrupt("a row number is out of range")) }
         })
         .collect()
 }
@@ -83,6 +83,6 @@ fn truth(reader: &Reader<'_>, byte: u8) -> Result<bool, DecodeError> {
     match byte {
         0 => Ok(false),
         1 => Ok(true),
-        _ => Err(reader.corrupt("a truth value that is neither")),
+        _ => Err(reader.corrupt("invalid boolean value")),
     }
 }

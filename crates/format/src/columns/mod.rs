@@ -1,6 +1,6 @@
-//! Columns of rows as raw bytes, before compression: what batches and packs share.
+//! Uncompressed column encodings shared by batches and packs.
 //!
-//! What is not here: bodies, which a batch writes for speed and a pack for size.
+//! Not handled here: bodies, which batches encode for speed and packs for size.
 
 mod attributes;
 mod numbers;

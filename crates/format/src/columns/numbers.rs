@@ -1,8 +1,8 @@
-//! Signed numbers as differences from the one before, and numbers below a bound.
+//! Delta encoding of signed numbers.
 
 use crate::wire::{DecodeError, Reader, put_varint, unzigzag, zigzag};
 
-/// Appends each number's difference from the one before (from 0 for the first), zigzag, as a varint. Differences wrap.
+/// Appends each number's wrapping difference from the previous one (from 0 for the first) as a zigzag varint.
 pub(crate) fn put_deltas(out: &mut Vec<u8>, values: &[i64]) {
     let mut before = 0_i64;
     for value in values {
@@ -14,7 +14,7 @@ pub(crate) fn put_deltas(out: &mut Vec<u8>, values: &[i64]) {
 /// Reads `count` numbers.
 pub(crate) fn get_deltas(reader: &mut Reader<'_>, count: usize) -> Result<Vec<i64>, DecodeError> {
     if count > reader.remaining() {
-        return Err(reader.corrupt("it counts more than it holds"));
+        return Err(reader.corrupt("a count exceeds the remaining data"));
     }
     let mut before = 0_i64;
     let mut next = || {

@@ -1,5 +1,5 @@
-//! Numbers as byte planes: each number as `width` bytes, all first bytes, then all second bytes, … What varies little lies together and vanishes
-//! in the compression that follows.
+//! Byte plane encoding of numbers of `width` bytes: all first bytes, then all second bytes, and so on. Bytes that vary little end up adjacent and
+//! compress well.
 
 use crate::wire::{DecodeError, Reader};
 
@@ -18,7 +18,7 @@ pub(crate) fn put_planes(out: &mut Vec<u8>, values: &[u64], width: u8) {
 /// Reads `count` numbers of `width` bytes, 0..=8.
 pub(crate) fn get_planes(reader: &mut Reader<'_>, count: usize, width: u8) -> Result<Vec<u64>, DecodeError> {
     if width > 8 {
-        return Err(reader.corrupt("a number of more than 8 bytes"));
+        return Err(reader.corrupt("a number is wider than 8 bytes"));
     }
     let bytes = reader.bytes(count.saturating_mul(usize::from(width)))?;
     let mut values = vec![0_u64; count];

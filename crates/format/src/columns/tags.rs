@@ -1,8 +1,9 @@
 //! Tag columns.
 //!
-//! Alone: `values · id varint a row`, where `values` is `count varint · (length varint, bytes) each`. A column of one value has no ids.
-//! Together: the values of each column, then the distinct *sets* of one value of each, `count varint · ids, column by column`, then the width of
-//! a set's number and those of the rows as byte planes: a pod has one deployment, so sets are hardly more than pods.
+//! A single column: `values · id varint per row`, where `values` is `count varint · (length varint, bytes) each`. A column with one value has no ids.
+//!
+//! Several columns together: the values of each column; the distinct *sets* of one value per column, as `count varint · ids, column by column`;
+//! then each row's set number as byte planes. A pod belongs to one deployment, so there are barely more sets than pods.
 
 use super::{get_planes, put_planes, width_of};
 use crate::rows::TagColumn;
@@ -62,7 +63,7 @@ pub(crate) fn get_tag_sets<const N: usize>(reader: &mut Reader<'_>, rows: usize)
     }
     let ids = get_planes(reader, rows, width_of((count as u64).saturating_sub(1)))?;
     if ids.iter().any(|id| *id >= count as u64) {
-        return Err(reader.corrupt("a number of tags that are not there"));
+        return Err(reader.corrupt("a tag set number is out of range"));
     }
     for (column, set) in columns.iter_mut().zip(&sets) {
         column.ids = ids.iter().map(|id| set[*id as usize]).collect();

@@ -1,11 +1,11 @@
 //! Timestamps: `unit exponent u8 · first zigzag varint · difference width u8 · differences in units, zigzag, as byte planes`.
 //!
-//! The unit is the power of ten that all differences share: logs have milliseconds or seconds, not nanoseconds.
+//! The unit is the largest supported power of ten that divides all differences, because logs usually have millisecond or second precision.
 
 use super::{get_planes, put_planes, width_of};
 use crate::wire::{DecodeError, Reader, put_varint, unzigzag, zigzag};
 
-/// Nanoseconds, microseconds, milliseconds, seconds.
+/// Seconds, milliseconds, microseconds, nanoseconds.
 const UNIT_EXPONENTS: [u32; 4] = [9, 6, 3, 0];
 
 pub(crate) fn put_timestamps(out: &mut Vec<u8>, timestamps_ns: &[i64]) {
@@ -26,7 +26,7 @@ pub(crate) fn get_timestamps(reader: &mut Reader<'_>, count: usize) -> Result<Ve
     let Some(differences) = count.checked_sub(1) else { return Ok(Vec::new()) };
     let exponent = u32::from(reader.u8()?);
     if !UNIT_EXPONENTS.contains(&exponent) {
-        return Err(reader.corrupt("an unknown unit of time"));
+        return Err(reader.corrupt("unknown time unit"));
     }
     let unit = 10_i64.pow(exponent);
     let mut timestamp = unzigzag(reader.varint()?);

@@ -1,15 +1,15 @@
 //! Vector columns, by field: heads `columns varint`, then each `field · dimension varint · rows varint · (row delta varint) each`; values, column by
 //! column, as planes: the lowest byte of every number, then the second, and so on.
 //!
-//! A column that all rows have writes no row numbers. Numbers are kept exactly; those that were half as long have planes of zeros, which vanish in
-//! the compression that follows.
+//! Row numbers are omitted for a column that is present in every row. Values are stored exactly; those converted from half precision have
+//! all-zero planes, which compress away.
 
 use super::attributes::get_rows;
 use crate::rows::{ROWS_BYTES_MAX, VectorColumn};
 use crate::vectors::DIMENSION_MAX;
 use crate::wire::{DecodeError, Reader, put_bytes, put_varint};
 
-/// Bytes of a number, which are its planes.
+/// Bytes per value, which is the number of planes.
 const PLANES: usize = size_of::<f32>();
 
 pub(crate) fn put_vector_heads(out: &mut Vec<u8>, columns: &[VectorColumn], rows: usize) {
@@ -36,7 +36,7 @@ pub(crate) fn put_vector_values(out: &mut Vec<u8>, columns: &[VectorColumn]) {
     }
 }
 
-/// Reads heads: columns without their values. Their order is for the caller to check.
+/// Reads the column heads, without values. The caller must check their order.
 pub(crate) fn get_vector_heads(reader: &mut Reader<'_>, rows: usize) -> Result<Vec<VectorColumn>, DecodeError> {
     // A name's length, a dimension, a count.
     const COLUMN_BYTES_MIN: usize = 3;
@@ -47,12 +47,12 @@ pub(crate) fn get_vector_heads(reader: &mut Reader<'_>, rows: usize) -> Result<V
         let dimension = reader.varint_max(DIMENSION_MAX)?;
         let length = reader.varint_max(rows)?;
         if dimension == 0 || length == 0 {
-            return Err(reader.corrupt("a vector field without numbers or without rows"));
+            return Err(reader.corrupt("a vector field has no dimensions or no rows"));
         }
         let rows = if length == rows { (0..rows as u32).collect() } else { get_rows(reader, length, rows)? };
         bytes = bytes.saturating_add(length * dimension * PLANES);
         if bytes > ROWS_BYTES_MAX {
-            return Err(reader.corrupt("more vectors than a block of rows may hold"));
+            return Err(reader.corrupt("too many vectors for a block of rows"));
         }
         columns.push(VectorColumn { field, dimension: dimension as u32, rows, values: Vec::new() });
     }
@@ -66,7 +66,7 @@ pub(crate) fn get_vector_values(reader: &mut Reader<'_>, columns: &mut [VectorCo
         let planes: [&[u8]; PLANES] = [reader.bytes(count)?, reader.bytes(count)?, reader.bytes(count)?, reader.bytes(count)?];
         column.values = (0..count).map(|at| f32::from_le_bytes([planes[0][at], planes[1][at], planes[2][at], planes[3][at]])).collect();
         if !column.values.iter().all(|value| value.is_finite()) {
-            return Err(reader.corrupt("a vector has a number that is not finite"));
+            return Err(reader.corrupt("a vector has a value that is not finite"));
         }
     }
     Ok(())

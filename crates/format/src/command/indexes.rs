@@ -1,29 +1,29 @@
-//! Indexes over vectors of entries: a compare-and-swap.
+//! The commit of entry vector indexes: a compare-and-swap.
 
 use crate::manifest::{ObjectRecord, VectorIndexRecord};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{Epoch, NamespaceId, VectorIndexId};
 
-/// Adds indexes over vectors of entries, in place of others where they join them. Every input must be there, else nothing changes.
+/// Adds entry vector indexes, replacing any that were merged into them. Has no effect unless all inputs exist.
 ///
-/// The same command again (same object) changes nothing and is answered as the first time.
+/// Idempotent: repeating the command (same object) changes nothing and returns the same reply.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct CommitIndexes {
-    /// The job's life.
+    /// The job's epoch.
     pub epoch: Epoch,
-    /// The object with what is new; its epoch is the same.
+    /// The object that contains the new indexes. It must have the same epoch.
     pub object: ObjectRecord,
-    /// What comes and goes, by namespace; a namespace at most once.
+    /// The changes, at most one per namespace.
     pub parts: Vec<IndexPart>,
 }
 
-/// What comes and goes in one namespace.
+/// The vector index changes in one namespace.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct IndexPart {
     /// The namespace.
     pub namespace: NamespaceId,
-    /// Indexes that go.
+    /// Indexes to remove.
     pub indexes_in: Vec<VectorIndexId>,
-    /// Indexes that come. They cover every chunk of those of their field that go, and sealed chunks that none covers.
+    /// Indexes to add. They cover every chunk of the removed indexes of their field, and may cover sealed chunks that have no index yet.
     pub indexes_out: Vec<VectorIndexRecord>,
 }

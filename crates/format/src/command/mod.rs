@@ -1,13 +1,13 @@
 //! Commands and replies of the metadata group, and their stored form.
 //!
-//! A command says what its proposer wants and when it asked; the machine alone decides.
+//! A command records the proposer's request and its time; only the state machine decides the outcome.
 //!
-//! Members of a group may run programs of different versions for a while. So the form and the meaning of a command never change: what is to be told
-//! otherwise gets a variant of its own at the end, and a command is written under the version that brought its variant
-//! ([`CommandBody::since_version`]). A program thus reads all that older ones wrote, is read by older ones where they know the command, and is
-//! refused by its number where they do not. That such a command is not proposed too early is the leader's care (`siltstone-raft`).
+//! Group members may temporarily run different versions, so the encoding and meaning of a command never change. New behaviour gets a new variant
+//! at the end, and each command is written with the version that introduced its variant ([`CommandBody::since_version`]). A binary therefore
+//! reads everything that older ones wrote. Older binaries read the commands they know and reject the others by version number. The leader ensures
+//! that a new command is not proposed too early (`siltstone-raft`).
 //!
-//! What is deliberately not here: what a command does (`siltstone-machine`).
+//! Not handled here: applying commands (`siltstone-machine`).
 
 mod batch;
 mod expiry;
@@ -27,17 +27,17 @@ use crate::envelope::{EnvelopeError, Kind};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, ModelId, NamespaceId, ObjectId, WriterId};
 
-/// The newest version of commands that this program reads. 1: all up to `CommitIndexes`; 2: `PutSetting`, `RaiseVersion`; 3: `CommitExpiry`.
+/// The newest command version that this binary reads. 1: all up to `CommitIndexes`; 2: `PutSetting`, `RaiseVersion`; 3: `CommitExpiry`.
 pub const COMMAND_VERSION: u16 = 3;
 
 const COMMAND: Kind = Kind { what: "command", magic: *b"SLcm", version: COMMAND_VERSION };
 const BODY: Kind = Kind { what: "proposal", magic: *b"SLcb", version: COMMAND_VERSION };
 const REPLY: Kind = Kind { what: "reply", magic: *b"SLrp", version: 1 };
 
-/// Bytes that a principal's, a producer's or a job's name has at most.
+/// Maximum length in bytes of a principal, producer or job name.
 pub const NAME_LEN_MAX: usize = 1_024;
 
-/// Ids that one command allocates at most.
+/// Maximum number of ids that one command allocates.
 pub const ALLOCATION_MAX: u32 = 1 << 20;
 
 /// One entry of the group's log.
@@ -45,73 +45,74 @@ pub const ALLOCATION_MAX: u32 = 1 << 20;
 pub struct Command {
     /// The proposer's clock, in milliseconds since the Unix epoch. State time follows it, within bounds.
     pub proposed_at_ms: i64,
-    /// What is wanted.
+    /// The requested operation.
     pub body: CommandBody,
 }
 
-/// What a proposer wants.
+/// An operation proposed to the group.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum CommandBody {
-    /// The first command of a group's life. Repeated, it changes nothing and tells the incarnation that holds. → [`Reply::Founded`]
+    /// The first command of an incarnation. If repeated, it changes nothing and returns the current incarnation. → [`Reply::Founded`]
     FoundGroup {
-        /// The life that begins; not 0.
+        /// The new incarnation; not 0.
         incarnation: Incarnation,
     },
-    /// A new life of a writer. Fences its earlier one, whose open chunks are closed at their committed length. → [`Reply::Registered`]
+    /// Starts a new epoch for a writer. Fences the previous one and closes its open chunks at their committed length. → [`Reply::Registered`]
     RegisterWriter {
         /// The writer.
         writer: WriterId,
     },
-    /// A new life of a job. Fences its earlier one. → [`Reply::Registered`]
+    /// Starts a new epoch for a job and fences the previous one. → [`Reply::Registered`]
     RegisterJob {
         /// The job.
         name: String,
     },
-    /// Ends an epoch; its open chunks are closed at their committed length. → [`Reply::Done`], also when it is over already
+    /// Ends an epoch and closes its open chunks at their committed length. → [`Reply::Done`], even if it has already ended
     FenceEpoch {
         /// The epoch.
         epoch: Epoch,
     },
-    /// Chunk ids for this epoch's use alone. → [`Reply::ChunkIds`]
+    /// Allocates chunk ids for this epoch's exclusive use. → [`Reply::ChunkIds`]
     AllocateChunkIds {
-        /// Who asks.
+        /// The proposer's epoch.
         epoch: Epoch,
-        /// How many, 1..=[`ALLOCATION_MAX`].
+        /// Number of ids, 1..=[`ALLOCATION_MAX`].
         count: u32,
     },
-    /// Ids of batches, objects, packs, segments, vector sets and vector indexes (one counter for all) for this epoch's use alone. → [`Reply::Ids`]
+    /// Allocates ids for this epoch's exclusive use. Batches, objects, packs, segments, vector sets and vector indexes share one counter. →
+    /// [`Reply::Ids`]
     AllocateIds {
-        /// Who asks.
+        /// The proposer's epoch.
         epoch: Epoch,
-        /// How many, 1..=[`ALLOCATION_MAX`].
+        /// Number of ids, 1..=[`ALLOCATION_MAX`].
         count: u32,
     },
-    /// Creates a namespace, or finds the one of this name. → [`Reply::Namespace`]
+    /// Creates a namespace, or returns the existing one with this name. → [`Reply::Namespace`]
     CreateNamespace {
         /// Its name; see [`crate::manifest::is_namespace_name`].
         name: String,
     },
-    /// Forgets a namespace and all that it holds; its id dies. → [`Reply::Done`], also when there is none
+    /// Removes a namespace and all its data. Its id is never reused. → [`Reply::Done`], even if it does not exist
     DropNamespace {
         /// Its name.
         name: String,
     },
-    /// Makes a flushed batch's slices exist. → [`Reply::BatchCommitted`]
+    /// Commits the slices of a flushed batch. → [`Reply::BatchCommitted`]
     CommitBatch(CommitBatch),
-    /// Closes open chunks of this epoch. Those that are closed or gone stay so. → [`Reply::Done`]
+    /// Closes open chunks of this epoch. Closed or missing chunks are ignored. → [`Reply::Done`]
     CloseChunks {
-        /// Who asks.
+        /// The proposer's epoch.
         epoch: Epoch,
         /// The chunks.
         chunks: Vec<ChunkId>,
     },
     /// Moves closed chunks from batches into packs and segments: a compare-and-swap. → [`Reply::Done`]
     CommitSeal(CommitSeal),
-    /// Replaces segments and packs by others over the same chunks: a compare-and-swap. → [`Reply::Done`]
+    /// Replaces segments and packs with new ones over the same chunks: a compare-and-swap. → [`Reply::Done`]
     CommitMerge(CommitMerge),
-    /// Drops the records of retired batches and objects, after they were deleted from the store. Unknown ones are passed over. → [`Reply::Done`]
+    /// Drops the records of retired batches and objects after they were deleted from the store. Unknown ids are ignored. → [`Reply::Done`]
     ForgetRetired {
-        /// Who asks.
+        /// The proposer's epoch.
         epoch: Epoch,
         /// Batches.
         batches: Vec<BatchId>,
@@ -120,58 +121,58 @@ pub enum CommandBody {
     },
     /// Adds pattern vectors: a compare-and-swap. → [`Reply::Done`]
     CommitVectors(CommitVectors),
-    /// Makes a model known, so that its vectors are made. → [`Reply::Done`], also when it is known just so
+    /// Registers a model so that its vectors are computed. → [`Reply::Done`], even if it is already registered with the same values
     AddModel {
         /// Its id.
         model: ModelId,
-        /// Numbers in a vector, not 0.
+        /// The vector dimension; not 0.
         dimension: u16,
-        /// Where its files lie; empty for the model that is built in.
+        /// The location of its files; empty for the built-in model.
         source: String,
     },
-    /// Makes a known model the one whose vectors queries use. → [`Reply::Done`]
+    /// Selects the registered model whose vectors queries use. → [`Reply::Done`]
     UseModel {
         /// Its id.
         model: ModelId,
     },
-    /// Forgets a model that does not serve, and all its vectors. → [`Reply::Done`], also when there is none
+    /// Removes a model that is not serving, and all its vectors. → [`Reply::Done`], even if it does not exist
     RemoveModel {
         /// Its id.
         model: ModelId,
     },
-    /// Makes a field of vectors known in a namespace. The first declaration holds. → [`Reply::VectorField`]
+    /// Declares a vector field in a namespace. The first declaration wins. → [`Reply::VectorField`]
     DeclareVectorField {
         /// The namespace.
         namespace: NamespaceId,
         /// The field's name, 1 to [`VECTOR_FIELD_LEN_MAX`](crate::manifest::VECTOR_FIELD_LEN_MAX) bytes.
         field: String,
-        /// Numbers in each of its vectors.
+        /// The vector dimension.
         dimension: u16,
     },
-    /// Adds indexes over vectors of entries: a compare-and-swap. → [`Reply::Done`]
+    /// Adds entry vector indexes: a compare-and-swap. → [`Reply::Done`]
     CommitIndexes(CommitIndexes),
-    /// Gives a setting a value, or removes it: a compare-and-swap where a position is expected. → [`Reply::Setting`]
+    /// Sets or removes a setting. A compare-and-swap if an expected position is given. → [`Reply::Setting`]
     PutSetting {
         /// Its key, 1 to [`SETTING_KEY_LEN_MAX`](crate::manifest::SETTING_KEY_LEN_MAX) bytes.
         key: String,
-        /// The value; none removes it.
+        /// The value; `None` removes the setting.
         #[serde(with = "serde_bytes")]
         value: Option<Vec<u8>>,
-        /// The position of the last change that the proposer knows, 0 for a setting that is not there; none where it does not matter.
+        /// The expected log position of the last change, or 0 if the setting must not exist. `None` makes the write unconditional.
         expected: Option<CommitIndex>,
     },
-    /// All members of the group read commands of this version: from here on the log may hold them. Proposed by the group's leader alone, and written
-    /// under that version itself, so that a program which does not read it stops here. → [`Reply::Done`]
+    /// Records that all members can read commands of this version, so the log may contain them from here on. Only the leader proposes it. It is
+    /// written with that same version, so a binary that cannot read the version stops here. → [`Reply::Done`]
     RaiseVersion {
         /// The version.
         version: u16,
     },
-    /// Removes what is older than its namespace's retention: a compare-and-swap. → [`Reply::Done`]
+    /// Removes data older than its namespace's retention: a compare-and-swap. → [`Reply::Done`]
     CommitExpiry(CommitExpiry),
 }
 
 impl CommandBody {
-    /// The epoch that must be alive for the command to change anything (EP-1); `None` where none is asked for.
+    /// The epoch that must be live for the command to take effect (EP-1); `None` if the command requires none.
     #[must_use]
     pub const fn epoch(&self) -> Option<Epoch> {
         match self {
@@ -200,7 +201,8 @@ impl CommandBody {
         }
     }
 
-    /// The version of commands that brought this one: programs that read it, or a newer one, know it. Its stored form says it.
+    /// The command version that introduced this command. It is recorded in the encoded form, and any binary that reads this version or a newer
+    /// one supports the command.
     #[must_use]
     pub const fn since_version(&self) -> u16 {
         match self {
@@ -226,7 +228,7 @@ impl CommandBody {
             Self::PutSetting { .. } => 2,
             Self::CommitExpiry(_) => 3,
             Self::RaiseVersion { version } => match *version {
-                // The command itself came with version 2.
+                // The command itself was introduced in version 2.
                 0..2 => 2,
                 version => version,
             },
@@ -264,24 +266,21 @@ impl CommandBody {
 }
 
 impl CommandBody {
-    /// A version that is raised further than this program reads can't be written by it.
+    /// Rejects a command that raises the version beyond what this binary reads, because this binary cannot have written it.
     const fn check(&self, kind: Kind) -> Result<(), EnvelopeError> {
         let version = self.since_version();
         if version <= COMMAND_VERSION { Ok(()) } else { Err(EnvelopeError::Version { what: kind.what, version, version_max: COMMAND_VERSION }) }
     }
 
-    /// The form on the wire, for whoever proposes it elsewhere. The time is that of the member that takes it in.
+    /// Encodes the body for proposing through another member, which supplies the timestamp.
     ///
     /// # Errors
-    /// [`EnvelopeError::TooLong`] past 4 GiB.
+    /// [`EnvelopeError::TooLong`] above 4 GiB.
     pub fn encode(&self) -> Result<Vec<u8>, EnvelopeError> {
         Kind { version: self.since_version(), ..BODY }.encode(self)
     }
 
-    /// A body from its form on the wire.
-    ///
-    /// # Errors
-    /// [`EnvelopeError`] for any bytes that are not one whole body.
+    /// Decodes a body that spans all of `bytes`.
     pub fn decode(bytes: &[u8]) -> Result<Self, EnvelopeError> {
         let body: Self = BODY.decode(bytes)?;
         body.check(BODY)?;
@@ -290,24 +289,21 @@ impl CommandBody {
 }
 
 impl Command {
-    /// The stored form.
+    /// Encodes the command for storage.
     ///
     /// # Errors
-    /// [`EnvelopeError::TooLong`] past 4 GiB.
+    /// [`EnvelopeError::TooLong`] above 4 GiB.
     pub fn encode(&self) -> Result<Vec<u8>, EnvelopeError> {
         Kind { version: self.body.since_version(), ..COMMAND }.encode(self)
     }
 
-    /// The version under which a command is written, from the beginning of its stored form; `None` for what is no command. Nothing else is checked.
+    /// Reads the version from an encoded command's header, or returns `None` if it is not a command. Checks nothing else.
     #[must_use]
     pub fn version_of(bytes: &[u8]) -> Option<u16> {
         COMMAND.version_of(bytes)
     }
 
-    /// A command from its stored form.
-    ///
-    /// # Errors
-    /// [`EnvelopeError`] for any bytes that are not one whole command.
+    /// Decodes a command that spans all of `bytes`.
     pub fn decode(bytes: &[u8]) -> Result<Self, EnvelopeError> {
         let command: Self = COMMAND.decode(bytes)?;
         command.body.check(COMMAND)?;
@@ -316,18 +312,15 @@ impl Command {
 }
 
 impl Reply {
-    /// The form on the wire.
+    /// Encodes the reply for transmission.
     ///
     /// # Errors
-    /// [`EnvelopeError::TooLong`] past 4 GiB.
+    /// [`EnvelopeError::TooLong`] above 4 GiB.
     pub fn encode(&self) -> Result<Vec<u8>, EnvelopeError> {
         REPLY.encode(self)
     }
 
-    /// A reply from its form on the wire.
-    ///
-    /// # Errors
-    /// [`EnvelopeError`] for any bytes that are not one whole reply.
+    /// Decodes a reply that spans all of `bytes`.
     pub fn decode(bytes: &[u8]) -> Result<Self, EnvelopeError> {
         REPLY.decode(bytes)
     }

@@ -1,35 +1,35 @@
-//! What the machine answers.
+//! Replies of the state machine.
 
 use serde::{Deserialize, Serialize};
 use siltstone_core::{
     BatchId, ChunkId, CommitIndex, Epoch, ErrorKind, Incarnation, ModelId, NamespaceId, ObjectId, PackId, SegmentId, VectorIndexId, VectorSetId,
 };
 
-/// What a command did.
+/// The result of a command.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Reply {
-    /// The group lives as this incarnation.
+    /// The group is initialized.
     Founded {
-        /// The incarnation that holds, which may be an earlier command's.
+        /// The current incarnation, which an earlier command may have set.
         incarnation: Incarnation,
     },
-    /// A writer's or job's new life.
+    /// A writer or job started a new epoch.
     Registered {
         /// Its epoch.
         epoch: Epoch,
     },
     /// Chunk ids `first..first + count`.
     ChunkIds {
-        /// The first.
+        /// The first id.
         first: ChunkId,
-        /// How many.
+        /// Number of ids.
         count: u32,
     },
     /// Ids `first..first + count` for batches, objects, packs, segments and vector sets.
     Ids {
-        /// The first.
+        /// The first id.
         first: u64,
-        /// How many.
+        /// Number of ids.
         count: u32,
     },
     /// The namespace of that name.
@@ -41,82 +41,82 @@ pub enum Reply {
     },
     /// The batch is committed.
     BatchCommitted {
-        /// For each slice of the command, in its order.
+        /// One outcome per slice, in command order.
         outcomes: Vec<SliceOutcome>,
     },
-    /// It is as the command wants it.
+    /// The requested state is in effect.
     Done,
     /// The command changed nothing.
     Rejected(Rejection),
-    /// The field of vectors is known.
+    /// The vector field is declared.
     VectorField {
-        /// The dimension that holds, which may be an earlier command's.
+        /// The field's dimension, which an earlier command may have set.
         dimension: u16,
     },
-    /// The setting has the value, or is gone.
+    /// The setting was set or removed.
     Setting {
-        /// The position of this change; 0 for a setting that is not there.
+        /// The log position of this change; 0 if the setting does not exist.
         changed_at: CommitIndex,
     },
 }
 
-/// What became of a slice.
+/// The outcome of committing a slice.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum SliceOutcome {
-    /// Its rows exist.
+    /// Its rows were committed.
     Accepted,
-    /// Its client batch was accepted before (AK-2): its offsets are burned, its rows do not exist.
+    /// Its client batch was already accepted (AK-2). Its offsets are burned and its rows are discarded.
     Duplicate,
 }
 
-/// Why a command changed nothing.
+/// The reason a command was rejected without effect.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Rejection {
     /// The group has no incarnation yet.
-    #[error("apply a command: the group is not founded")]
+    #[error("command rejected: the metadata group is not initialized")]
     NotFounded,
-    /// The epoch is over (EP-1).
-    #[error("apply a command: epoch {epoch} is fenced; register again")]
+    /// The epoch has ended (EP-1).
+    #[error("command rejected: epoch {epoch} is fenced; register again")]
     FencedEpoch {
         /// The epoch.
         epoch: Epoch,
     },
-    /// The epoch was never given out.
-    #[error("apply a command: epoch {epoch} was never given out")]
+    /// The epoch was never assigned.
+    #[error("command rejected: epoch {epoch} was never assigned")]
     UnknownEpoch {
         /// The epoch.
         epoch: Epoch,
     },
     /// No such namespace; it may have been dropped.
-    #[error("apply a command: there is no namespace {namespace}")]
+    #[error("command rejected: there is no namespace {namespace}")]
     UnknownNamespace {
         /// Its id.
         namespace: NamespaceId,
     },
-    /// Not a namespace's name.
+    /// The namespace name is invalid.
     #[error(
-        "create namespace {name:?}: a name has 1 to 253 of [a-z0-9-._], a letter or digit at both ends, and may have a cluster and '/' before it"
+        "invalid namespace name {name:?}: expected 1 to 253 characters from [a-z0-9-._], alphanumeric at both ends, with an optional CLUSTER/ prefix"
     )]
     NamespaceName {
-        /// The name as it came, cut to 256 bytes.
+        /// The invalid name, truncated to 256 bytes.
         name: String,
     },
-    /// NS-1.
-    #[error("commit a slice: chunk {chunk} is of another namespace than {namespace}")]
+    /// The chunk belongs to a different namespace (NS-1).
+    #[error("failed to commit a slice: chunk {chunk} does not belong to namespace {namespace}")]
     WrongNamespace {
         /// The chunk.
         chunk: ChunkId,
-        /// The namespace that the slice names.
+        /// The namespace specified by the slice.
         namespace: NamespaceId,
     },
-    /// The chunk is closed, sealed, another epoch's, or its id was not allocated to this epoch.
-    #[error("commit a slice: chunk {chunk} is not open to this epoch")]
+    /// The chunk is closed, sealed or owned by another epoch, or its id was not allocated to this epoch.
+    #[error("failed to commit a slice: chunk {chunk} is not open for this epoch")]
     ChunkNotOpen {
         /// The chunk.
         chunk: ChunkId,
     },
     /// The slice does not begin where the chunk ends.
-    #[error("commit a slice: chunk {chunk} goes on at offset {next_offset}, not {first_offset}")]
+    #[error("failed to commit a slice: chunk {chunk} continues at offset {next_offset}, not {first_offset}")]
     OffsetMismatch {
         /// The chunk.
         chunk: ChunkId,
@@ -125,100 +125,100 @@ pub enum Rejection {
         /// The slice's first offset.
         first_offset: u16,
     },
-    /// A compare-and-swap lost: the chunk is not there, not closed, or of another length.
-    #[error("seal: chunk {chunk} is not closed at the offset that was named")]
+    /// Compare-and-swap failure: the chunk is missing, is not closed, or has a different length.
+    #[error("failed to seal: chunk {chunk} is not closed at the specified offset")]
     ChunkConflict {
         /// The chunk.
         chunk: ChunkId,
     },
-    /// A compare-and-swap lost: the pack is gone.
-    #[error("merge: pack {pack} is gone")]
+    /// Compare-and-swap failure: the pack no longer exists.
+    #[error("failed to merge: pack {pack} no longer exists")]
     PackConflict {
         /// The pack.
         pack: PackId,
     },
-    /// A compare-and-swap lost: the segment is gone.
-    #[error("merge: segment {segment} is gone")]
+    /// Compare-and-swap failure: the segment no longer exists.
+    #[error("failed to merge: segment {segment} no longer exists")]
     SegmentConflict {
         /// The segment.
         segment: SegmentId,
     },
     /// A chunk is covered twice, or is not sealed.
-    #[error("merge: chunk {chunk} is covered by another segment, or lies in no pack")]
+    #[error("failed to merge: chunk {chunk} is covered by another segment or is not in any pack")]
     CoverConflict {
         /// The chunk.
         chunk: ChunkId,
     },
-    /// An id that this epoch was not given, or has used.
-    #[error("apply a command: id {id} was not allocated to this epoch, or is used")]
+    /// An id was not allocated to this epoch, or is already in use.
+    #[error("command rejected: id {id} was not allocated to this epoch or is already in use")]
     IdNotAllocated {
         /// The id.
         id: u64,
     },
     /// The batch's id was used for another batch.
-    #[error("commit batch {batch}: another batch has this id")]
+    #[error("failed to commit batch {batch}: another batch has this id")]
     BatchConflict {
         /// The batch.
         batch: BatchId,
     },
     /// The object's id was used for another object.
-    #[error("commit object {object}: another object has this id")]
+    #[error("failed to commit object {object}: another object has this id")]
     ObjectConflict {
         /// The object.
         object: ObjectId,
     },
-    /// The batch or object is still named (MF-1).
-    #[error("forget retired things: {id} is still named")]
+    /// The batch or object is still referenced (MF-1).
+    #[error("failed to drop retired records: {id} is still referenced")]
     StillNamed {
         /// The id of a batch or object.
         id: u64,
     },
-    /// The command contradicts itself or a bound. A bug of its proposer.
-    #[error("apply a command: {detail}")]
+    /// The command is inconsistent or exceeds a limit. This is a bug in the proposer.
+    #[error("invalid command: {detail}")]
     Invalid {
-        /// What is wrong.
+        /// A description of the problem.
         detail: String,
     },
     /// No such model.
-    #[error("apply a command: model {model} is not known; add it first")]
+    #[error("command rejected: unknown model {model}; add it first")]
     UnknownModel {
         /// Its id.
         model: ModelId,
     },
-    /// A compare-and-swap lost: the vector set is gone.
-    #[error("join vectors: set {set} is gone")]
+    /// Compare-and-swap failure: the vector set no longer exists.
+    #[error("failed to merge vectors: set {set} no longer exists")]
     VectorConflict {
         /// The set.
         set: VectorSetId,
     },
-    /// A compare-and-swap lost: the vector index is gone.
-    #[error("join vector indexes: index {index} is gone")]
+    /// Compare-and-swap failure: the vector index no longer exists.
+    #[error("failed to merge vector indexes: index {index} no longer exists")]
     IndexConflict {
         /// The index.
         index: VectorIndexId,
     },
-    /// A compare-and-swap lost: the setting was changed by another.
-    #[error("change setting {key:?}: it was last changed at log position {changed_at}, not {expected}; read it again")]
+    /// Compare-and-swap failure: the setting was changed concurrently.
+    #[error("failed to change setting {key:?}: it was last changed at log position {changed_at}, not {expected}; read it again")]
     SettingConflict {
         /// Its key.
         key: String,
-        /// The position that was expected.
+        /// The expected log position.
         expected: CommitIndex,
-        /// The position of its last change; 0 where it is not there.
+        /// The log position of its last change; 0 if it does not exist.
         changed_at: CommitIndex,
     },
-    /// This life of the group has given out all ids that it may: the next are another life's (RA-1).
-    #[error("apply a command: life {life} of the metadata group has given out all its {what}; restore the group from a backup to begin another life")]
+    /// This incarnation has exhausted its id range. The following ids belong to another incarnation (RA-1).
+    #[error("incarnation {life} of the metadata group has run out of {what}; restore the group from a backup to start a new incarnation")]
     LifeUsedUp {
-        /// What there is no more of.
+        /// The kind of id that is exhausted.
         what: String,
-        /// The life's number.
+        /// The incarnation's sequence number.
         life: u32,
     },
 }
 
 impl Rejection {
-    /// What the proposer should do about it.
+    /// The kind of error, which determines how the proposer handles it.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {

@@ -4,67 +4,67 @@ use crate::manifest::{ObjectRecord, PackRecord, SegmentRecord};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{ChunkId, Epoch, NamespaceId, PackId, SegmentId};
 
-/// Moves closed chunks into packs. Every input must be there, closed, unsealed and of the length that is named, else nothing changes.
+/// Moves closed chunks into packs. Has no effect unless every input exists, is closed and unsealed, and has the specified length.
 ///
-/// One object may carry the packs of many namespaces; they are sealed together or not at all. The same command again (same object) changes nothing
-/// and is answered as the first time.
+/// One object may contain the packs of many namespaces, which are sealed atomically. Idempotent: repeating the command (same object) changes
+/// nothing and returns the same reply.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct CommitSeal {
-    /// The job's or writer's life.
+    /// The job's or writer's epoch.
     pub epoch: Epoch,
-    /// The object with the packs and segments; its epoch is the same.
+    /// The object that contains the packs and segments. It must have the same epoch.
     pub object: ObjectRecord,
-    /// What is sealed, by namespace; a namespace at most once.
+    /// The data to seal, at most one part per namespace.
     pub parts: Vec<SealPart>,
 }
 
-/// What is sealed of one namespace.
+/// The data to seal in one namespace.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct SealPart {
     /// The namespace.
     pub namespace: NamespaceId,
     /// The chunks, each once.
     pub inputs: Vec<ChunkEnd>,
-    /// Packs in the object. Every input is in exactly one, just as [`crate::manifest::ChunkRecord::sealed`] says.
+    /// Packs in the object. Every input is in exactly one, as described by [`crate::manifest::ChunkRecord::sealed`].
     pub packs: Vec<PackRecord>,
     /// Segments in the object, over chunks of these packs.
     pub segments: Vec<SegmentRecord>,
 }
 
-/// A chunk and the committed length that was read of it.
+/// A chunk and its committed length at the time it was read.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct ChunkEnd {
     /// The chunk.
     pub chunk: ChunkId,
-    /// The offset after its last.
+    /// The exclusive end offset.
     pub end_offset: u16,
 }
 
-/// Replaces segments (a merge, or an index built over packs) and packs (a repack). Every input must be there, else nothing changes.
+/// Replaces segments (a merge, or an index built over packs) and packs (a repack). Has no effect unless all inputs exist.
 ///
-/// The same command again (same object) changes nothing and is answered as the first time.
+/// Idempotent: repeating the command (same object) changes nothing and returns the same reply.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct CommitMerge {
-    /// The job's life.
+    /// The job's epoch.
     pub epoch: Epoch,
-    /// The object with what is new; its epoch is the same.
+    /// The object that contains the new segments and packs. It must have the same epoch.
     pub object: ObjectRecord,
-    /// What is replaced, by namespace; a namespace at most once.
+    /// The replacements, at most one per namespace.
     pub parts: Vec<MergePart>,
 }
 
-/// What is replaced of one namespace.
+/// The replacements in one namespace.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct MergePart {
     /// The namespace.
     pub namespace: NamespaceId,
-    /// Segments that go.
+    /// Segments to remove.
     pub segments_in: Vec<SegmentId>,
-    /// Segments that come. They cover every chunk that the ones that go cover, each chunk once; further chunks must lie in packs and be covered by no
-    /// segment that stays and is of this definition version or a newer one.
+    /// Segments to add. They cover each chunk of the removed segments exactly once. Any additional chunk must be in a pack and must not be
+    /// covered by a remaining segment of the same or a newer definition version.
     pub segments_out: Vec<SegmentRecord>,
-    /// Packs that go.
+    /// Packs to remove.
     pub packs_in: Vec<PackId>,
-    /// Packs that come: exactly the chunks of the ones that go.
+    /// Packs to add. They contain exactly the chunks of the removed packs.
     pub packs_out: Vec<PackRecord>,
 }

@@ -4,26 +4,26 @@ use crate::manifest::{ObjectRecord, VectorSetRecord};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{Epoch, NamespaceId, VectorSetId};
 
-/// Adds sets of pattern vectors, in place of others where they join them. Every input must be there, and every model known, else nothing changes.
+/// Adds sets of pattern vectors, replacing any that were merged into them. Has no effect unless all inputs exist and all models are registered.
 ///
-/// The same command again (same object) changes nothing and is answered as the first time.
+/// Idempotent: repeating the command (same object) changes nothing and returns the same reply.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct CommitVectors {
-    /// The job's life.
+    /// The job's epoch.
     pub epoch: Epoch,
-    /// The object with what is new; its epoch is the same.
+    /// The object that contains the new sets. It must have the same epoch.
     pub object: ObjectRecord,
-    /// What comes and goes, by namespace; a namespace at most once.
+    /// The changes, at most one per namespace.
     pub parts: Vec<VectorPart>,
 }
 
-/// What comes and goes in one namespace.
+/// The vector set changes in one namespace.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct VectorPart {
     /// The namespace.
     pub namespace: NamespaceId,
-    /// Sets that go.
+    /// Sets to remove.
     pub sets_in: Vec<VectorSetId>,
-    /// Sets that come. For each model of the sets that go, at least as many patterns in one of them as in the largest that goes.
+    /// Sets to add. For each model with removed sets, one added set must have at least as many patterns as the largest removed set.
     pub sets_out: Vec<VectorSetRecord>,
 }

@@ -1,8 +1,8 @@
-//! The envelope of every object that we put: a header, sections one after the other, a footer that lists them, a trailer. A batch has slices as
-//! its sections; an object has packs, segments and vector sets. `docs/formats/object.md` has the layout.
+//! The envelope of every stored object: a header, consecutive sections, a footer that lists them, and a trailer. A batch's sections are slices;
+//! an object's are packs, segments and vector sets. See `docs/formats/object.md` for the layout.
 //!
-//! Readers come from the manifest, which names sections and footers by range and checksum, so they read neither header nor trailer. Those, and
-//! the footer, are for whoever has an object without a manifest: inspection and [`verify`]. What is not here: what a section means.
+//! The manifest references sections and footers by range and checksum, so readers need neither the header nor the trailer. These, and the footer,
+//! allow reading an object without a manifest, for inspection and [`verify`]. Not handled here: the meaning of a section.
 
 mod reader;
 mod writer;
@@ -41,18 +41,18 @@ impl ObjectKind {
     }
 }
 
-/// What a section is.
+/// The type of a section.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SectionKind {
     /// A slice of a batch.
     Slice,
     /// A pack.
     Pack,
-    /// A segment, whose inside is another crate's.
+    /// A segment. Another crate defines its contents.
     Segment,
     /// A set of pattern vectors.
     Vectors,
-    /// An index over vectors of entries, whose inside is another crate's, or the addresses of its rows.
+    /// An entry vector index, whose contents another crate defines, or its row addresses.
     VectorIndex,
 }
 

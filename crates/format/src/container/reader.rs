@@ -1,4 +1,4 @@
-//! Footers, and the check of a whole object.
+//! Reads object footers and verifies whole objects.
 
 use super::{HEADER_BYTES, OBJECT_VERSION, ObjectKind, SectionKind, TRAILER_BYTES};
 use crate::manifest::CheckedRange;
@@ -8,26 +8,23 @@ const FOOTER: &str = "an object's footer";
 const HEADER: &str = "an object's header";
 const TRAILER: &str = "an object's trailer";
 
-/// A part of an object.
+/// A section of an object.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Section {
-    /// What it is.
+    /// The section's type.
     pub kind: SectionKind,
-    /// Where it lies.
+    /// The section's location and checksum.
     pub range: CheckedRange,
 }
 
-/// What an object says about itself.
+/// An object's table of contents.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ObjectFooter {
     /// Its sections, in order, without gaps.
     pub sections: Vec<Section>,
 }
 
-/// Reads the bytes of a footer's range.
-///
-/// # Errors
-/// [`DecodeError`] when they are not the bytes that were written there.
+/// Verifies and decodes a footer from the bytes of its range.
 pub fn read_footer(bytes: &[u8], range: &CheckedRange) -> Result<ObjectFooter, DecodeError> {
     check_range(FOOTER, bytes, range)?;
     let mut reader = Reader::new(FOOTER, bytes);
@@ -41,19 +38,16 @@ pub fn read_footer(bytes: &[u8], range: &CheckedRange) -> Result<ObjectFooter, D
     let mut offset = HEADER_BYTES as u64;
     let mut sections = Vec::with_capacity(count);
     for _ in 0..count {
-        let kind = SectionKind::from_number(reader.u8()?).ok_or_else(|| reader.corrupt("an unknown kind of section"))?;
+        let kind = SectionKind::from_number(reader.u8()?).ok_or_else(|| reader.corrupt("unknown section kind"))?;
         let (len, crc32c) = (reader.varint_u32()?, reader.u32()?);
         sections.push(Section { kind, range: CheckedRange { offset, len, crc32c } });
         offset += u64::from(len);
     }
     reader.end()?;
-    if offset == range.offset { Ok(ObjectFooter { sections }) } else { Err(reader.corrupt("its sections do not reach it")) }
+    if offset == range.offset { Ok(ObjectFooter { sections }) } else { Err(reader.corrupt("the sections do not end at the footer")) }
 }
 
-/// Checks every byte of a whole object: header, sections, footer, trailer. What a section holds is checked by its checksum alone.
-///
-/// # Errors
-/// [`DecodeError`] for the first part that does not hold.
+/// Verifies every byte of an object (header, sections, footer and trailer) and returns the first error. Sections are verified by checksum only.
 pub fn verify(bytes: &[u8]) -> Result<(ObjectKind, ObjectFooter), DecodeError> {
     let short = DecodeError::Corrupt { block: TRAILER, what: "the object is too short" };
     let Some(inner) = bytes.len().checked_sub(HEADER_BYTES + TRAILER_BYTES) else { return Err(short) };
@@ -62,7 +56,7 @@ pub fn verify(bytes: &[u8]) -> Result<(ObjectKind, ObjectFooter), DecodeError> {
     let numbers = trailer.bytes(8)?;
     check_crc(TRAILER, numbers, trailer.u32()?)?;
     if trailer.bytes(8)? != kind.magic() {
-        return Err(trailer.corrupt("its magic number is not the header's"));
+        return Err(trailer.corrupt("the magic number differs from the header's"));
     }
     let mut numbers = Reader::new(TRAILER, numbers);
     let (len, crc32c) = (numbers.u32()?, numbers.u32()?);
@@ -70,7 +64,7 @@ pub fn verify(bytes: &[u8]) -> Result<(ObjectKind, ObjectFooter), DecodeError> {
     let range = CheckedRange { offset: (HEADER_BYTES + before) as u64, len, crc32c };
     let footer = read_footer(&bytes[HEADER_BYTES + before..][..len as usize], &range)?;
     for section in &footer.sections {
-        // The footer's sections end where it begins, so each lies within the object.
+        // The sections end where the footer begins, so each is within the object.
         let start = section.range.offset as usize;
         check_range("an object's section", &bytes[start..start + section.range.len as usize], &section.range)?;
     }
@@ -79,7 +73,7 @@ pub fn verify(bytes: &[u8]) -> Result<(ObjectKind, ObjectFooter), DecodeError> {
 
 fn verify_header(bytes: &[u8]) -> Result<ObjectKind, DecodeError> {
     let mut header = Reader::new(HEADER, bytes);
-    let kind = ObjectKind::from_magic(header.bytes(8)?).ok_or_else(|| header.corrupt("its magic number is not ours"))?;
+    let kind = ObjectKind::from_magic(header.bytes(8)?).ok_or_else(|| header.corrupt("invalid magic number"))?;
     let version = header.u32()?;
     check_crc(HEADER, &bytes[..12], header.u32()?)?;
     if version == OBJECT_VERSION { Ok(kind) } else { Err(DecodeError::Version { block: HEADER, found: version }) }

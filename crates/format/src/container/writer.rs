@@ -1,22 +1,22 @@
-//! Objects from their sections.
+//! Builds objects from sections.
 
 use super::{OBJECT_VERSION, ObjectKind, Section, SectionKind};
 use crate::manifest::CheckedRange;
 use crate::wire::{crc, put_varint};
 
-/// Makes one object, section by section.
+/// Builds one object, section by section.
 pub struct ObjectWriter {
     kind: ObjectKind,
     bytes: Vec<u8>,
     sections: Vec<Section>,
 }
 
-/// A whole object, and where its footer lies in it.
+/// A complete object and the location of its footer.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ObjectBytes {
-    /// All bytes, to be put in one piece.
+    /// The object's bytes, to be uploaded in a single PUT.
     pub bytes: Vec<u8>,
-    /// What the manifest keeps, so that one ranged GET opens the object.
+    /// The footer's range. The manifest stores it so that one ranged GET opens the object.
     pub footer: CheckedRange,
 }
 
@@ -34,7 +34,7 @@ impl ObjectWriter {
     /// Appends a section. Its bytes are opaque here.
     ///
     /// # Panics
-    /// When a section is 4 GiB or longer: ranges have 32-bit lengths, and objects of ours have some 64 MiB.
+    /// If a section is 4 GiB or longer. Ranges have 32-bit lengths, and a typical object is about 64 MiB.
     pub fn add(&mut self, kind: SectionKind, bytes: &[u8]) -> CheckedRange {
         let len = u32::try_from(bytes.len()).expect("a section is shorter than 4 GiB");
         let range = CheckedRange { offset: self.bytes.len() as u64, len, crc32c: crc(bytes) };
@@ -49,7 +49,7 @@ impl ObjectWriter {
         self.bytes.len()
     }
 
-    /// The whole object.
+    /// Appends the footer and trailer and returns the complete object.
     #[must_use]
     pub fn finish(mut self) -> ObjectBytes {
         let mut footer = vec![OBJECT_VERSION as u8];

@@ -1,7 +1,8 @@
-//! Backups: settings whose keys begin with [`BACKUP_KEY_PREFIX`]. A backup is asked for, then a root is published that covers the asking, then the
-//! record says which. From the asking on it pins: what is retired later than that, and existed at the root's position, is not deleted (MF-1).
+//! Backups, stored as settings whose keys begin with [`BACKUP_KEY_PREFIX`]. A backup is requested, a root that covers the request is published,
+//! and the record is updated to point to it. A backup pins data from the time of the request: anything that existed at the root's position and is
+//! retired later is not deleted (MF-1).
 //!
-//! What is not here: who publishes (`siltstone-metadata-publish`).
+//! Not handled here: publishing (`siltstone-metadata-publish`).
 
 use super::Manifest;
 use crate::envelope::{EnvelopeError, Kind};
@@ -9,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use siltstone_core::{CommitIndex, Epoch, Incarnation};
 use std::ops::Bound;
 
-/// What the keys of backups' settings begin with; a backup's name follows.
+/// The key prefix of backup settings, followed by the backup's name.
 pub const BACKUP_KEY_PREFIX: &str = "backup/";
 
-/// Bytes that a backup's name has at most.
+/// Maximum length of a backup name in bytes.
 pub const BACKUP_NAME_LEN_MAX: usize = 128;
 
 const RECORD: Kind = Kind { what: "backup record", magic: *b"SLbk", version: 1 };
@@ -20,9 +21,9 @@ const RECORD: Kind = Kind { what: "backup record", magic: *b"SLbk", version: 1 }
 /// A backup.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct BackupRecord {
-    /// The life of the group that was asked, and that makes it.
+    /// The incarnation of the group that received the request and takes the backup.
     pub incarnation: Incarnation,
-    /// State time that its maker knew when it asked: what is retired from then on may be named by the root.
+    /// The state time known to the requester. The root may reference anything retired from then on.
     pub asked_at_ms: i64,
     /// The published root; `None` until there is one.
     pub root: Option<BackupRoot>,
@@ -33,40 +34,37 @@ pub struct BackupRecord {
 pub struct BackupRoot {
     /// The publisher's epoch.
     pub epoch: Epoch,
-    /// The position of the log that it covers.
+    /// The log position that it covers.
     pub version: CommitIndex,
     /// State time at that position.
     pub at_ms: i64,
-    /// The next id to be given out at that position: it names nothing from there on.
+    /// The next id to allocate at that position. The root references only lower ids.
     pub id_end: u64,
-    /// Bytes of root and shards.
+    /// Total size of the root and its shards in bytes.
     pub snapshot_bytes: u64,
-    /// Batches and objects that it names.
+    /// Number of batches and objects that it references.
     pub objects: u64,
-    /// Their bytes.
+    /// Their total size in bytes.
     pub object_bytes: u64,
 }
 
 impl BackupRecord {
-    /// A record from its stored form.
-    ///
-    /// # Errors
-    /// [`EnvelopeError`] for any bytes that are not one whole record.
+    /// Decodes a record that spans all of `bytes`.
     pub fn decode(bytes: &[u8]) -> Result<Self, EnvelopeError> {
         RECORD.decode(bytes)
     }
 
-    /// The stored form.
+    /// Encodes the record.
     ///
     /// # Panics
-    /// Never: it is a few numbers.
+    /// Never: the record is only a few numbers.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         RECORD.encode(self).expect("a few numbers fit one record")
     }
 }
 
-/// What backups keep from being deleted.
+/// The data that backups protect from deletion.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Pins(Vec<Pin>);
 
@@ -77,7 +75,7 @@ struct Pin {
 }
 
 impl Pins {
-    /// Whether a backup names the batch or object of this id that was retired at this state time.
+    /// Whether a backup may reference the batch or object with this id, retired at this state time.
     #[must_use]
     pub fn keep(&self, id: u64, retired_at_ms: i64) -> bool {
         self.0.iter().any(|pin| id < pin.id_end && retired_at_ms >= pin.from_ms)
@@ -90,21 +88,21 @@ pub fn backup_key(name: &str) -> String {
     format!("{BACKUP_KEY_PREFIX}{name}")
 }
 
-/// Whether a backup can have this name: 1 to [`BACKUP_NAME_LEN_MAX`] of `A-Z a-z 0-9 . _ -`.
+/// Whether `name` is a valid backup name: 1 to [`BACKUP_NAME_LEN_MAX`] characters from `A-Z a-z 0-9 . _ -`.
 #[must_use]
 pub fn is_backup_name(name: &str) -> bool {
     (1..=BACKUP_NAME_LEN_MAX).contains(&name.len()) && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
 }
 
 impl Manifest {
-    /// Backups by name, with the position of their last change.
+    /// Backups by name, with the log position of their last change.
     pub fn backups(&self) -> impl Iterator<Item = (&str, CommitIndex, Result<BackupRecord, EnvelopeError>)> {
         let from = self.settings.range::<str, _>((Bound::Included(BACKUP_KEY_PREFIX), Bound::Unbounded));
         let backups = from.map_while(|(key, setting)| Some((key.strip_prefix(BACKUP_KEY_PREFIX)?, setting)));
         backups.map(|(name, setting)| (name, setting.changed_at, BackupRecord::decode(&setting.value)))
     }
 
-    /// What backups keep from being deleted. One that is not understood keeps everything.
+    /// Returns the data that backups protect from deletion. A backup record that cannot be decoded pins everything.
     #[must_use]
     pub fn pins(&self) -> Pins {
         let pin = |record: Result<BackupRecord, EnvelopeError>| match record {

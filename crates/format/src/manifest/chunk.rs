@@ -1,41 +1,41 @@
-//! A chunk whose rows still lie in batches. Once sealed it is a [`PackChunk`] of a pack, and this record is gone.
+//! A chunk whose rows are still in batches. Sealing replaces this record with a [`PackChunk`] in a pack.
 
 use super::{CheckedRange, PackChunk};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{BatchId, CHUNK_ROWS_MAX, ChunkId, Epoch, WriterId};
 use std::sync::Arc;
 
-/// Whether a chunk takes rows.
+/// Whether a chunk accepts rows.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum ChunkState {
     /// Its writer may append.
     Open,
-    /// Nothing is appended any more; it waits to be sealed into a pack. It has rows: a chunk whose offsets were all burned is gone once closed.
+    /// No longer accepts rows and is waiting to be sealed. Never empty: a chunk whose offsets were all burned is removed when it is closed.
     Closed,
 }
 
 /// A chunk that is open, or closed and not yet sealed.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ChunkRecord {
-    /// Who writes it.
+    /// The chunk's writer.
     pub writer: WriterId,
-    /// The life of the writer that opened it.
+    /// The writer epoch that opened it.
     pub epoch: Epoch,
     /// Open or closed.
     pub state: ChunkState,
     /// The offset that the next slice must begin at; 0..=2,048. Burned offsets count (RA-1).
     pub next_offset: u16,
-    /// Rows that exist: `next_offset` less the burned ones.
+    /// Number of rows: `next_offset` minus the burned offsets.
     pub rows: u16,
-    /// State time at which the first slice came.
+    /// State time at which the first slice was committed.
     pub opened_at_ms: i64,
     /// Smallest timestamp of its rows, in nanoseconds; `i64::MAX` without rows.
     pub timestamp_min_ns: i64,
     /// Largest timestamp of its rows, in nanoseconds; `i64::MIN` without rows.
     pub timestamp_max_ns: i64,
-    /// Bytes of its rows' bodies.
+    /// Total size of its rows' bodies in bytes.
     pub body_bytes: u64,
-    /// Where its rows lie, by rising offset.
+    /// The locations of its rows, in offset order.
     pub slices: SliceList,
 }
 
@@ -46,7 +46,7 @@ impl ChunkRecord {
         self.next_offset as usize >= CHUNK_ROWS_MAX
     }
 
-    /// What a pack says of this chunk once it holds its rows: a seal must name exactly this.
+    /// The pack entry for this chunk. A seal must specify exactly these values.
     #[must_use]
     pub const fn sealed(&self, chunk: ChunkId) -> PackChunk {
         PackChunk {
@@ -60,7 +60,7 @@ impl ChunkRecord {
     }
 }
 
-/// Where some consecutive rows of a chunk lie in a batch.
+/// The location of consecutive rows of a chunk in a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SliceRef {
     /// The batch.
@@ -69,7 +69,7 @@ pub struct SliceRef {
     pub range: CheckedRange,
     /// The offset of the first row in the chunk.
     pub first_offset: u16,
-    /// How many rows, 1..=2,048.
+    /// Number of rows, 1..=2,048.
     pub rows: u16,
     /// Smallest timestamp, in nanoseconds.
     pub timestamp_min_ns: i64,
@@ -77,10 +77,10 @@ pub struct SliceRef {
     pub timestamp_max_ns: i64,
 }
 
-/// Slices in one block of a [`SliceList`]: appending copies at most this many, and never the full blocks.
+/// Slices per block of a [`SliceList`]. Appending copies at most this many and never copies full blocks.
 const BLOCK_LEN: usize = 32;
 
-/// A list that grows at its end and is cheap to clone: full blocks are shared.
+/// An append-only list that is cheap to clone, because full blocks are shared.
 #[derive(Clone, Default)]
 pub struct SliceList {
     full: Vec<Arc<[SliceRef]>>,
@@ -96,7 +96,7 @@ impl SliceList {
         }
     }
 
-    /// How many there are.
+    /// The number of slices.
     #[must_use]
     pub fn len(&self) -> usize {
         self.full.len() * BLOCK_LEN + self.tail.len()
@@ -108,7 +108,7 @@ impl SliceList {
         self.len() == 0
     }
 
-    /// All, by rising offset.
+    /// Iterates over the slices in offset order.
     pub fn iter(&self) -> impl Iterator<Item = &SliceRef> {
         self.full.iter().flat_map(|block| block.iter()).chain(&self.tail)
     }

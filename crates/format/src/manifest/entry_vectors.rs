@@ -1,42 +1,42 @@
-//! Vectors of entries: the fields of a namespace, and indexes over them.
+//! Entry vectors: the vector fields of a namespace and their indexes.
 
 use super::{ByteRange, CheckedRange, ChunkList};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{ObjectId, VectorIndexId};
 
-/// Bytes that a vector field's name has at most.
+/// Maximum length of a vector field name in bytes.
 pub const VECTOR_FIELD_LEN_MAX: usize = 255;
 
-/// Vector fields that a namespace has at most: each has indexes of its own.
+/// Maximum number of vector fields per namespace. Each field has its own indexes.
 pub const VECTOR_FIELDS_MAX: usize = 32;
 
-/// A field of vectors in a namespace. It is declared by the first entry that has it, and stays as it is.
+/// A vector field in a namespace. It is declared by the first entry that uses it and never changes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct VectorFieldRecord {
     /// Its name, 1 to [`VECTOR_FIELD_LEN_MAX`] bytes.
     pub name: String,
-    /// Numbers in each of its vectors, 1 to [`DIMENSION_MAX`](crate::vectors::DIMENSION_MAX).
+    /// The vector dimension, 1 to [`DIMENSION_MAX`](crate::vectors::DIMENSION_MAX).
     pub dimension: u16,
 }
 
-/// An index over the vectors that sealed chunks of one namespace (NS-1) have of one field: a byte range of an object. Each chunk has one index of a
-/// field at most. Addresses never change, so packs may be merged below it.
+/// An index over one vector field in sealed chunks of one namespace (NS-1), stored as a byte range of an object. A chunk is in at most one index
+/// per field. Row addresses never change, so the underlying packs can be merged without affecting the index.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct VectorIndexRecord {
-    /// Its id, out of a block that was allocated to the epoch of its object.
+    /// Its id, from a block allocated to its object's epoch.
     pub id: VectorIndexId,
-    /// The object that it lies in.
+    /// The object that contains it.
     pub object: ObjectId,
     /// The field.
     pub field: String,
-    /// Numbers in a vector: the field's.
+    /// The field's vector dimension.
     pub dimension: u16,
-    /// Vectors in it.
+    /// Number of vectors.
     pub vectors: u32,
-    /// Where the addresses of its vectors lie.
+    /// The location of its vectors' row addresses.
     pub addresses: CheckedRange,
-    /// Where the index lies.
+    /// The location of the index.
     pub range: ByteRange,
-    /// The chunks whose vectors it has; some may have none.
+    /// The chunks it covers, some of which may have no vectors.
     pub chunks: ChunkList,
 }

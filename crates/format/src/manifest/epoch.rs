@@ -1,10 +1,10 @@
-//! Live epochs: who owns them, and the ids that they may still use.
+//! Live epochs: their owners and their unused ids.
 
 use crate::manifest::Map;
 use serde::{Deserialize, Serialize};
 use siltstone_core::{ChunkId, NamespaceId, WriterId};
 
-/// Whose life an epoch is.
+/// The owner of an epoch.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum EpochOwner {
     /// An indexer in its ingest role.
@@ -13,10 +13,10 @@ pub enum EpochOwner {
     Job(String),
 }
 
-/// A live epoch. A fenced one has no record: EP-1 is its absence.
+/// A live epoch. A fenced epoch has no record, which is how EP-1 is enforced.
 #[derive(Clone, PartialEq, Debug)]
 pub struct EpochRecord {
-    /// Whose life it is.
+    /// The epoch's owner.
     pub owner: EpochOwner,
     /// State time at which it began.
     pub registered_at_ms: i64,
@@ -28,7 +28,7 @@ pub struct EpochRecord {
     pub open_chunks: Map<ChunkId, NamespaceId>,
 }
 
-/// A set of ids that is handed out in blocks and used up one by one: first id → count, without touching blocks.
+/// A set of ids that are allocated in blocks and consumed one at a time. Maps first id → count, with adjacent blocks merged.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct IdBlocks(Map<u64, u64>);
 
@@ -45,7 +45,7 @@ impl IdBlocks {
         }
     }
 
-    /// Takes one id out. Whether it was there.
+    /// Removes an id and returns whether it was present.
     #[must_use]
     pub fn take(&mut self, id: u64) -> bool {
         let Some((&first, &count)) = self.0.range(..=id).next_back() else { return false };
@@ -69,7 +69,7 @@ impl IdBlocks {
         self.0.range(..=id).next_back().is_some_and(|(&first, &count)| id - first < count)
     }
 
-    /// The blocks, by rising first id, with their counts.
+    /// Iterates over the blocks as (first id, count), in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = (u64, u64)> + '_ {
         self.0.iter().map(|(&first, &count)| (first, count))
     }

@@ -1,43 +1,43 @@
-//! The lives of a group: the present one, those before it, and the lanes of ids that they have.
+//! The current and former incarnations of a group, and the id range ("lane") of each.
 //!
-//! A group that is restored from a backup, or from one member that survived, begins a new life. What its predecessor gave out after the backup is
-//! not known, so no life gives out an id of another's: life n has lane n, and ends its allocations there (RA-1). An object's key carries the
-//! incarnation of the life that gave its maker's epoch, and stays what it is.
+//! A group that is restored from a backup or from a surviving member starts a new incarnation. The ids that its predecessor allocated after the
+//! backup are unknown, so id ranges are disjoint: incarnation number n allocates only from lane n (RA-1). An object's key contains the
+//! incarnation that assigned its creator's epoch, and never changes.
 
 use serde::{Deserialize, Serialize};
 use siltstone_core::{CommitIndex, Epoch, Incarnation};
 use std::sync::Arc;
 
-/// Lives that a group has at most: what the 32 bits of a namespace id hold of lanes of [`NAMESPACES_PER_LIFE`].
+/// Maximum number of incarnations: the number of lanes of [`NAMESPACES_PER_LIFE`] ids that fit in a 32-bit namespace id.
 pub const LIVES_MAX: u32 = 1 << (32 - NAMESPACE_BITS);
 
-/// Bits of a namespace id that count within a life: 4 million namespaces.
+/// Namespace id bits per incarnation: 4 million namespaces.
 const NAMESPACE_BITS: u32 = 22;
-/// Bits of an epoch that count within a life: one registration a second for 136 years.
+/// Epoch bits per incarnation: one registration per second for 136 years.
 const EPOCH_BITS: u32 = 32;
-/// Bits of a chunk id that count within a life: 2 quadrillion entries; 53 bits hold more lanes than there are lives.
+/// Chunk id bits per incarnation: 2 quadrillion entries. 53 bits hold more lanes than the maximum number of incarnations.
 const CHUNK_BITS: u32 = 40;
-/// Bits of other ids that count within a life.
+/// Bits of all other ids per incarnation.
 const ID_BITS: u32 = 48;
 
-/// Namespace ids that one life gives out at most.
+/// Maximum number of namespace ids that one incarnation allocates.
 pub const NAMESPACES_PER_LIFE: u32 = 1 << NAMESPACE_BITS;
 
-/// The ids that one life of a group may give out.
+/// The id ranges that one incarnation may allocate from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Lane {
-    /// The life's number.
+    /// The incarnation's sequence number.
     number: u32,
 }
 
 impl Lane {
-    /// The lane of a life; `None` for one past [`LIVES_MAX`].
+    /// Returns the lane for an incarnation number, or `None` if it is not below [`LIVES_MAX`].
     #[must_use]
     pub const fn of(number: u32) -> Option<Self> {
         if number < LIVES_MAX { Some(Self { number }) } else { None }
     }
 
-    /// Where the life's counters begin. Nothing is called 0, so the first life's begin at 1.
+    /// The incarnation's initial counters. 0 is never a valid id, so the first incarnation starts at 1.
     #[must_use]
     pub const fn first(self) -> Counters {
         let number = self.number as u64;
@@ -49,7 +49,7 @@ impl Lane {
         }
     }
 
-    /// The last ids of the life.
+    /// The last ids that the incarnation may allocate.
     #[must_use]
     pub const fn last(self) -> Counters {
         let number = self.number as u64;
@@ -62,7 +62,7 @@ impl Lane {
     }
 }
 
-/// The next ids to give out. None is ever given out twice.
+/// The next ids to allocate. No id is ever allocated twice.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Counters {
     /// The next epoch; 1 is the first.
@@ -76,14 +76,14 @@ pub struct Counters {
 }
 
 impl Default for Counters {
-    /// Those of a group's first life.
+    /// The counters of a group's first incarnation.
     fn default() -> Self {
         Self { epoch: 1, namespace: 1, chunk: 1, id: 1 }
     }
 }
 
 impl Counters {
-    /// Whether these may be the counters of the life with that lane: none before its first, none past its end.
+    /// Whether the counters are valid for `lane`: none is before its start or past its end.
     #[must_use]
     pub const fn are_in(&self, lane: Lane) -> bool {
         let (first, last) = (lane.first(), lane.last());
@@ -98,20 +98,20 @@ impl Counters {
     }
 }
 
-/// A life that is over.
+/// An incarnation that has ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct FormerLife {
-    /// Its incarnation: part of the keys of what it put on the object store.
+    /// Its id, which is part of the keys of the objects it stored.
     pub incarnation: Incarnation,
-    /// Its number: how many lives the group's store had seen before it.
+    /// Its sequence number: the number of earlier incarnations in the group's store.
     pub number: u32,
-    /// The position of the log at which it was left: what it did afterwards, the lives after it do not know.
+    /// The log position at which its successor branched off. Later incarnations know nothing of what it did afterwards.
     pub until: CommitIndex,
 }
 
-/// The number of a group's present life, and the lives before it.
+/// The sequence number of a group's current incarnation, and the former incarnations.
 ///
-/// Numbers rise, and may leave some out: a life that was begun and came to nothing has used its number up.
+/// Numbers increase but may have gaps, because an abandoned incarnation still consumes its number.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Lives {
     number: u32,
@@ -119,44 +119,43 @@ pub struct Lives {
 }
 
 impl Lives {
-    /// The lives of a group that lives as `number`, after others by rising number; `None` where they do not rise, or the last is past
-    /// [`LIVES_MAX`].
+    /// Creates the history for current incarnation `number`. Returns `None` unless the numbers are strictly increasing and below [`LIVES_MAX`].
     #[must_use]
     pub fn new(number: u32, former: &[FormerLife]) -> Option<Self> {
         let rises = former.iter().map(|life| life.number).chain([number]).is_sorted_by(|earlier, later| earlier < later);
         (rises && number < LIVES_MAX).then(|| Self { number, former: former.into() })
     }
 
-    /// The present life's number: how many lives the group's store had seen before it.
+    /// The current incarnation's sequence number: the number of earlier incarnations in the group's store.
     #[must_use]
     pub const fn number(&self) -> u32 {
         self.number
     }
 
-    /// The ids that the present life may give out.
+    /// The id ranges of the current incarnation.
     #[must_use]
     pub const fn lane(&self) -> Lane {
         Lane { number: self.number }
     }
 
-    /// The lives that are over, by rising number.
+    /// The former incarnations, in ascending order.
     #[must_use]
     pub fn former(&self) -> &[FormerLife] {
         &self.former
     }
 
-    /// The former life that gave this epoch; `None` where the present one did or will.
+    /// Returns the former incarnation that assigned this epoch, or `None` if the epoch belongs to the current one.
     #[must_use]
     pub fn former_of(&self, epoch: Epoch) -> Option<&FormerLife> {
         let number = epoch.0 >> EPOCH_BITS;
-        // Almost always there is one life, or the epoch is the present one's.
+        // Fast path: there is almost always a single incarnation, or the epoch belongs to the current one.
         if number >= u64::from(self.number) {
             return None;
         }
         self.former.iter().rev().find(|life| u64::from(life.number) <= number)
     }
 
-    /// The lives of the group when `number` has begun after this one, which was `incarnation` and was left at `until`.
+    /// Returns the history after incarnation `number` succeeds the current one, which had the id `incarnation` and ended at `until`.
     #[must_use]
     pub fn followed_by(&self, number: u32, incarnation: Incarnation, until: CommitIndex) -> Option<Self> {
         let mut former = self.former.to_vec();

@@ -21,7 +21,7 @@ fn counters_are_those_of_one_life() {
         assert!(lane(number).first().are_in(lane(number)));
         let last = lane(number).last();
         let used_up = Counters { epoch: last.epoch + 1, namespace: last.namespace.wrapping_add(1), chunk: last.chunk + 1, id: last.id + 1 };
-        // The counter of namespaces has no number after the very last one.
+        // The namespace counter cannot represent a value past the very last id.
         assert_eq!(used_up.are_in(lane(number)), number != LIVES_MAX - 1);
         assert!(!Counters { epoch: last.epoch + 2, ..lane(number).first() }.are_in(lane(number)));
         assert!(!Counters { id: lane(number).first().id - 1, ..lane(number).first() }.are_in(lane(number)));

@@ -1,8 +1,8 @@
-//! The manifest: what exists. It is the state of the metadata group, in persistent structures: a clone costs a dozen reference counts, and who holds
-//! one keeps its version for ever.
+//! The manifest: the catalog of all stored data, and the state of the metadata group. It uses persistent data structures, so a clone costs about
+//! a dozen reference count increments and is unaffected by later changes.
 //!
-//! Here are the records and the questions that readers, sealers and the garbage collector ask. What is deliberately not here: how commands change
-//! the manifest (`siltstone-raft`, `machine`), and its stored form ([`crate::snapshot`]).
+//! This module defines the records and the lookups used by readers, sealers and the garbage collector. Not handled here: applying commands
+//! (`siltstone-raft`, `machine`), and serialization ([`crate::snapshot`]).
 
 mod backup;
 mod chunk;
@@ -47,32 +47,32 @@ pub type Map<K, V> = rpds::RedBlackTreeMapSync<K, V>;
 /// A persistent ordered set.
 pub type Set<T> = rpds::RedBlackTreeSetSync<T>;
 
-/// What exists at one position of the group's log.
+/// The catalog at one position of the group's log.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Manifest {
-    /// The present life of the group; 0 before it is founded.
+    /// The group's current incarnation; 0 before initialization.
     pub incarnation: Incarnation,
-    /// Its number, and the lives before it.
+    /// The current incarnation's sequence number, and the former incarnations.
     pub lives: Lives,
     /// The position in the log.
     pub version: CommitIndex,
-    /// State time: never runs back, and no faster than an hour a command.
+    /// State time. It never decreases and advances by at most one hour per command.
     pub state_time_ms: i64,
-    /// The next ids to give out.
+    /// The next ids to allocate.
     pub counters: Counters,
     /// Namespaces by id.
     pub namespaces: Map<NamespaceId, Arc<NamespaceManifest>>,
     /// Ids of namespaces by name.
     pub names: Map<Arc<str>, NamespaceId>,
-    /// Namespaces with chunks that are not sealed: what a sealer looks at, so that idle namespaces cost it nothing.
+    /// Namespaces with unsealed chunks. The sealer scans only these, so idle namespaces cost it nothing.
     pub unsealed: Set<NamespaceId>,
-    /// Batches that are named.
+    /// Batches that are still referenced.
     pub batches: Map<BatchId, Arc<BatchState>>,
-    /// Objects that are named, or retired and not yet deleted.
+    /// Objects that are referenced, or retired and not yet deleted.
     pub objects: Map<ObjectId, ObjectState>,
     /// Batches that are retired and not yet deleted.
     pub retired_batches: RetiredBatches,
-    /// Objects that are retired, among those of `objects`.
+    /// The retired subset of `objects`.
     pub retired_objects: Set<ObjectId>,
     /// Live epochs.
     pub epochs: Map<Epoch, Arc<EpochRecord>>,
@@ -84,7 +84,7 @@ pub struct Manifest {
     pub models: Map<ModelId, Arc<ModelRecord>>,
     /// Settings by key.
     pub settings: Map<Arc<str>, Arc<SettingRecord>>,
-    /// Sums over all namespaces.
+    /// Totals over all namespaces.
     pub totals: Totals,
 }
 
@@ -95,7 +95,7 @@ impl Manifest {
         CommitToken { incarnation: self.incarnation, index: self.version }
     }
 
-    /// The life that gave this epoch: part of the keys of what its owner put on the object store.
+    /// Returns the incarnation that assigned this epoch. It is part of the keys of the objects that the epoch's owner stored.
     #[must_use]
     pub fn incarnation_of(&self, epoch: Epoch) -> Incarnation {
         self.lives.former_of(epoch).map_or(self.incarnation, |life| life.incarnation)
@@ -129,13 +129,13 @@ impl Manifest {
         self.unsealed.iter().filter_map(|id| self.namespaces.get(id))
     }
 
-    /// Batches that were retired before this state time and that no backup pins: they may be deleted, then forgotten.
+    /// Batches that were retired before this state time and are not pinned by a backup. They may be deleted and their records dropped.
     pub fn batches_retired_before(&self, before_ms: i64) -> impl Iterator<Item = RetiredBatch<'_>> {
         let pins = self.pins();
         self.retired_batches.iter().filter(move |batch| batch.at_ms < before_ms && !pins.keep(batch.id.0, batch.at_ms))
     }
 
-    /// Objects that were retired before this state time and that no backup pins: they may be deleted, then forgotten.
+    /// Objects that were retired before this state time and are not pinned by a backup. They may be deleted and their records dropped.
     pub fn objects_retired_before(&self, before_ms: i64) -> impl Iterator<Item = &ObjectRecord> {
         let pins = self.pins();
         let states = self.retired_objects.iter().filter_map(|id| self.objects.get(id));
@@ -149,19 +149,19 @@ impl Manifest {
         self.epochs.contains_key(&epoch)
     }
 
-    /// Whether a former life gave this epoch. What was put on the object store under it is never this life's to delete: backups may name it.
+    /// Whether a former incarnation assigned this epoch. The current one must never delete that epoch's objects, because backups may reference them.
     #[must_use]
     pub fn is_of_former_life(&self, epoch: Epoch) -> bool {
         self.lives.former_of(epoch).is_some()
     }
 
-    /// Whether this epoch was given out and is over: no command of it changes anything any more.
+    /// Whether this epoch was assigned and has ended, so that its commands have no effect.
     #[must_use]
     pub fn is_fenced(&self, epoch: Epoch) -> bool {
         epoch.0 != 0 && epoch.0 < self.counters.epoch && !self.is_live(epoch)
     }
 
-    /// What may be done with a stored batch, given the epoch and id in its key. Only [`Fate::Garbage`], and [`Fate::Retired`] long enough ago, may be
+    /// Classifies a stored batch by the epoch and id in its key. Only [`Fate::Garbage`], and [`Fate::Retired`] after a grace period, may be
     /// deleted (MF-1).
     #[must_use]
     pub fn batch_fate(&self, epoch: Epoch, id: BatchId) -> Fate {
@@ -170,7 +170,7 @@ impl Manifest {
         self.fate(epoch, named.or_else(retired))
     }
 
-    /// What may be done with a stored object, given the epoch and id in its key. As [`Manifest::batch_fate`].
+    /// Classifies a stored object by the epoch and id in its key, like [`Manifest::batch_fate`].
     #[must_use]
     pub fn object_fate(&self, epoch: Epoch, id: ObjectId) -> Fate {
         let state = self.objects.get(&id).filter(|state| state.record.epoch == epoch);
@@ -180,7 +180,7 @@ impl Manifest {
     fn fate(&self, epoch: Epoch, state: Option<Option<i64>>) -> Fate {
         match state {
             Some(None) => Fate::Named,
-            // A backup may name it, or what became of that life after it was left.
+            // A backup may reference it, as may the former incarnation if it kept running.
             _ if self.is_of_former_life(epoch) => Fate::Foreign,
             Some(Some(at_ms)) => Fate::Retired { at_ms },
             None if self.is_live(epoch) => Fate::Pending,

@@ -1,4 +1,4 @@
-//! One namespace: its chunks, packs, segments, producers and sums.
+//! One namespace: its chunks, packs, segments, producers and totals.
 
 use super::{
     ChunkRecord, ChunkState, Map, PackChunk, PackRecord, ProducerKey, ProducerState, SegmentRecord, SmallMap, VectorFieldRecord, VectorIndexRecord,
@@ -8,15 +8,15 @@ use serde::{Deserialize, Serialize};
 use siltstone_core::{ChunkId, NamespaceId, PackId, SegmentId, VectorIndexId, VectorSetId};
 use std::sync::Arc;
 
-/// Bytes a namespace's name has at most.
+/// Maximum length of a namespace name in bytes.
 pub const NAMESPACE_NAME_LEN_MAX: usize = 253;
 
-/// Everything of one namespace (NS-1). Cheap to clone: the maps are persistent.
+/// All records of one namespace (NS-1). Cheap to clone, because the maps are persistent.
 #[derive(Clone, PartialEq, Debug)]
 pub struct NamespaceManifest {
-    /// Its id, never used again for another name or another life of this name.
+    /// Its id. Never reused, even if a namespace with the same name is recreated.
     pub id: NamespaceId,
-    /// Its name, with the source cluster and a '/' before it where there is one.
+    /// Its name, prefixed with the source cluster and '/' if there is one.
     pub name: Arc<str>,
     /// State time of its creation.
     pub created_at_ms: i64,
@@ -28,18 +28,18 @@ pub struct NamespaceManifest {
     pub segments: SmallMap<SegmentId, Arc<SegmentRecord>>,
     /// Sets of pattern vectors.
     pub vectors: SmallMap<VectorSetId, Arc<VectorSetRecord>>,
-    /// Fields of vectors that came with entries, by name.
+    /// Entry vector fields, by name.
     pub vector_fields: Map<Arc<str>, Arc<VectorFieldRecord>>,
     /// Indexes over those vectors.
     pub vector_indexes: Map<VectorIndexId, Arc<VectorIndexRecord>>,
-    /// What is remembered of keyed producers.
+    /// Deduplication state of keyed producers.
     pub producers: Map<ProducerKey, ProducerState>,
-    /// Sums over the above.
+    /// Totals over the above.
     pub totals: Totals,
 }
 
 impl NamespaceManifest {
-    /// A namespace with nothing in it.
+    /// An empty namespace.
     #[must_use]
     pub fn new(id: NamespaceId, name: Arc<str>, created_at_ms: i64) -> Self {
         Self {
@@ -62,7 +62,7 @@ impl NamespaceManifest {
         self.chunks.iter().filter(|(_, chunk)| chunk.state == ChunkState::Closed).map(|(&id, chunk)| (id, chunk))
     }
 
-    /// Chunks that take rows.
+    /// Chunks that accept rows.
     pub fn open_chunks(&self) -> impl Iterator<Item = (ChunkId, &Arc<ChunkRecord>)> {
         self.chunks.iter().filter(|(_, chunk)| chunk.state == ChunkState::Open).map(|(&id, chunk)| (id, chunk))
     }
@@ -85,7 +85,7 @@ impl NamespaceManifest {
         self.vector_indexes.values().map(|index| u64::from(index.range.len) + u64::from(index.addresses.len)).sum()
     }
 
-    /// The sums, counted anew: what `totals` must say.
+    /// Recomputes the totals from the records. The result must equal `totals`.
     #[must_use]
     pub fn count_totals(&self) -> Totals {
         let mut totals = Totals::default();
@@ -97,20 +97,20 @@ impl NamespaceManifest {
     }
 }
 
-/// Sums over a namespace, or over all. They wrap: a sum that was added is taken away again exactly, whatever a command claimed.
+/// Totals for one namespace or for all. Arithmetic wraps, so subtraction exactly undoes addition for any values that a command supplied.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Totals {
-    /// Rows that exist: accepted, in batches and packs.
+    /// Accepted rows, in batches and packs.
     pub rows: u64,
     /// Bytes of their bodies.
     pub body_bytes: u64,
-    /// Chunks that take rows.
+    /// Chunks that accept rows.
     pub chunks_open: u64,
-    /// Chunks that wait to be sealed.
+    /// Chunks waiting to be sealed.
     pub chunks_closed: u64,
     /// Chunks in packs.
     pub chunks_sealed: u64,
-    /// Slices in batches that are still named.
+    /// Slices in batches that are still referenced.
     pub slices: u64,
     /// Bytes of those slices in their batches.
     pub slice_bytes: u64,
@@ -153,15 +153,15 @@ macro_rules! change {
 }
 
 impl Totals {
-    change!(add, wrapping_add, "Adds other sums.");
-    change!(subtract, wrapping_sub, "Takes other sums away.");
+    change!(add, wrapping_add, "Adds other totals.");
+    change!(subtract, wrapping_sub, "Subtracts other totals.");
 
     /// Adds a chunk that is not sealed.
     pub fn add_chunk(&mut self, chunk: &ChunkRecord) {
         self.add(&Self::of_chunk(chunk));
     }
 
-    /// The sums of a chunk that is not sealed.
+    /// The totals of an unsealed chunk.
     #[must_use]
     pub fn of_chunk(chunk: &ChunkRecord) -> Self {
         let open = u64::from(chunk.state == ChunkState::Open);
@@ -181,7 +181,7 @@ impl Totals {
         self.add(&Self::of_pack(pack));
     }
 
-    /// The sums of a pack and its chunks.
+    /// The totals of a pack and its chunks.
     #[must_use]
     pub fn of_pack(pack: &PackRecord) -> Self {
         let mut totals = Self { packs: 1, pack_bytes: u64::from(pack.range.len), ..Self::default() };
@@ -198,7 +198,7 @@ impl Totals {
         self.add(&Self::of_segment(segment));
     }
 
-    /// The sums of a segment.
+    /// The totals of a segment.
     #[must_use]
     pub fn of_segment(segment: &SegmentRecord) -> Self {
         Self { segments: 1, segment_bytes: u64::from(segment.range.len), ..Self::default() }
@@ -209,15 +209,15 @@ impl Totals {
         self.add(&Self::of_vectors(set));
     }
 
-    /// The sums of a set of pattern vectors.
+    /// The totals of a set of pattern vectors.
     #[must_use]
     pub fn of_vectors(set: &VectorSetRecord) -> Self {
         Self { vector_sets: 1, vectors: u64::from(set.patterns), vector_bytes: u64::from(set.range.len), ..Self::default() }
     }
 }
 
-/// Whether a name may be a namespace's: 1 to 253 bytes; a Kubernetes-like name (lower-case ASCII letters, digits, '-', '.', '_', a letter or digit at
-/// both ends), with at most one source cluster of the same form and a '/' before it.
+/// Whether `name` is a valid namespace name: 1 to 253 bytes of a Kubernetes-like name (lower-case ASCII letters, digits, '-', '.' and '_',
+/// alphanumeric at both ends), optionally prefixed with one source cluster of the same form and '/'.
 #[must_use]
 pub fn is_namespace_name(name: &str) -> bool {
     let part_is_right = |part: &str| {

@@ -1,4 +1,4 @@
-//! Packs: where the rows of sealed chunks lie, in some twenty bytes a chunk.
+//! Pack records: the locations of sealed chunks, at about 20 bytes per chunk.
 
 use super::{ByteRange, CheckedRange};
 use serde::{Deserialize, Serialize, Serializer};
@@ -8,11 +8,11 @@ use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, ObjectId, PackId, address::CHUNK_I
 /// The columns of chunks of one namespace (NS-1): a byte range of an object.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct PackRecord {
-    /// Its id, out of a block that was allocated to the epoch of its object.
+    /// Its id, from a block allocated to its object's epoch.
     pub id: PackId,
-    /// The object that it lies in.
+    /// The object that contains it.
     pub object: ObjectId,
-    /// All its bytes in the object.
+    /// Its byte range in the object.
     pub range: ByteRange,
     /// Its footer, within `range`, so that one ranged GET opens it.
     pub footer: CheckedRange,
@@ -25,26 +25,26 @@ pub struct PackRecord {
 pub struct PackChunk {
     /// The chunk.
     pub chunk: ChunkId,
-    /// Rows that exist, 0..=`end_offset`.
+    /// Number of rows, 0..=`end_offset`.
     pub rows: u16,
-    /// The offset after the last that was given out, 0..=2,048.
+    /// One past the last assigned offset, 0..=2,048.
     pub end_offset: u16,
     /// Smallest timestamp of its rows, in nanoseconds; `i64::MAX` without rows.
     pub timestamp_min_ns: i64,
     /// Largest timestamp of its rows, in nanoseconds; `i64::MIN` without rows.
     pub timestamp_max_ns: i64,
-    /// Bytes of its rows' bodies.
+    /// Total size of its rows' bodies in bytes.
     pub body_bytes: u64,
 }
 
-/// The chunks of a pack by rising id, delta-coded in memory as on disk: there are ten million of these at ten billion entries.
+/// The chunks of a pack in id order. Delta-encoded in memory as on disk, because ten billion entries need ten million of these.
 ///
 /// ```text
-/// no bytes without chunks; else the count, then for each chunk (all LEB128):
-///   chunk id − the one before (the first: the id itself)
-///   end_offset << 1 | (rows ≠ end_offset), then end_offset − rows where that bit is set
-///   where there are rows:
-///     zigzag(timestamp_min_ns − the chunk's before, the first: 0; wrapping)
+/// empty if there are no chunks; otherwise the count, then for each chunk (all LEB128):
+///   chunk id − the previous id (for the first: the id itself)
+///   end_offset << 1 | (rows ≠ end_offset), then end_offset − rows if that bit is set
+///   if there are rows:
+///     zigzag(timestamp_min_ns − that of the previous chunk, or 0 for the first; wrapping)
 ///     timestamp_max_ns − timestamp_min_ns
 ///     body_bytes
 /// ```
@@ -52,23 +52,23 @@ pub struct PackChunk {
 #[serde(try_from = "ByteBuf")]
 pub struct PackChunks(Box<[u8]>);
 
-/// Why chunks are no list of a pack.
+/// The reason a pack's chunk list is invalid.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum PackChunksError {
-    /// Out of order, or twice.
-    #[error("list chunks: chunk {chunk} does not follow the one before it")]
+    /// A chunk is out of order or duplicated.
+    #[error("invalid chunk list: chunk {chunk} is out of order or duplicated")]
     Order {
         /// The chunk.
         chunk: ChunkId,
     },
-    /// A number outside its bounds.
-    #[error("list chunks: chunk {chunk} has an id, rows, an end offset or a time range that cannot be")]
+    /// A value is out of range.
+    #[error("invalid chunk list: chunk {chunk} has an invalid id, row count, end offset or time range")]
     Bounds {
         /// The chunk.
         chunk: ChunkId,
     },
-    /// Not the bytes of a list.
-    #[error("read a list of chunks: its bytes are damaged")]
+    /// The encoding is malformed.
+    #[error("failed to read a chunk list: the data is corrupt")]
     Bytes,
 }
 
@@ -84,10 +84,10 @@ impl PackChunk {
 }
 
 impl PackChunks {
-    /// The list of these chunks, which must rise by id.
+    /// Encodes a list of chunks, which must be in ascending id order.
     ///
     /// # Errors
-    /// [`PackChunksError`] where they do not, or a number is outside its bounds.
+    /// [`PackChunksError`] if they are out of order or a value is out of range.
     pub fn new(chunks: &[PackChunk]) -> Result<Self, PackChunksError> {
         if chunks.is_empty() {
             return Ok(Self::default());
@@ -119,7 +119,7 @@ impl PackChunks {
         Ok(Self(bytes.into()))
     }
 
-    /// How many chunks.
+    /// The number of chunks.
     #[must_use]
     pub fn len(&self) -> usize {
         varint::take(&mut &self.0[..]).unwrap_or(0) as usize
@@ -131,19 +131,19 @@ impl PackChunks {
         self.len() == 0
     }
 
-    /// Bytes that the list takes in memory and on disk.
+    /// The size of the list in bytes, both in memory and on disk.
     #[must_use]
     pub fn len_bytes(&self) -> usize {
         self.0.len()
     }
 
-    /// The chunks by rising id.
+    /// Iterates over the chunks in id order.
     pub fn iter(&self) -> impl Iterator<Item = PackChunk> + '_ {
         let mut reader = Reader::new(&self.0);
         std::iter::from_fn(move || reader.next().map(|chunk| chunk.expect("the bytes were checked when the list was made")))
     }
 
-    /// The chunk of this id.
+    /// Looks up a chunk by id.
     #[must_use]
     pub fn get(&self, chunk: ChunkId) -> Option<PackChunk> {
         self.iter().take_while(|found| found.chunk <= chunk).find(|found| found.chunk == chunk)
@@ -219,7 +219,7 @@ impl TryFrom<Vec<u8>> for PackChunks {
         if bytes.is_empty() {
             return Ok(Self::default());
         }
-        // An empty list has one form, no bytes, so that equal lists have equal bytes.
+        // An empty list is always encoded as no bytes, so that equal lists have equal encodings.
         if !varint::take(&mut bytes.as_slice()).is_ok_and(|count| count != 0) {
             return Err(PackChunksError::Bytes);
         }

@@ -1,17 +1,16 @@
-//! What is remembered of a producer, so that a keyed entry is found once (AK-2).
+//! Per-producer deduplication state, which ensures that a keyed entry is stored once (AK-2).
 
 use serde::{Deserialize, Serialize};
 
-/// Sequences that a producer may have un-acknowledged at once: of those further behind the newest it is not known whether they came, and they change
-/// nothing.
+/// Maximum number of unacknowledged sequences per producer. Sequences further behind the newest are no longer tracked and have no effect.
 pub const SEQUENCE_WINDOW: u64 = 64;
 
-/// Who numbers its client batches, within a namespace.
+/// Identifies a producer of numbered client batches within a namespace.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct ProducerKey {
     /// The authenticated caller.
     pub principal: String,
-    /// The name that the caller gave.
+    /// The producer name chosen by the caller.
     pub producer: String,
 }
 
@@ -33,7 +32,7 @@ impl ProducerState {
         Self { last: sequence, window: 1, updated_at_ms: now_ms }
     }
 
-    /// Whether a sequence was accepted before, or lies too far behind to tell.
+    /// Whether a sequence was already accepted or is too old to be tracked.
     #[must_use]
     pub const fn is_duplicate(&self, sequence: u64) -> bool {
         if sequence > self.last {
@@ -43,7 +42,7 @@ impl ProducerState {
         behind >= SEQUENCE_WINDOW || self.window >> behind & 1 == 1
     }
 
-    /// Notes a sequence that is no duplicate.
+    /// Records a sequence that is not a duplicate.
     pub fn accept(&mut self, sequence: u64, now_ms: i64) {
         assert!(!self.is_duplicate(sequence), "AK-2: sequence {sequence} was accepted before");
         if sequence > self.last {

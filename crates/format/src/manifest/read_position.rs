@@ -1,7 +1,7 @@
-//! Read positions: how far a file was imported, so that the next import reads on from there. Settings whose keys begin with
-//! [`READ_POSITION_KEY_PREFIX`], one for each file of each caller. The group keeps them and gives them no meaning.
+//! Read positions record how far a file was imported, so that the next import resumes there. They are settings whose keys begin with
+//! [`READ_POSITION_KEY_PREFIX`], one per caller and file. The group stores them without interpreting them.
 //!
-//! What is not here: how a file is read by them (`siltstone-import`), and who may ask for them (`siltstone-indexer`).
+//! Not handled here: resuming a file (`siltstone-import`), and authorization (`siltstone-indexer`).
 
 use super::setting::SETTINGS_MAX;
 use super::{Manifest, SettingRecord};
@@ -10,36 +10,36 @@ use serde::{Deserialize, Serialize};
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// What the keys of read positions begin with. A digest of the caller and the source follows, `/`, and a digest of the file.
+/// The key prefix of read positions. It is followed by a digest of the caller and source, `/`, and a digest of the file.
 pub const READ_POSITION_KEY_PREFIX: &str = "read/";
 
-/// Read positions that a group keeps at most. Other settings have the rest of the room.
+/// Maximum number of read positions per group. The remaining capacity is reserved for other settings.
 pub const READ_POSITIONS_MAX: usize = SETTINGS_MAX / 2;
 
-/// Bytes that a read position has at most: with the ends of 64 batches it has some 600.
+/// Maximum size of a read position in bytes. With 64 batch ends it takes about 600.
 pub const READ_POSITION_LEN_MAX: usize = 2 << 10;
 
 const RECORD: Kind = Kind { what: "read position", magic: *b"SLrp", version: 1 };
 
-/// Some bytes of a file, by which it is told from others.
+/// A hash of part of a file, used to identify the file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Fingerprint {
-    /// How many bytes there are.
+    /// Number of bytes hashed.
     pub bytes: u32,
     /// The first half of their BLAKE3 hash.
     pub hash: [u8; 16],
 }
 
 impl Fingerprint {
-    /// That of these bytes.
+    /// Computes the fingerprint of `bytes`.
     ///
     /// # Panics
-    /// With 4 GiB or more: it is for small parts.
+    /// If `bytes` is 4 GiB or longer. Fingerprints are meant for small ranges.
     #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
         let hash = blake3::hash(bytes);
         let (half, _) = hash.as_bytes().split_first_chunk().expect("a hash has 32 bytes");
-        Self { bytes: u32::try_from(bytes.len()).expect("a small part of a file"), hash: *half }
+        Self { bytes: u32::try_from(bytes.len()).expect("a fingerprint covers less than 4 GiB"), hash: *half }
     }
 }
 
@@ -48,51 +48,48 @@ impl Fingerprint {
 pub struct ReadPosition {
     /// The producer under which its client batches are sent.
     pub producer: String,
-    /// The digits of the date that rotation put into the file's name; empty without one.
+    /// The digits of the date that log rotation added to the file name; empty if there is none.
     pub date: String,
-    /// What the file begins with.
+    /// Fingerprint of the start of the file.
     pub head: Fingerprint,
-    /// What stands before `offset`; no bytes where that is not known.
+    /// Fingerprint of the bytes before `offset`; covers no bytes if they are unknown.
     pub tail: Fingerprint,
     /// This sequence of the producer and all before it are acknowledged.
     pub sequence: u64,
-    /// Where they end, and the next client batch begins.
+    /// The end of the acknowledged batches and the start of the next client batch.
     pub offset: u64,
-    /// Bytes of the last line before `offset`, if that had no line end yet; else 0.
+    /// Length of the last line before `offset` if it was unterminated, otherwise 0.
     pub open_bytes: u64,
-    /// Lines before `offset`, without one that had no end.
+    /// Number of lines before `offset`, excluding an unterminated one.
     pub lines: u64,
-    /// Entries that were taken so far.
+    /// Number of entries accepted so far.
     pub entries: u64,
-    /// Where the next client batches end that may have been sent already: so they are the same ones when they are sent again.
+    /// End offsets of the following client batches that may already have been sent, so that they are identical when resent.
     pub batch_ends: Vec<u64>,
 }
 
 impl ReadPosition {
-    /// A position from its stored form.
-    ///
-    /// # Errors
-    /// [`EnvelopeError`] for any bytes that are not one whole position.
+    /// Decodes and validates a position that spans all of `bytes`.
     pub fn decode(bytes: &[u8]) -> Result<Self, EnvelopeError> {
         let position: Self = RECORD.decode(bytes)?;
         let ends = || std::iter::once(&position.offset).chain(&position.batch_ends);
         match ends().is_sorted() && position.open_bytes <= position.offset {
             true => Ok(position),
-            false => Err(EnvelopeError::Payload { what: RECORD.what, detail: "its offsets contradict each other".into() }),
+            false => Err(EnvelopeError::Payload { what: RECORD.what, detail: "its offsets are inconsistent".into() }),
         }
     }
 
-    /// The stored form.
+    /// Encodes the position.
     ///
     /// # Panics
-    /// Never: it is far shorter than a record may be.
+    /// Never: a position is far below the record size limit.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         RECORD.encode(self).expect("a few hundred bytes fit one record")
     }
 }
 
-/// What the keys of a caller's read positions of one source begin with; the caller's name for the file follows.
+/// The key prefix of a caller's read positions for one source. It is followed by the caller's name for the file.
 #[must_use]
 pub fn read_position_prefix(principal: &str, source: &str) -> String {
     let mut hasher = blake3::Hasher::new_derive_key("siltstone read position");
@@ -101,7 +98,7 @@ pub fn read_position_prefix(principal: &str, source: &str) -> String {
 }
 
 impl Manifest {
-    /// The settings that hold read positions, from a key with this beginning on.
+    /// Iterates over the read position settings whose keys start with `prefix`.
     pub fn read_positions<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a Arc<SettingRecord>> {
         let from = self.settings.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
         from.map(|(_, setting)| setting).take_while(move |setting| setting.key.starts_with(prefix))

@@ -1,25 +1,25 @@
-//! What the manifest knows of stored objects: their length and where their parts and footers lie.
+//! Manifest records of stored objects: their length and the locations of their parts and footers.
 
 use serde::{Deserialize, Serialize};
 use siltstone_core::{BatchId, Epoch, ObjectId};
 
-/// A byte range of an object. What lies in it carries checksums of its own.
+/// A byte range of an object. Its contents carry their own checksums.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct ByteRange {
     /// The first byte.
     pub offset: u64,
-    /// How many bytes.
+    /// Length in bytes.
     pub len: u32,
 }
 
 impl ByteRange {
-    /// The byte after the last; saturates.
+    /// The exclusive end offset; saturates.
     #[must_use]
     pub const fn end(&self) -> u64 {
         self.offset.saturating_add(self.len as u64)
     }
 
-    /// Whether `other` lies wholly inside.
+    /// Whether `other` is entirely within this range.
     #[must_use]
     pub const fn contains(&self, other: &Self) -> bool {
         self.offset <= other.offset && other.end() <= self.end()
@@ -31,84 +31,84 @@ impl ByteRange {
 pub struct CheckedRange {
     /// The first byte.
     pub offset: u64,
-    /// How many bytes.
+    /// Length in bytes.
     pub len: u32,
     /// CRC-32C of the bytes.
     pub crc32c: u32,
 }
 
 impl CheckedRange {
-    /// The range alone.
+    /// The range without its checksum.
     #[must_use]
     pub const fn range(&self) -> ByteRange {
         ByteRange { offset: self.offset, len: self.len }
     }
 }
 
-/// One flush of one writer on the object store.
+/// The object written by one flush of one writer.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct BatchRecord {
-    /// Its id, out of a block that was allocated to `epoch`.
+    /// Its id, from a block allocated to `epoch`.
     pub id: BatchId,
-    /// The life of the writer that made it; part of the object's key.
+    /// The epoch of the writer that created it; part of the object's key.
     pub epoch: Epoch,
     /// The object's length.
     pub len_bytes: u64,
-    /// Where its footer lies, so that one ranged GET opens it.
+    /// The location of its footer, so that one ranged GET opens it.
     pub footer: CheckedRange,
 }
 
-/// An object that carries packs, segments and vector sets.
+/// An object that contains packs, segments and vector sets.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct ObjectRecord {
-    /// Its id, out of a block that was allocated to `epoch`.
+    /// Its id, from a block allocated to `epoch`.
     pub id: ObjectId,
-    /// The life of the job or writer that made it; part of the object's key.
+    /// The epoch of the job or writer that created it; part of the object's key.
     pub epoch: Epoch,
     /// The object's length.
     pub len_bytes: u64,
-    /// Where its footer lies, so that one ranged GET opens it.
+    /// The location of its footer, so that one ranged GET opens it.
     pub footer: CheckedRange,
 }
 
-/// A batch that chunks name, and what became of its slices.
+/// A batch that chunks still reference, and the state of its slices.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BatchState {
-    /// What the writer committed.
+    /// The record that the writer committed.
     pub record: BatchRecord,
-    /// Slices that open or closed chunks still name: at least one. With the last, it becomes a [`RetiredBatch`](super::RetiredBatch).
+    /// Number of slices that unsealed chunks still reference; at least one. At zero the batch becomes a [`RetiredBatch`](super::RetiredBatch).
     pub live_slices: u32,
     /// How many slices the commit had.
     pub slices: u32,
-    /// The positions of those that were duplicates, so that a repeat of the same command gets the same answer. Mostly empty.
+    /// Indexes of the slices that were duplicates, so that a repeated command gets the same reply. Usually empty.
     pub duplicates: Box<[u32]>,
 }
 
-/// An object, and how many packs, segments and vector sets are named in it.
+/// An object and the number of its packs, segments and vector sets that are still referenced.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ObjectState {
-    /// What the job committed.
+    /// The record that the job committed.
     pub record: ObjectRecord,
-    /// Packs and segments that live in it.
+    /// Number of referenced packs and segments in it.
     pub parts: u32,
-    /// State time at which none was left; `None` while any is.
+    /// State time at which the last reference was removed; `None` while any remains.
     pub retired_at_ms: Option<i64>,
 }
 
-/// What a stored object's epoch and id say about it. See [`Manifest::batch_fate`](super::Manifest::batch_fate).
+/// The garbage collection status of a stored object. See [`Manifest::batch_fate`](super::Manifest::batch_fate).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fate {
-    /// The manifest names it.
+    /// The manifest references it.
     Named,
-    /// Nothing names it since this state time; views may still read it.
+    /// Unreferenced since this state time; views may still read it.
     Retired {
         /// State time of its retirement.
         at_ms: i64,
     },
-    /// Nothing names it, and its epoch is alive: a command on its way may name it yet (MF-1).
+    /// Unreferenced, but its epoch is live, so an in-flight command may still reference it (MF-1).
     Pending,
-    /// Nothing names it and nothing ever will: its epoch is fenced.
+    /// Unreferenced permanently, because its epoch is fenced.
     Garbage,
-    /// This life of the group does not name it and did not give its epoch: it is another incarnation's, and not ours to delete.
+    /// Unreferenced, and its epoch was not assigned by this incarnation. It belongs to another incarnation and must not be deleted.
     Foreign,
 }

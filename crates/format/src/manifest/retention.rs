@@ -1,7 +1,7 @@
-//! Retention: how long entries are kept. Settings whose keys begin with [`RETENTION_KEY_PREFIX`]: one for all namespaces, and one for each that has a
-//! retention of its own, by name, so that it can be set before the first entry comes. Without any, entries stay for ever.
+//! Retention periods, stored as settings whose keys begin with [`RETENTION_KEY_PREFIX`]: a default for all namespaces, and per-namespace
+//! overrides. Overrides are keyed by name, so they can be set before the first entry arrives. Without any setting, entries are retained forever.
 //!
-//! What is not here: who removes what is too old (`siltstone-indexer`, `expire`).
+//! Not handled here: removing expired entries (`siltstone-indexer`, `expire`).
 
 use super::{Manifest, SettingRecord};
 use crate::envelope::{EnvelopeError, Kind};
@@ -10,51 +10,51 @@ use std::fmt;
 use std::ops::Bound;
 use std::str::FromStr;
 
-/// What the keys of retentions' settings begin with. A namespace's name follows, or nothing for the retention of all. So short because the longest
-/// name and it just fit into a key.
+/// The key prefix of retention settings, followed by a namespace name or, for the default, by nothing. It is short so that the longest namespace
+/// name still fits in a key.
 pub const RETENTION_KEY_PREFIX: &str = "rt/";
 
-/// The longest retention that has an end: a hundred years. Nanoseconds of 64 bits reach three hundred.
+/// The longest finite retention: 100 years. 64-bit nanoseconds cover about 300.
 pub const RETENTION_HOURS_MAX: u32 = 876_000;
 
 const RECORD: Kind = Kind { what: "retention", magic: *b"SLrt", version: 1 };
 
 const HOUR_NS: i64 = 3_600_000_000_000;
 
-/// How long entries are kept. `30d`, `36h`, `2w`, `1y` or `forever` as a text.
+/// How long entries are retained. Text forms: `30d`, `36h`, `2w`, `1y` or `forever`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Retention {
-    /// They are never removed.
+    /// Entries are never removed.
     Forever,
-    /// They are removed once they are so old: 1 to [`RETENTION_HOURS_MAX`] hours.
+    /// Entries are removed at this age: 1 to [`RETENTION_HOURS_MAX`] hours.
     Hours(u32),
 }
 
-/// Why a text is no retention.
+/// The reason a retention string is invalid.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RetentionError {
     /// Not a number and a unit.
-    #[error("read retention {text:?}: it is a whole number with h, d, w or y, such as 36h or 30d, or forever")]
+    #[error("invalid retention {text:?}: expected an integer followed by h, d, w or y, such as 36h or 30d, or forever")]
     Form {
-        /// The text.
+        /// The invalid input.
         text: String,
     },
-    /// So short that one would hardly see an entry before it goes.
-    #[error("read retention {text:?}: entries are kept for 1h at least; less would remove them while they are still written and looked at")]
+    /// Shorter than the minimum of one hour.
+    #[error("invalid retention {text:?}: the minimum is 1h; a shorter period would remove entries that are still being written and queried")]
     TooShort {
-        /// The text.
+        /// The invalid input.
         text: String,
     },
     /// Longer than [`RETENTION_HOURS_MAX`].
-    #[error("read retention {text:?}: at most 100y can be set; forever keeps entries without an end")]
+    #[error("invalid retention {text:?}: the maximum is 100y; use forever to retain entries indefinitely")]
     TooLong {
-        /// The text.
+        /// The invalid input.
         text: String,
     },
 }
 
 impl RetentionError {
-    /// What the caller should do about it.
+    /// The kind of error, which determines how the caller handles it.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         ErrorKind::InvalidInput
@@ -62,33 +62,30 @@ impl RetentionError {
 }
 
 impl Retention {
-    /// A retention from its stored form.
-    ///
-    /// # Errors
-    /// [`EnvelopeError`] for any bytes that are not just the stored form of one.
+    /// Decodes a retention, accepting only its canonical encoding.
     pub fn decode(bytes: &[u8]) -> Result<Self, EnvelopeError> {
         let retention = match RECORD.decode::<Option<u32>>(bytes)? {
             None => Self::Forever,
             Some(hours) => Self::Hours(hours),
         };
         let is_bounded = retention.hours().is_none_or(|hours| (1..=RETENTION_HOURS_MAX).contains(&hours));
-        // Equal retentions have equal bytes: a number in a longer form is refused, too.
+        // Equal retentions must have equal bytes, so an overlong number is also rejected.
         match is_bounded && retention.encode() == bytes {
             true => Ok(retention),
-            false => Err(EnvelopeError::Payload { what: RECORD.what, detail: "its hours are out of bounds or not in their shortest form".into() }),
+            false => Err(EnvelopeError::Payload { what: RECORD.what, detail: "the hours are out of range or have an overlong encoding".into() }),
         }
     }
 
-    /// The stored form: the value of its setting.
+    /// Encodes the retention as a setting value.
     ///
     /// # Panics
-    /// Never: it is one number.
+    /// Never: the record is a single number.
     #[must_use]
     pub fn encode(self) -> Vec<u8> {
         RECORD.encode(&self.hours()).expect("a number fits one record")
     }
 
-    /// The hours; `None` for ever.
+    /// The period in hours; `None` for forever.
     #[must_use]
     pub const fn hours(self) -> Option<u32> {
         match self {
@@ -97,7 +94,7 @@ impl Retention {
         }
     }
 
-    /// The nanoseconds, as timestamps have them; `None` for ever.
+    /// The period in nanoseconds; `None` for forever.
     #[must_use]
     pub fn ns(self) -> Option<i64> {
         self.hours().map(|hours| i64::from(hours).saturating_mul(HOUR_NS))
@@ -117,14 +114,14 @@ impl FromStr for Retention {
         if number.is_empty() {
             return Err(form());
         }
-        // More digits than a number of 64 bits has are too many hours as well.
+        // A number that overflows 64 bits is simply too long a retention.
         let count = number.parse::<u64>().unwrap_or(u64::MAX);
         let unit_hours = match unit {
             "h" => 1,
             "d" => 24,
             "w" => 7 * 24,
             "y" => 365 * 24,
-            // Shorter units are known, so that the answer is the reason and not the form.
+            // Shorter units are recognized so that the error reports the minimum rather than bad syntax.
             "s" if count < 3_600 => 0,
             "m" if count < 60 => 0,
             _ => return Err(form()),
@@ -139,7 +136,7 @@ impl FromStr for Retention {
     }
 }
 
-/// As it is read: in days where they are whole.
+/// Uses the syntax that is parsed: days if the period is a whole number of days, otherwise hours.
 impl fmt::Display for Retention {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -150,20 +147,20 @@ impl fmt::Display for Retention {
     }
 }
 
-/// The key of the setting that holds a namespace's retention, or that of all without a name.
+/// The key of a namespace's retention setting or, for `None`, of the default.
 #[must_use]
 pub fn retention_key(namespace: Option<&str>) -> String {
     format!("{RETENTION_KEY_PREFIX}{}", namespace.unwrap_or_default())
 }
 
-/// A retention that is set.
+/// A configured retention.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RetentionSetting<'a> {
-    /// The namespace's name; `None` for that of all.
+    /// The namespace's name; `None` for the default.
     pub namespace: Option<&'a str>,
-    /// The position of its last change, for a compare-and-swap.
+    /// The log position of its last change, for compare-and-swap.
     pub changed_at: CommitIndex,
-    /// What it says. A newer program may have written what this one does not understand.
+    /// The decoded value. Decoding may fail if a newer version wrote it.
     pub retention: Result<Retention, EnvelopeError>,
 }
 
@@ -176,19 +173,19 @@ impl<'a> RetentionSetting<'a> {
 }
 
 impl Manifest {
-    /// The retentions that are set: that of all first, then by name.
+    /// The configured retentions: the default first, then by name.
     pub fn retentions(&self) -> impl Iterator<Item = RetentionSetting<'_>> {
         let from = self.settings.range::<str, _>((Bound::Included(RETENTION_KEY_PREFIX), Bound::Unbounded));
         from.map_while(|(_, setting)| RetentionSetting::of(setting))
     }
 
-    /// The retention that is set for a namespace, or for all without a name.
+    /// The retention configured for a namespace or, for `None`, the default.
     #[must_use]
     pub fn retention_setting(&self, namespace: Option<&str>) -> Option<RetentionSetting<'_>> {
         self.settings.get(retention_key(namespace).as_str()).and_then(|setting| RetentionSetting::of(setting))
     }
 
-    /// How long entries of a namespace are kept: by its own retention, else by that of all, else for ever. One that is not understood keeps them.
+    /// The effective retention of a namespace: its own, otherwise the default, otherwise forever. A setting that cannot be decoded means forever.
     #[must_use]
     pub fn retention_of(&self, namespace: &str) -> Retention {
         let setting = self.retention_setting(Some(namespace)).or_else(|| self.retention_setting(None));

@@ -1,48 +1,47 @@
-//! Batches that nothing names any more. They stay for a day, at forty a second: three and a half million, so they are kept in some
-//! twenty bytes each.
+//! Batches that are no longer referenced. At 40 per second and a grace period of one day there are 3.5 million, so each takes only about 20 bytes.
 
 use super::Map;
 use siltstone_core::{BatchId, Epoch};
 use std::sync::Arc;
 
-/// Ids that share all but this many low bits lie in one block.
+/// Ids that differ only in this many low bits share a block.
 const BLOCK_BITS: u32 = 8;
 
-/// A batch that nothing names any more.
+/// A batch that is no longer referenced.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RetiredBatch<'a> {
     /// Its id.
     pub id: BatchId,
-    /// The life of the writer that made it; part of the object's key.
+    /// The epoch of the writer that created it; part of the object's key.
     pub epoch: Epoch,
-    /// State time at which the last slice went.
+    /// State time at which its last slice was released.
     pub at_ms: i64,
-    /// The checksum of its footer, which tells a late repeat of its commit from another command with its id.
+    /// The checksum of its footer, which distinguishes a late retry of its commit from a different command with the same id.
     pub footer_crc32c: u32,
-    /// The positions of the slices of its commit that were duplicates, for a late repeat of the command. Mostly empty.
+    /// Indexes of the slices that were duplicates, for replying to a late retry of the commit. Usually empty.
     pub duplicates: &'a [u32],
 }
 
-/// Retired batches by rising id.
+/// Retired batches in id order.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct RetiredBatches {
     blocks: Map<u64, Arc<Block>>,
     len: usize,
 }
 
-/// Up to 256 batches whose ids have the same high bits. Vectors of one length, by rising id.
+/// Up to 256 batches whose ids have the same high bits, as parallel vectors in id order.
 #[derive(Clone, PartialEq, Debug, Default)]
 struct Block {
     low_ids: Vec<u8>,
     epochs: Vec<Epoch>,
     at_ms: Vec<i64>,
     footer_crcs: Vec<u32>,
-    /// Those that are not empty, by low id, rising.
+    /// The non-empty duplicate lists, sorted by low id.
     duplicates: Vec<(u8, Box<[u32]>)>,
 }
 
 impl RetiredBatches {
-    /// Adds a batch. One that is there already is replaced.
+    /// Adds a batch, replacing any with the same id.
     pub fn insert(&mut self, batch: RetiredBatch<'_>) {
         self.remove(batch.id);
         let (high, low) = split(batch.id);
@@ -57,11 +56,11 @@ impl RetiredBatches {
         self.len += 1;
     }
 
-    /// Takes a batch out. Whether it was there.
+    /// Removes a batch and returns whether it was present.
     pub fn remove(&mut self, id: BatchId) -> bool {
         let (high, low) = split(id);
         let Some(at) = self.blocks.get(&high).and_then(|block| block.low_ids.binary_search(&low).ok()) else { return false };
-        let block = Arc::make_mut(self.blocks.get_mut(&high).expect("it was just found"));
+        let block = Arc::make_mut(self.blocks.get_mut(&high).expect("the block was found above"));
         block.remove(at, low);
         if block.low_ids.is_empty() {
             self.blocks.remove_mut(&high);
@@ -78,24 +77,24 @@ impl RetiredBatches {
         Some(block.get(high, block.low_ids.binary_search(&low).ok()?))
     }
 
-    /// All, by rising id.
+    /// Iterates over all batches in id order.
     pub fn iter(&self) -> impl Iterator<Item = RetiredBatch<'_>> {
         self.blocks.iter().flat_map(|(&high, block)| (0..block.low_ids.len()).map(move |at| block.get(high, at)))
     }
 
-    /// What is left of the ids without their low bits, each once, by rising value. `bits` is 8 or more.
+    /// Returns the distinct values of `id >> bits` in ascending order. `bits` must be at least 8.
     pub fn ranges(&self, bits: u32) -> impl Iterator<Item = u64> {
         let mut before = None;
         let ranges = self.blocks.keys().map(move |high| high >> (bits - BLOCK_BITS));
         ranges.filter(move |range| before.replace(*range) != Some(*range))
     }
 
-    /// Those of one of [`RetiredBatches::ranges`], by rising id.
+    /// Iterates over the batches in one of the [`RetiredBatches::ranges`], in id order.
     pub fn in_range(&self, bits: u32, range: u64) -> impl Iterator<Item = RetiredBatch<'_>> {
         self.blocks_in(bits, range).flat_map(|(high, block)| (0..block.low_ids.len()).map(move |at| block.get(high, at)))
     }
 
-    /// Whether both have the same batches in a range. Costs hardly anything where they share them.
+    /// Whether both have the same batches in a range. Nearly free for shared blocks.
     #[must_use]
     pub fn is_same_in_range(&self, other: &Self, bits: u32, range: u64) -> bool {
         let (mut left, mut right) = (self.blocks_in(bits, range), other.blocks_in(bits, range));
@@ -114,7 +113,7 @@ impl RetiredBatches {
         self.blocks.range(first..=last).map(|(&high, block)| (high, block))
     }
 
-    /// How many there are.
+    /// The number of batches.
     #[must_use]
     pub const fn len(&self) -> usize {
         self.len
@@ -126,7 +125,7 @@ impl RetiredBatches {
         self.len == 0
     }
 
-    /// Whether both share their structure: then they are equal. Others may be equal as well.
+    /// Whether both share their structure, which implies equality. The converse does not hold.
     #[must_use]
     pub fn ptr_eq(&self, other: &Self) -> bool {
         self.blocks.ptr_eq(&other.blocks)
@@ -146,7 +145,7 @@ impl Block {
         }
     }
 
-    /// Inserts a batch whose id is not there.
+    /// Inserts a batch whose id is not yet present.
     fn insert(&mut self, low: u8, batch: &RetiredBatch<'_>) {
         let at = self.low_ids.partition_point(|&other| other < low);
         self.low_ids.insert(at, low);

@@ -8,46 +8,46 @@ use siltstone_core::{ChunkId, ObjectId, SegmentId, address::CHUNK_ID_MAX, varint
 /// A segment: a byte range of an object, over chunks of one namespace (NS-1).
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SegmentRecord {
-    /// Its id, out of a block that was allocated to the epoch of its object.
+    /// Its id, from a block allocated to its object's epoch.
     pub id: SegmentId,
-    /// The object that it lies in.
+    /// The object that contains it.
     pub object: ObjectId,
-    /// All its bytes in the object.
+    /// Its byte range in the object.
     pub range: ByteRange,
     /// Its footer, within `range`; the whole range for a segment that is read whole.
     pub footer: CheckedRange,
     /// The version of the index definition that it was built for.
     pub definition_version: u32,
-    /// Rows of its chunks.
+    /// Number of rows in its chunks.
     pub rows: u64,
     /// The chunks that it covers.
     pub chunks: ChunkList,
 }
 
-/// Chunk ids by rising value, delta-coded in memory as on disk: no bytes without ids; else the count, the first id, then the distances, all LEB128.
+/// Ascending chunk ids, delta-encoded in memory as on disk: the count, the first id, then the deltas, all LEB128. An empty list has no bytes.
 #[derive(Clone, PartialEq, Eq, Default, Deserialize)]
 #[serde(try_from = "ByteBuf")]
 pub struct ChunkList(Box<[u8]>);
 
-/// Why ids are no list of chunks.
+/// The reason a chunk id list is invalid.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ChunkListError {
-    /// Out of order, twice, or too large.
-    #[error("list chunk ids: chunk {chunk} does not follow the one before it, or has more than 53 bits")]
+    /// An id is out of order, duplicated or too large.
+    #[error("invalid chunk id list: chunk {chunk} is out of order, is duplicated or has more than 53 bits")]
     Order {
         /// The chunk.
         chunk: ChunkId,
     },
-    /// Not the bytes of a list.
-    #[error("read a list of chunk ids: its bytes are damaged")]
+    /// The encoding is malformed.
+    #[error("failed to read a chunk id list: the data is corrupt")]
     Bytes,
 }
 
 impl ChunkList {
-    /// The list of these ids, which must rise.
+    /// Encodes a list of strictly ascending ids.
     ///
     /// # Errors
-    /// [`ChunkListError::Order`] where they do not, or one has more than 53 bits.
+    /// [`ChunkListError::Order`] if they are out of order or one has more than 53 bits.
     pub fn new(chunks: &[ChunkId]) -> Result<Self, ChunkListError> {
         if chunks.is_empty() {
             return Ok(Self::default());
@@ -65,7 +65,7 @@ impl ChunkList {
         Ok(Self(bytes.into()))
     }
 
-    /// How many chunks.
+    /// The number of chunks.
     #[must_use]
     pub fn len(&self) -> usize {
         varint::take(&mut &self.0[..]).unwrap_or(0) as usize
@@ -77,13 +77,13 @@ impl ChunkList {
         self.len() == 0
     }
 
-    /// Bytes that the list takes in memory and on disk.
+    /// The size of the list in bytes, both in memory and on disk.
     #[must_use]
     pub fn len_bytes(&self) -> usize {
         self.0.len()
     }
 
-    /// The ids by rising value. The position of an id is its ordinal in the segment.
+    /// Iterates over the ids in ascending order. An id's position is its ordinal in the segment.
     pub fn iter(&self) -> impl Iterator<Item = ChunkId> + '_ {
         let mut bytes = &self.0[..];
         let count = varint::take(&mut bytes).unwrap_or(0);
@@ -120,7 +120,7 @@ impl TryFrom<Vec<u8>> for ChunkList {
             return Ok(Self::default());
         }
         let mut rest = bytes.as_slice();
-        // An empty list has one form, no bytes, so that equal lists have equal bytes.
+        // An empty list is always encoded as no bytes, so that equal lists have equal encodings.
         let count = varint::take(&mut rest).ok().filter(|&count| count != 0).ok_or(ChunkListError::Bytes)?;
         let mut before: Option<u64> = None;
         for _ in 0..count {

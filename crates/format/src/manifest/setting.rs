@@ -1,14 +1,13 @@
-//! Settings that change while the group runs: values by key, each with the position of its last change, so that they can be changed by
-//! compare-and-swap. What a key means is its reader's matter.
+//! Runtime settings: key-value pairs, each with the log position of its last change to support compare-and-swap. Readers define the meaning of keys.
 
 use serde::{Deserialize, Serialize};
 use siltstone_core::CommitIndex;
 
-/// Bytes that a setting's key has at most.
+/// Maximum length of a setting key in bytes.
 pub const SETTING_KEY_LEN_MAX: usize = 256;
-/// Bytes that a setting's value has at most.
+/// Maximum length of a setting value in bytes.
 pub const SETTING_VALUE_LEN_MAX: usize = 16 << 10;
-/// Settings that a group keeps at most: with the longest keys and values they take a gigabyte, so this is for small ones.
+/// Maximum number of settings per group. At the maximum key and value lengths they would take a gigabyte, so settings should be small.
 pub const SETTINGS_MAX: usize = 65_536;
 
 /// A setting.
@@ -19,6 +18,6 @@ pub struct SettingRecord {
     /// Its value, up to [`SETTING_VALUE_LEN_MAX`] bytes.
     #[serde(with = "serde_bytes")]
     pub value: Vec<u8>,
-    /// The position of the log that gave it this value.
+    /// The log position at which this value was set.
     pub changed_at: CommitIndex,
 }

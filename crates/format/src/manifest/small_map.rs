@@ -1,11 +1,11 @@
-//! A persistent ordered map that holds a single entry in place.
+//! A persistent ordered map that stores a single entry inline.
 //!
-//! Most namespaces of a large cluster are idle, with one pack, one segment and one vector set. A tree takes two allocations for each of them.
+//! Most namespaces of a large cluster are idle, with one pack, one segment and one vector set. A tree would need two allocations for each of these.
 
 use super::Map;
 use std::sync::Arc;
 
-/// As [`Map`]. Where values are pointers, it is as large as one entry.
+/// Like [`Map`]. If the values are pointers, it has the size of one entry.
 #[derive(Clone, PartialEq, Debug)]
 pub struct SmallMap<K: Ord, V>(Entries<K, V>);
 
@@ -13,7 +13,7 @@ pub struct SmallMap<K: Ord, V>(Entries<K, V>);
 #[derive(Clone, PartialEq, Debug)]
 enum Entries<K: Ord, V> {
     One(K, V),
-    /// None, or two and more.
+    /// Empty, or two or more entries.
     Tree(Option<Arc<Map<K, V>>>),
 }
 
@@ -32,7 +32,7 @@ impl<K: Ord + Clone, V: Clone> SmallMap<K, V> {
         }
     }
 
-    /// Whether a key is there.
+    /// Whether a key is present.
     pub fn contains_key(&self, key: &K) -> bool {
         self.get(key).is_some()
     }
@@ -50,7 +50,7 @@ impl<K: Ord + Clone, V: Clone> SmallMap<K, V> {
         self.size() == 0
     }
 
-    /// The entries by rising key.
+    /// The entries in key order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&K, &V)> {
         let (one, tree) = match &self.0 {
             Entries::One(key, value) => (Some((key, value)), None),
@@ -59,17 +59,17 @@ impl<K: Ord + Clone, V: Clone> SmallMap<K, V> {
         one.into_iter().chain(tree.into_iter().flatten())
     }
 
-    /// The keys, rising.
+    /// The keys in ascending order.
     pub fn keys(&self) -> impl DoubleEndedIterator<Item = &K> {
         self.iter().map(|(key, _)| key)
     }
 
-    /// The values by rising key.
+    /// The values in key order.
     pub fn values(&self) -> impl DoubleEndedIterator<Item = &V> {
         self.iter().map(|(_, value)| value)
     }
 
-    /// Adds or replaces an entry. Clones stay as they are.
+    /// Adds or replaces an entry. Clones are unaffected.
     pub fn insert_mut(&mut self, key: K, value: V) {
         match &mut self.0 {
             Entries::Tree(Some(tree)) => Arc::make_mut(tree).insert_mut(key, value),
@@ -80,7 +80,7 @@ impl<K: Ord + Clone, V: Clone> SmallMap<K, V> {
         }
     }
 
-    /// Removes an entry, and tells whether it was there. Clones stay as they are.
+    /// Removes an entry and returns whether it was present. Clones are unaffected.
     pub fn remove_mut(&mut self, key: &K) -> bool {
         if !self.contains_key(key) {
             return false;

@@ -1,24 +1,24 @@
-//! Models, and the vectors of patterns: sets of them, each of one namespace (NS-1) and one model.
+//! Embedding models and sets of pattern vectors. Each set belongs to one namespace (NS-1) and one model.
 
 use super::{ByteRange, CheckedRange};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{ModelId, ObjectId, VectorSetId};
 
-/// A set of pattern vectors: a byte range of an object (see [`crate::vectors`]). A pattern may stand in several sets of a model; its vectors are
-/// equal.
+/// A set of pattern vectors, stored as a byte range of an object (see [`crate::vectors`]). A pattern may appear in several sets of a model,
+/// always with the same vector.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct VectorSetRecord {
-    /// Its id, out of a block that was allocated to the epoch of its object.
+    /// Its id, from a block allocated to its object's epoch.
     pub id: VectorSetId,
-    /// The object that it lies in.
+    /// The object that contains it.
     pub object: ObjectId,
-    /// The model that made the vectors. They never meet another's.
+    /// The model that produced the vectors. They are never compared with those of another model.
     pub model: ModelId,
-    /// Numbers in a vector.
+    /// The vector dimension.
     pub dimension: u16,
     /// How many patterns have a vector here.
     pub patterns: u32,
-    /// All its bytes in the object, read and checked whole.
+    /// Its byte range in the object, which is read and verified as a whole.
     pub range: CheckedRange,
 }
 
@@ -30,26 +30,26 @@ impl VectorSetRecord {
     }
 }
 
-/// A model that the group knows.
+/// A model registered with the group.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ModelRecord {
     /// Its id.
     pub id: ModelId,
-    /// Numbers in a vector.
+    /// The vector dimension.
     pub dimension: u16,
-    /// Where its files lie; empty for the model that is built in.
+    /// The location of its files; empty for the built-in model.
     pub source: String,
-    /// What it does.
+    /// Whether it is filling or serving.
     pub state: ModelState,
     /// State time at which it was added.
     pub added_at_ms: i64,
 }
 
-/// What a model does.
+/// The lifecycle state of a model.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum ModelState {
-    /// Its vectors are made; queries use another's.
+    /// Its vectors are being computed; queries use another model's.
     Filling,
-    /// Queries use its vectors. One model at most.
+    /// Queries use its vectors. At most one model is serving.
     Serving,
 }

@@ -1,4 +1,4 @@
-//! The bodies of a chunk, read back: all of them, or those of some rows.
+//! Decodes the bodies of a chunk, for all rows or a subset.
 
 use super::body::COLUMN_ROWS_MIN;
 use super::cells::{Affixes, CellColumn, Cells};
@@ -12,21 +12,21 @@ use siltstone_core::pattern::join;
 
 const BLOCK: &str = "a pack's body block";
 
-/// What is wanted of a chunk's bodies.
+/// Which of a chunk's bodies to decode.
 pub(super) enum Wanted<'a> {
     /// All of them.
     All,
-    /// Those of these rows.
+    /// The bodies of these rows.
     Rows(&'a [usize]),
-    /// The variables in these slots, of the patterns that these rows have.
+    /// Only the variables in these slots, for the patterns of these rows.
     Slots(&'a [(usize, Vec<u32>)]),
 }
 
-/// What is wanted of one pattern.
+/// Which slots of one pattern to decode.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Slots {
     All,
-    /// None, if empty.
+    /// Only these slots; possibly none.
     These(Vec<u32>),
 }
 
@@ -42,13 +42,13 @@ impl Slots {
 /// The columns of a pattern.
 #[derive(Debug)]
 struct PatternColumns {
-    /// By slot; `None` for those that nobody asked for.
+    /// By slot; `None` for columns that were not requested.
     columns: Vec<Option<CellColumn>>,
-    /// Whether none is missing.
+    /// Whether all columns were decoded.
     is_whole: bool,
 }
 
-/// The bodies of a chunk, decompressed, with those columns that were asked for.
+/// The decompressed bodies of a chunk, with the requested columns.
 #[derive(Debug)]
 pub struct Bodies {
     patterns: Vec<Pattern>,
@@ -61,7 +61,7 @@ pub struct Bodies {
 }
 
 impl Bodies {
-    /// Reads a body block. Columns that are not wanted are passed over.
+    /// Decodes a body block, skipping columns that were not requested.
     pub(super) fn decode(bytes: &[u8], shared: &PackPatterns, rows: usize, wanted: Wanted<'_>) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(BLOCK, bytes);
         let patterns = shared.of_chunk(reader.prefixed()?)?;
@@ -73,7 +73,7 @@ impl Bodies {
         };
         let ids = get_planes(&mut readers.ids, rows, width_of(last))?;
         if ids.iter().any(|id| *id > last) {
-            return Err(reader.corrupt("a pattern number without a pattern"));
+            return Err(reader.corrupt("a pattern number is out of range"));
         }
         let pattern_ids = ids.into_iter().map(|id| id as u32).collect::<Vec<_>>();
         let mut counts = vec![0_u32; patterns.len()];
@@ -124,7 +124,7 @@ impl Bodies {
             }
             let first = self.cells.next();
             (0..variables).try_for_each(|_| self.cells.push_text(&Affixes::default(), readers))?;
-            // Without rows there are no cells, and nobody asks for one.
+            // Without rows there are no cells, and none is ever accessed.
             let columns = (0..slots).take(variables).map(|slot| Some(CellColumn::every(first + slot, slots))).collect();
             return Ok(PatternColumns { columns, is_whole: true });
         }
@@ -134,7 +134,7 @@ impl Bodies {
             let is_whole = !is_none_wanted && columns.iter().all(Option::is_some);
             return Ok(PatternColumns { columns, is_whole });
         }
-        // A column that is wanted is like one that was passed over.
+        // A requested column refers to one that was skipped, so decode them all.
         *readers = start;
         Ok(PatternColumns { columns: self.get_columns(readers, slots, rows, &Slots::All)?, is_whole: true })
     }
@@ -160,7 +160,7 @@ impl Bodies {
         self.pattern_ids.len()
     }
 
-    /// Whether it has none.
+    /// Whether the chunk has no rows.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.pattern_ids.is_empty()
@@ -169,7 +169,7 @@ impl Bodies {
     /// The pattern of a row.
     ///
     /// # Panics
-    /// When there is no such row.
+    /// If the row does not exist.
     #[must_use]
     pub fn pattern(&self, row: usize) -> &Pattern {
         &self.patterns[self.pattern_ids[row] as usize]
@@ -181,7 +181,7 @@ impl Bodies {
         &self.pattern_ids
     }
 
-    /// The variable of a slot of a row; `None` when it is not there or was not asked for.
+    /// The variable in a slot of a row; `None` if it does not exist or was not requested.
     #[must_use]
     pub fn variable_of(&self, row: usize, slot: u32) -> Option<&[u8]> {
         let of_pattern = &self.columns[*self.pattern_ids.get(row)? as usize];
@@ -189,18 +189,18 @@ impl Bodies {
         Some(self.cells.get(column.cell(self.indexes[row] as usize)))
     }
 
-    /// The variables of a row, slot by slot; `None` when the row is not there or was not asked for.
+    /// The variables of a row in slot order; `None` if the row does not exist or was not requested.
     pub fn variables(&self, row: usize) -> Option<impl Iterator<Item = &[u8]>> {
         let of_pattern = &self.columns[*self.pattern_ids.get(row)? as usize];
         let index = self.indexes[row] as usize;
         of_pattern.is_whole.then(|| of_pattern.columns.iter().flatten().map(move |column| self.cells.get(column.cell(index))))
     }
 
-    /// Appends the exact body of a row to `out`. `false` when the row is not there, was not asked for, or is longer than a row can be.
+    /// Appends the exact body of a row to `out`. Returns `false` if the row does not exist, was not requested, or exceeds the size limit.
     #[must_use]
     pub fn append(&self, row: usize, out: &mut Vec<u8>) -> bool {
         let Some(variables) = self.variables(row) else { return false };
-        // Slots share cells, so few stored bytes can claim a body without bound.
+        // Slots share cells, so a small input could expand to an unbounded body.
         let bytes = variables.fold(0_usize, |bytes, variable| bytes.saturating_add(variable.len()));
         let variables = self.variables(row).filter(|_| bytes <= ROWS_BYTES_MAX);
         variables.is_some_and(|variables| join(&self.pattern(row).bytes, variables, out).is_ok())
@@ -211,10 +211,10 @@ impl Bodies {
         let corrupt = |what| DecodeError::Corrupt { block: BLOCK, what };
         for row in 0..self.len() {
             rows.variable_starts.push(rows.variable_ends.len() as u32);
-            for variable in self.variables(row).ok_or_else(|| corrupt("a row was not read"))? {
-                // Rows and slots share cells, so there can be more bytes than the arena holds.
+            for variable in self.variables(row).ok_or_else(|| corrupt("a row was not decoded"))? {
+                // Rows and slots share cells, so the expanded variables can be larger than the arena.
                 if rows.variable_bytes.len() + variable.len() > ROWS_BYTES_MAX || rows.variable_ends.len() >= ROWS_BYTES_MAX {
-                    return Err(corrupt("more variables than a block of rows may hold"));
+                    return Err(corrupt("too many variables for a block of rows"));
                 }
                 rows.variable_bytes.extend_from_slice(variable);
                 rows.variable_ends.push(rows.variable_bytes.len() as u32);

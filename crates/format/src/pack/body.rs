@@ -6,10 +6,10 @@ use crate::columns::{put_planes, width_of};
 use crate::rows::Rows;
 use crate::wire::put_varint;
 
-/// The variables of a pattern with fewer rows are written row by row: heads would cost more than columns save.
+/// Variables of a pattern with fewer rows than this are written row by row, because column heads would cost more than columns save.
 pub(super) const COLUMN_ROWS_MIN: usize = 4;
 
-/// Writes bodies into streams, in memory that is used again.
+/// Writes bodies into streams, reusing its buffers.
 #[derive(Default)]
 pub(super) struct BodyWriter {
     columns: ColumnWriter,
@@ -45,7 +45,7 @@ impl BodyWriter {
         }
     }
 
-    /// Sorts the rows by pattern, in order within each.
+    /// Groups the rows by pattern, preserving their order within each group.
     fn group(&mut self, rows: &Rows) {
         self.starts.clear();
         self.starts.resize(rows.patterns.len() + 1, 0);

@@ -1,11 +1,11 @@
-//! Variables read back: an arena of cells, and columns that point into it.
+//! Decoded variables: an arena of cells, and columns that point into it.
 
 use super::streams::StreamReaders;
 use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, Reader};
 use std::sync::Arc;
 
-/// Values one after the other.
+/// An arena of concatenated values.
 #[derive(Debug, Default)]
 pub(super) struct Cells {
     bytes: Vec<u8>,
@@ -23,7 +23,7 @@ impl Cells {
         &self.bytes[start..self.ends[cell as usize] as usize]
     }
 
-    /// Appends a cell: the prefix, what `write` appends, the suffix. The whole arena stays below what a block of rows may hold.
+    /// Appends a cell consisting of the prefix, the output of `write`, and the suffix. Fails if the arena exceeds the limit for a block of rows.
     pub(super) fn push<F>(&mut self, affixes: &Affixes<'_>, reader: &Reader<'_>, write: F) -> Result<(), DecodeError>
     where
         F: FnOnce(&mut Vec<u8>),
@@ -32,13 +32,13 @@ impl Cells {
         write(&mut self.bytes);
         self.bytes.extend_from_slice(affixes.suffix);
         if self.bytes.len() > ROWS_BYTES_MAX || self.ends.len() >= ROWS_BYTES_MAX {
-            return Err(reader.corrupt("more variables than a block of rows may hold"));
+            return Err(reader.corrupt("too many variables for a block of rows"));
         }
         self.ends.push(self.bytes.len() as u32);
         Ok(())
     }
 
-    /// Appends a text whose length is the next one.
+    /// Appends the next value of the text stream, using the next length.
     pub(super) fn push_text(&mut self, affixes: &Affixes<'_>, readers: &mut StreamReaders<'_>) -> Result<(), DecodeError> {
         let length = readers.lengths.varint_max(ROWS_BYTES_MAX)?;
         let text = readers.text.bytes(length)?;
@@ -46,7 +46,7 @@ impl Cells {
     }
 }
 
-/// What all values of a column begin and end with.
+/// The prefix and suffix common to all values of a column.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Affixes<'a> {
     pub(super) prefix: &'a [u8],
@@ -57,9 +57,9 @@ pub(super) struct Affixes<'a> {
 #[derive(Clone, Debug)]
 pub(super) struct CellColumn {
     first: u32,
-    /// Cells from one row to the next: 0 if all rows have the same.
+    /// Cell stride between rows; 0 if all rows share one cell.
     step: u32,
-    /// Which cell after `first`, where rows share cells.
+    /// Per-row cell offsets from `first`, for a dictionary column.
     ids: Option<Arc<[u32]>>,
 }
 

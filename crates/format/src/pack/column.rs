@@ -1,6 +1,6 @@
 //! Writing one column of variables: the values of one slot of one pattern in a chunk.
 //!
-//! A head byte says how: the low four bits are the layout, the bits above say what surrounds it. `docs/formats/pack.md` lists them.
+//! A head byte describes the encoding: the low four bits are the layout and the higher bits are modifiers. See `docs/formats/pack.md`.
 
 use super::shape::{Shape, common_affixes, parse_decimal, shape_of};
 use super::streams::Streams;
@@ -8,15 +8,15 @@ use crate::columns::{put_planes, width_of};
 use crate::wire::{put_varint, zigzag};
 use hashbrown::HashTable;
 
-/// All rows have the one value.
+/// All rows have the same value.
 pub(super) const CONSTANT: u8 = 0;
 /// The same values as an earlier slot of the pattern.
 pub(super) const SAME: u8 = 1;
-/// Decimal numbers above a base.
+/// Decimal numbers as offsets from a base.
 pub(super) const DECIMAL: u8 = 2;
 /// Decimal numbers as differences.
 pub(super) const DECIMAL_DELTA: u8 = 3;
-/// Decimal numbers of fixed width, above a base.
+/// Fixed-width decimal numbers as offsets from a base.
 pub(super) const DIGITS: u8 = 4;
 /// Decimal numbers of fixed width, as differences.
 pub(super) const DIGITS_DELTA: u8 = 5;
@@ -24,29 +24,29 @@ pub(super) const DIGITS_DELTA: u8 = 5;
 pub(super) const HEX_LOWER: u8 = 6;
 /// Upper-case hexadecimal digits.
 pub(super) const HEX_UPPER: u8 = 7;
-/// Texts of one length.
+/// Fixed-length strings.
 pub(super) const TEXT_FIXED: u8 = 8;
-/// Texts.
+/// Variable-length strings.
 pub(super) const TEXT: u8 = 9;
 
-/// The layout is of what is left when a common prefix and suffix are taken away.
+/// The layout applies to the values with their common prefix and suffix removed.
 pub(super) const WITH_AFFIXES: u8 = 0x10;
-/// The layout is of the distinct values; numbers of them follow, one a row.
+/// The layout applies to the distinct values, and each row stores an index into them.
 pub(super) const WITH_DICTIONARY: u8 = 0x20;
 /// The layout's bits.
 pub(super) const LAYOUT_MASK: u8 = 0x0f;
 
-/// Columns with fewer values are not tried as a dictionary.
+/// Dictionary encoding is not attempted for columns with fewer values.
 const DICTIONARY_ROWS_MIN: usize = 8;
 
-/// Writes columns, in memory that is used again.
+/// Writes columns, reusing its buffers.
 #[derive(Default)]
 pub(super) struct ColumnWriter {
     seen: HashTable<(u32, u32)>,
     distinct: Vec<u32>,
     ids: Vec<u64>,
     numbers: Vec<u64>,
-    /// Per column of the pattern: its hash, its distinct values, and where it begins in `values`.
+    /// The hash of each column written so far for the current pattern.
     columns: Vec<u64>,
 }
 
@@ -56,7 +56,7 @@ impl ColumnWriter {
         self.columns.clear();
     }
 
-    /// Writes the next column of the pattern. `earlier(slot)` gives the value of the first row in an earlier slot, and so on by row.
+    /// Writes the next column of the pattern. `earlier(slot, row)` returns the value of a row in an earlier slot.
     pub(super) fn put<'a, F>(&mut self, values: &[&'a [u8]], earlier: F, streams: &mut Streams)
     where
         F: Fn(usize, usize) -> &'a [u8],
@@ -128,14 +128,14 @@ impl ColumnWriter {
         column
     }
 
-    /// Compares the two in bits, as if neither were compressed any further.
+    /// Whether dictionary encoding is smaller than plain encoding, estimated in bits.
     fn is_dictionary_shorter<'a, I>(&self, rows: usize, shape: Shape, distinct: I) -> bool
     where
         I: Iterator<Item = &'a [u8]>,
     {
         let count = self.distinct.len();
         let bytes = distinct.map(<[u8]>::len).sum::<usize>();
-        // Decimal digits hold 3.3 bits, hexadecimal ones 4; texts compress to some 5 bits a byte.
+        // A decimal digit holds 3.3 bits and a hexadecimal one 4; text compresses to about 5 bits per byte.
         let eighths = match shape {
             Shape::Decimal | Shape::Digits(_) => bytes * 27,
             Shape::HexLower(_) | Shape::HexUpper(_) => bytes * 32,
@@ -150,7 +150,7 @@ fn hash_value(value: &[u8]) -> u64 {
     xxhash_rust::xxh3::xxh3_64(value)
 }
 
-/// Writes values in the layout of their shape, which is returned.
+/// Writes values in the layout for their shape and returns that layout.
 fn put_values<'a, I>(shape: Shape, values: I, numbers: &mut Vec<u64>, streams: &mut Streams) -> u8
 where
     I: Iterator<Item = &'a [u8]>,
@@ -188,7 +188,7 @@ where
     }
 }
 
-/// Writes numbers above the least of them, or as differences from the one before: what is narrower on average. Returns 1 for differences.
+/// Writes numbers as offsets from their minimum or as deltas, whichever is narrower on average. Returns 1 for deltas.
 fn put_numbers(numbers: &mut [u64], streams: &mut Streams) -> u8 {
     let base = numbers.iter().copied().min().unwrap_or(0);
     let bits = |value: u64| u64::from(u64::BITS - value.leading_zeros());

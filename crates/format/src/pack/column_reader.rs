@@ -1,4 +1,4 @@
-//! Reading one column of variables, or passing over it.
+//! Reads or skips one column of variables.
 
 use super::cells::{Affixes, CellColumn, Cells};
 use super::column::{
@@ -10,8 +10,8 @@ use crate::columns::{get_planes, width_of};
 use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, unzigzag};
 
-/// Reads the next column, of `rows` rows, into `cells`; with no cells it only moves the readers on. `earlier` are the pattern's columns so far.
-/// `None` where the column was passed over, or is like one that was.
+/// Reads the next column, of `rows` rows, into `cells`, or skips it if `cells` is `None`. `earlier` holds the pattern's previous columns. Returns
+/// `None` if the column was skipped or refers to one that was.
 pub(super) fn get_column(
     readers: &mut StreamReaders<'_>,
     rows: usize,
@@ -30,7 +30,7 @@ pub(super) fn get_column(
         }
         SAME => {
             let back = readers.heads.varint_max(earlier.len())?;
-            let slot = (earlier.len() - back).checked_sub(1).ok_or_else(|| readers.heads.corrupt("a column like one that is not there"))?;
+            let slot = (earlier.len() - back).checked_sub(1).ok_or_else(|| readers.heads.corrupt("a column refers to a missing column"))?;
             return Ok(earlier[slot].clone());
         }
         _ => {}
@@ -43,9 +43,9 @@ pub(super) fn get_column(
     let layout = head & LAYOUT_MASK;
     if head & WITH_DICTIONARY != 0 {
         let distinct = readers.heads.varint_max(rows)?;
-        // One value would be a constant; without that, few bytes could claim many numbers.
+        // A single value is encoded as a constant. Without this check, a small input could expand to many indexes.
         if distinct < 2 {
-            return Err(readers.heads.corrupt("a dictionary of one value or none"));
+            return Err(readers.heads.corrupt("a dictionary has fewer than two values"));
         }
         let last = distinct as u64 - 1;
         if cells.is_none() {
@@ -54,7 +54,7 @@ pub(super) fn get_column(
         }
         let ids = get_planes(&mut readers.distinct, rows, width_of(last))?;
         if ids.iter().any(|id| *id > last) {
-            return Err(readers.distinct.corrupt("a number without a value"));
+            return Err(readers.distinct.corrupt("a dictionary index is out of range"));
         }
         get_values(readers, layout, distinct, &affixes, cells.as_deref_mut())?;
         return Ok(Some(CellColumn::dictionary(first, ids.into_iter().map(|id| id as u32).collect())));
@@ -81,7 +81,7 @@ fn get_values(
             let digits = if layout == HEX_LOWER { b"0123456789abcdef" } else { b"0123456789ABCDEF" };
             let width = usize::from(readers.heads.u8()? / 2);
             if width == 0 {
-                return Err(readers.heads.corrupt("a hexadecimal number without digits"));
+                return Err(readers.heads.corrupt("a hexadecimal number has no digits"));
             }
             let values = readers.hex.bytes(count * width)?;
             let Some(cells) = cells else { return Ok(()) };
@@ -93,7 +93,7 @@ fn get_values(
         TEXT_FIXED => {
             let length = usize::from(readers.heads.u8()?);
             if length == 0 {
-                return Err(readers.heads.corrupt("texts of no length"));
+                return Err(readers.heads.corrupt("a fixed-length text column has length zero"));
             }
             let values = readers.text.bytes(count * length)?;
             let Some(cells) = cells else { return Ok(()) };
@@ -103,11 +103,11 @@ fn get_values(
             Some(cells) => (0..count).try_for_each(|_| cells.push_text(affixes, readers)),
             None => skip_texts(readers, count),
         },
-        _ => Err(readers.heads.corrupt("an unknown layout of a column")),
+        _ => Err(readers.heads.corrupt("unknown column layout")),
     }
 }
 
-/// Passes over texts whose lengths are the next ones.
+/// Skips the next `count` values of the text stream.
 pub(super) fn skip_texts(readers: &mut StreamReaders<'_>, count: usize) -> Result<(), DecodeError> {
     let mut length = 0_usize;
     for _ in 0..count {

@@ -1,36 +1,36 @@
-//! What can be wrong with chunks that are to be packed.
+//! Errors when adding chunks to a pack.
 
 use siltstone_core::{ChunkId, ErrorKind, NamespaceId};
 
 /// Why a chunk was not added to a pack, or not found in it.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum PackError {
-    /// NS-1: rows of another namespace.
-    #[error("add chunk {chunk} to a pack: NS-1: its rows are of namespace {rows}, the pack's of {pack}")]
+    /// NS-1: the rows belong to another namespace.
+    #[error("failed to add chunk {chunk} to a pack: NS-1: its rows belong to namespace {rows}, but the pack belongs to {pack}")]
     Namespace {
         /// The chunk.
         chunk: ChunkId,
         /// The rows' namespace.
         rows: NamespaceId,
-        /// The pack's.
+        /// The pack's namespace.
         pack: NamespaceId,
     },
-    /// Chunks come by rising id.
-    #[error("add chunk {chunk} to a pack: chunk {before} is in it")]
+    /// Chunks must be added in ascending id order.
+    #[error("failed to add chunk {chunk} to a pack: ids must be ascending, but it already contains chunk {before}")]
     Order {
         /// The chunk.
         chunk: ChunkId,
-        /// The one before.
+        /// The previous chunk.
         before: ChunkId,
     },
-    /// RA-1: offsets are as many as rows, rise, and lie within a chunk.
-    #[error("add chunk {chunk} to a pack: RA-1: its offsets do not rise, or are not as many as its rows")]
+    /// RA-1: there must be one offset per row, ascending and within the chunk.
+    #[error("failed to add chunk {chunk} to a pack: RA-1: its offsets are not ascending or do not match its row count")]
     Offsets {
         /// The chunk.
         chunk: ChunkId,
     },
-    /// Rows whose vectors were not read with them.
-    #[error("add chunk {chunk} to a pack: the vectors of its rows were not read")]
+    /// The rows were decoded without their vectors.
+    #[error("failed to add chunk {chunk} to a pack: the vectors of its rows were not read")]
     Vectors {
         /// The chunk.
         chunk: ChunkId,
@@ -38,7 +38,7 @@ pub enum PackError {
 }
 
 impl PackError {
-    /// What the caller should do.
+    /// The kind of error, which determines how the caller handles it.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         ErrorKind::Internal

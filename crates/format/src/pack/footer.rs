@@ -1,4 +1,4 @@
-//! The footer of a pack: what a query needs before it reads anything else, and where everything lies.
+//! The pack footer: the chunk summaries that a query reads first, and the location of every block.
 
 use super::{PACK_VERSION, PACK_VERSION_VECTORS};
 use crate::manifest::{ByteRange, CheckedRange};
@@ -8,7 +8,7 @@ use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId};
 
 pub(super) const BLOCK: &str = "a pack's footer";
 
-/// The footer's last bytes: its length.
+/// The footer ends with its own length.
 const LENGTH_BYTES: usize = 4;
 
 /// A block of a chunk.
@@ -18,25 +18,25 @@ pub enum Column {
     Body,
     /// Times, severities, flags and tags.
     Meta,
-    /// Attributes. Its range is empty where no row has any, and then nothing needs to be fetched.
+    /// Attributes. The range is empty if no row has any, so nothing needs to be fetched.
     Attributes,
-    /// Which rows have vectors of which fields. Its range is empty where no row has any.
+    /// Which rows have vectors in which fields. The range is empty if no row has any.
     VectorFields,
-    /// The numbers of vectors. Its range is empty where no row has any.
+    /// Vector values. The range is empty if no row has any.
     Vectors,
 }
 
 impl Column {
-    /// All, in the order in which they lie side by side.
+    /// All blocks, in storage order.
     pub const ALL: [Self; 5] = [Self::Body, Self::Meta, Self::Attributes, Self::VectorFields, Self::Vectors];
 
-    /// How many of them a chunk has in a pack of a version.
+    /// The number of blocks per chunk in a given pack version.
     const fn count(version: u32) -> usize {
         if version == PACK_VERSION { 3 } else { Self::ALL.len() }
     }
 }
 
-/// What the footer says about a chunk.
+/// The footer's entry for a chunk.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ChunkEntry {
     /// The chunk.
@@ -47,30 +47,30 @@ pub struct ChunkEntry {
     pub timestamp_min_ns: i64,
     /// The largest timestamp; 0 without rows.
     pub timestamp_max_ns: i64,
-    /// The bytes of all its bodies.
+    /// Total size of its bodies in bytes.
     pub body_bytes: u64,
-    /// Bytes of all its blocks, decompressed.
+    /// Total decompressed size of its blocks in bytes.
     pub raw_bytes: u64,
-    /// Runs of offsets that have rows: the first offset of each and its length, rising.
+    /// Ascending runs of offsets that have rows, as (first offset, length).
     pub(super) runs: Vec<(u16, u16)>,
     /// By [`Column`].
     pub(super) ranges: [CheckedRange; 5],
 }
 
 impl ChunkEntry {
-    /// Where a block of the chunk lies in the object.
+    /// The location of one of the chunk's blocks in the object.
     #[must_use]
     pub fn range(&self, column: Column) -> CheckedRange {
         self.ranges[column as usize]
     }
 
-    /// All blocks of the chunk but the numbers of its vectors, side by side: what rows are shown from.
+    /// The contiguous range of all blocks except the vector values, which is enough to display rows.
     #[must_use]
     pub fn range_without_vectors(&self) -> ByteRange {
         ByteRange { offset: self.ranges[0].offset, len: self.columns_len().saturating_add(self.range(Column::VectorFields).len) }
     }
 
-    /// Bytes of the blocks before those of vectors.
+    /// Total size of the blocks that precede the vector blocks.
     pub(super) fn columns_len(&self) -> u32 {
         let ranges = &self.ranges[..Column::VectorFields as usize];
         ranges.iter().fold(0, |len: u32, range| len.saturating_add(range.len))
@@ -82,14 +82,14 @@ impl ChunkEntry {
         self.range(Column::Vectors).len != 0
     }
 
-    /// Where its vectors and their fields lie, side by side.
+    /// The contiguous range of the vector field and vector value blocks.
     #[must_use]
     pub fn range_of_vectors(&self) -> ByteRange {
         let (fields, vectors) = (self.range(Column::VectorFields), self.range(Column::Vectors));
         ByteRange { offset: fields.offset, len: fields.len.saturating_add(vectors.len) }
     }
 
-    /// All blocks of the chunk, side by side.
+    /// The contiguous range of all blocks of the chunk.
     #[must_use]
     pub fn range_of_all(&self) -> ByteRange {
         let len = self.ranges.iter().fold(0, |len: u32, range| len.saturating_add(range.len));
@@ -110,7 +110,7 @@ impl ChunkEntry {
         None
     }
 
-    /// The row at an offset; `None` when the offset was burned or never given.
+    /// The row at an offset; `None` if the offset was burned or never assigned.
     #[must_use]
     pub fn row_at(&self, offset: usize) -> Option<usize> {
         let mut before = 0;
@@ -124,13 +124,13 @@ impl ChunkEntry {
         None
     }
 
-    /// The offsets of all rows, rising.
+    /// The offsets of all rows, ascending.
     pub fn offsets(&self) -> impl Iterator<Item = usize> {
         self.runs.iter().flat_map(|(first, length)| usize::from(*first)..usize::from(*first) + usize::from(*length))
     }
 }
 
-/// Runs of consecutive offsets. `None` when the offsets do not rise or one lies outside a chunk.
+/// Returns the runs of consecutive offsets, or `None` if the offsets are not ascending or one is outside a chunk.
 pub(super) fn runs_of(offsets: &[u16]) -> Option<Vec<(u16, u16)>> {
     let is_rising = offsets.is_sorted_by(|left, right| left < right) && offsets.last().is_none_or(|last| usize::from(*last) < CHUNK_ROWS_MAX);
     let runs = offsets.chunk_by(|left, right| left + 1 == *right).map(|run| (run[0], run.len() as u16));
@@ -146,7 +146,7 @@ pub(super) struct Footer {
 
 impl Footer {
     pub(super) fn encode(&self) -> Vec<u8> {
-        // Packs without vectors stay as they were.
+        // Packs without vectors keep the original version.
         let version = if self.chunks.iter().any(ChunkEntry::has_vectors) { PACK_VERSION_VECTORS } else { PACK_VERSION };
         let mut out = vec![version as u8];
         put_varint(&mut out, u64::from(self.namespace.0));
@@ -175,7 +175,7 @@ impl Footer {
         out
     }
 
-    /// Reads the footer of a pack that lies at `pack` in its object. Ranges are those of the object then.
+    /// Decodes the footer of the pack located at `pack` in its object. The resulting ranges are relative to the object.
     pub(super) fn decode(bytes: &[u8], footer: &CheckedRange, pack: &ByteRange) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(BLOCK, bytes);
         let version = u32::from(reader.u8()?);
@@ -201,17 +201,17 @@ impl Footer {
         if len == footer.len && patterns.range().end() == footer.offset && footer.range().end() == pack.end() {
             Ok(Self { namespace, chunks, patterns })
         } else {
-            Err(reader.corrupt("its blocks do not reach it"))
+            Err(reader.corrupt("the blocks do not end at the footer"))
         }
     }
 }
 
-/// Where the footer of a whole pack lies, for whoever has an object without a manifest. The pack begins at `offset` in its object.
+/// Locates the footer of a complete pack, for reading an object without a manifest. The pack begins at `offset` in its object.
 ///
 /// # Errors
 /// [`DecodeError`] when the pack does not end with its footer's length.
 pub fn footer_of_pack(pack: &[u8], offset: u64) -> Result<CheckedRange, DecodeError> {
-    let error = DecodeError::Corrupt { block: BLOCK, what: "its length is not at the end of the pack" };
+    let error = DecodeError::Corrupt { block: BLOCK, what: "the pack does not end with a valid footer length" };
     let len = u32::from_le_bytes(*pack.last_chunk::<LENGTH_BYTES>().ok_or(error.clone())?);
     let before = pack.len().checked_sub(len as usize).ok_or(error)?;
     Ok(CheckedRange { offset: offset + before as u64, len, crc32c: crc(&pack[before..]) })
@@ -219,14 +219,14 @@ pub fn footer_of_pack(pack: &[u8], offset: u64) -> Result<CheckedRange, DecodeEr
 
 fn get_chunk(reader: &mut Reader<'_>, version: u32, chunk: u64, time: i64, offset: &mut u64) -> Result<ChunkEntry, DecodeError> {
     let chunk = reader.varint()?.checked_add(chunk).filter(|chunk| *chunk <= CHUNK_ID_MAX);
-    let chunk = ChunkId(chunk.ok_or_else(|| reader.corrupt("a chunk id of more than 53 bits"))?);
+    let chunk = ChunkId(chunk.ok_or_else(|| reader.corrupt("a chunk id has more than 53 bits"))?);
     let count = reader.varint_max(CHUNK_ROWS_MAX)?;
     let (mut runs, mut end, mut rows) = (Vec::new(), 0, 0);
     for run in 0..count {
         let first = reader.varint_max(CHUNK_ROWS_MAX)? + end;
         let length = reader.varint_max(CHUNK_ROWS_MAX)?;
         if length == 0 || (run > 0 && first == end) || first + length > CHUNK_ROWS_MAX {
-            return Err(reader.corrupt("runs of offsets touch, or leave the chunk"));
+            return Err(reader.corrupt("an offset run is empty, adjacent to another or out of range"));
         }
         end = first + length;
         rows += length as u32;
@@ -244,7 +244,7 @@ fn get_chunk(reader: &mut Reader<'_>, version: u32, chunk: u64, time: i64, offse
     Ok(ChunkEntry { chunk, rows, timestamp_min_ns, timestamp_max_ns, body_bytes, raw_bytes, runs, ranges })
 }
 
-/// A range without its offset: ranges lie one after the other.
+/// Writes a range without its offset, which is implied because ranges are contiguous.
 fn put_range(out: &mut Vec<u8>, range: &CheckedRange) {
     put_varint(out, u64::from(range.len));
     out.extend_from_slice(&range.crc32c.to_le_bytes());

@@ -7,7 +7,7 @@ use crate::wire::{DecodeError, Reader};
 
 const BLOCK: &str = "a pack's meta block";
 
-/// What a meta block holds.
+/// A decoded meta block.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Meta {
     /// Per row: nanoseconds since the Unix epoch.
@@ -50,7 +50,7 @@ pub(super) fn get_meta_timestamps(bytes: &[u8], rows: usize) -> Result<Vec<i64>,
     get_timestamps(&mut Reader::new(BLOCK, &raw), rows)
 }
 
-/// `is constant u8`, then one byte, or one a row.
+/// `is constant u8`, then either a single byte or one byte per row.
 fn put_u8s(out: &mut Vec<u8>, values: &[u8]) {
     let is_constant = values.first().is_some_and(|first| values.iter().all(|value| value == first));
     out.push(u8::from(is_constant));
@@ -61,6 +61,6 @@ fn get_u8s(reader: &mut Reader<'_>, rows: usize) -> Result<Vec<u8>, DecodeError>
     match reader.u8()? {
         0 => Ok(reader.bytes(rows)?.to_vec()),
         1 => Ok(vec![reader.u8()?; rows]),
-        _ => Err(reader.corrupt("neither a constant nor a column")),
+        _ => Err(reader.corrupt("invalid constant flag")),
     }
 }

@@ -1,10 +1,10 @@
-//! Packs: the columns of chunks of one namespace (NS-1), as a byte range of an object. `docs/formats/pack.md` has the layout.
+//! A pack holds the columns of chunks of one namespace (NS-1), as a byte range of an object. See `docs/formats/pack.md` for the layout.
 //!
-//! The footer says where every block lies and what a query needs to rule a chunk out. A chunk has three blocks: bodies, meta (times, severities,
-//! flags, tags), attributes, and two more where rows have vectors; patterns that several chunks share lie once in the pack. Rebuilding a row takes
-//! its chunk's body block and the shared patterns, which a reader keeps.
+//! The footer records the location of every block and the summaries that queries use to skip chunks. A chunk has three blocks: bodies, meta
+//! (timestamps, severities, flags, tags) and attributes, plus two more if rows have vectors. Patterns shared by several chunks are stored once
+//! per pack. Reconstructing a row requires its chunk's body block and the shared patterns, which the reader retains.
 //!
-//! What is not here: I/O (the caller fetches the ranges that a reader names), and which chunks belong into one pack.
+//! Not handled here: I/O (the caller fetches the ranges that the reader returns), and assigning chunks to packs.
 
 mod bodies;
 mod body;
@@ -28,10 +28,10 @@ pub use patterns::PackPatterns;
 pub use reader::PackReader;
 pub use writer::{PackBytes, PackWriter};
 
-/// The version that is written where no row has vectors.
+/// The version written if no row has vectors.
 pub const PACK_VERSION: u32 = 1;
 
-/// The version that is written where some rows have vectors.
+/// The version written if any row has vectors.
 pub const PACK_VERSION_VECTORS: u32 = 2;
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use siltstone_core::{ChunkId, NamespaceId};
 
-/// A pack at some place of an object.
+/// A pack at an arbitrary offset in an object.
 struct Opened {
     object: Vec<u8>,
     reader: PackReader,
@@ -110,7 +110,7 @@ proptest! {
 
     #[test]
     fn any_body_block_is_read_or_refused(samples in prop::collection::vec(samples(), 1..30), edits in prop::collection::vec((0..7_usize, any::<prop::sample::Index>(), any::<u8>()), 1..4)) {
-        // The streams themselves are edited, as if whoever wrote them had been broken.
+        // Mutate the streams themselves, as a buggy writer would.
         let rows = build(&samples);
         let mut streams = streams::Streams::default();
         body::BodyWriter::default().put(&rows, &mut streams);
@@ -155,7 +155,7 @@ proptest! {
     }
 }
 
-/// Values of one slot as logs have them.
+/// Realistic values of one slot.
 fn columns() -> impl Strategy<Value = Vec<Vec<u8>>> {
     fn of(pattern: &'static str) -> BoxedStrategy<Vec<Vec<u8>>> {
         prop::collection::vec(pattern.prop_map(String::into_bytes), 1..60).boxed()
@@ -199,7 +199,7 @@ fn every_flipped_byte_is_found_where_it_is_read() {
             let range = entry.range_of_all();
             whole.reader.decode_rows(entry, &whole.patterns, &object[range.offset as usize..][..range.len as usize]).is_ok()
         });
-        // Exactly one part has the byte, and it alone is refused.
+        // Exactly one part contains the byte, and only that part is rejected.
         assert_eq!(usize::from(footer_is_read) + usize::from(patterns_are_read) + chunks_read.count(), 3, "byte {place}");
     }
 }

@@ -1,5 +1,5 @@
-//! Patterns of a pack. Those that two chunks or more use are *shared*: they lie once in a block of their own, by rising bytes. The others lie in
-//! the body block of their chunk, so that text that does not repeat costs a reader of one chunk no other chunk's bytes.
+//! The patterns of a pack. Those used by two or more chunks are *shared*: they are stored once, in byte order, in a separate block. The rest are
+//! stored in their chunk's body block, so reading one chunk never loads text that is unique to another.
 
 use crate::compress::{BlockCompressor, decompress};
 use crate::rows::{Pattern, ROWS_BYTES_MAX};
@@ -12,17 +12,17 @@ use std::sync::Arc;
 const SHARED: &str = "a pack's shared patterns";
 const OWN: &str = "a chunk's patterns";
 
-/// Bytes of shared patterns, decompressed, that a reader must hold at most. What comes after is written to each chunk that uses it.
+/// Maximum decompressed size of the shared patterns, which a reader must hold. Patterns beyond the limit are written to each chunk that uses them.
 const SHARED_BYTES_MAX: usize = 64 << 20;
 
-/// The shared patterns of a pack, as a reader keeps them.
+/// The decoded shared patterns of a pack.
 #[derive(Clone, Debug, Default)]
 pub struct PackPatterns {
     patterns: Arc<[Pattern]>,
 }
 
 impl PackPatterns {
-    /// The patterns by rising bytes.
+    /// The patterns in byte order.
     #[must_use]
     pub fn as_slice(&self) -> &[Pattern] {
         &self.patterns
@@ -37,7 +37,7 @@ impl PackPatterns {
         Ok(Self { patterns })
     }
 
-    /// The patterns of a chunk by their numbers in it.
+    /// Returns a chunk's patterns, indexed by their local numbers.
     pub(super) fn of_chunk(&self, block: &[u8]) -> Result<Vec<Pattern>, DecodeError> {
         let raw = decompress(OWN, block)?;
         let mut reader = Reader::new(OWN, &raw);
@@ -46,10 +46,10 @@ impl PackPatterns {
         let mut bytes = 0;
         let mut find = |reference: &u32| {
             let Some(shared) = reference.checked_sub(1) else { return reader.prefixed().map(pattern_of) };
-            let pattern = self.patterns.get(shared as usize).ok_or_else(|| reader.corrupt("a shared pattern that is not there"))?;
+            let pattern = self.patterns.get(shared as usize).ok_or_else(|| reader.corrupt("a shared pattern reference is out of range"))?;
             bytes += pattern.bytes.len();
-            // A pattern is listed once, but who knows who wrote this.
-            if bytes <= ROWS_BYTES_MAX { Ok(pattern.clone()) } else { Err(reader.corrupt("more patterns than a block of rows may hold")) }
+            // A valid chunk lists each pattern once, but the input is untrusted.
+            if bytes <= ROWS_BYTES_MAX { Ok(pattern.clone()) } else { Err(reader.corrupt("the patterns are too large for a block of rows")) }
         };
         let patterns = references.iter().map(&mut find).collect::<Result<_, _>>()?;
         reader.end()?;
@@ -61,7 +61,7 @@ fn pattern_of(bytes: &[u8]) -> Pattern {
     Pattern { hash: PatternHash::of(bytes), bytes: bytes.into(), slots: slot_count(bytes) as u32 }
 }
 
-/// Collects the patterns of a pack while its chunks come.
+/// Collects the patterns of a pack as chunks are added.
 #[derive(Default)]
 pub(super) struct PatternCollector {
     table: HashTable<u32>,
@@ -75,7 +75,7 @@ struct Collected {
 }
 
 impl PatternCollector {
-    /// Notes the patterns of a chunk, which are distinct. Returns their numbers here.
+    /// Records the distinct patterns of a chunk and returns their collector numbers.
     pub(super) fn add(&mut self, patterns: &[Pattern]) -> Vec<u32> {
         let place = |hash: PatternHash| hash.0 as u64;
         let mut numbers = Vec::with_capacity(patterns.len());
@@ -97,7 +97,7 @@ impl PatternCollector {
         numbers
     }
 
-    /// Appends the block of shared patterns to `out` and returns what the chunks' blocks need.
+    /// Appends the shared pattern block to `out` and returns the state needed to write each chunk's pattern block.
     pub(super) fn finish(self, compressor: &mut BlockCompressor, out: &mut Vec<u8>) -> SharedPatterns {
         let mut shared = (0..self.patterns.len()).filter(|number| self.patterns[*number].chunks > 1).collect::<Vec<_>>();
         shared.sort_unstable_by(|left, right| self.patterns[*left].bytes.cmp(&self.patterns[*right].bytes));
@@ -120,9 +120,9 @@ impl PatternCollector {
     }
 }
 
-/// Which patterns of a pack are shared, while its chunks are written.
+/// Tracks which patterns are shared while a pack's chunks are written.
 pub(super) struct SharedPatterns {
-    /// Per number of the collector: the number among the shared ones and one more, or 0.
+    /// By collector number: the shared pattern index plus one, or 0 if not shared.
     references: Vec<u32>,
     patterns: Vec<Collected>,
 }

@@ -1,4 +1,4 @@
-//! A pack as a query sees it: an opened footer that names ranges, and the meaning of the bytes that the caller fetches for them.
+//! Reads a pack: the footer provides byte ranges, and the reader decodes the bytes that the caller fetches for them.
 
 use super::bodies::{Bodies, Wanted};
 use super::footer::{BLOCK, ChunkEntry, Column, Footer};
@@ -16,29 +16,26 @@ const FIELDS: &str = "a pack's vector field block";
 const VECTORS: &str = "a pack's vector block";
 const PATTERNS: &str = "a pack's shared patterns";
 
-/// An opened pack. Every `decode_…` checks the checksum of the bytes it is given.
+/// An opened pack. Every `decode_…` method verifies the checksum of its input.
 #[derive(Debug)]
 pub struct PackReader {
     footer: Footer,
 }
 
 impl PackReader {
-    /// Opens a pack that lies at `pack` in its object, from the bytes of its footer, which lies at `footer` in the same object.
-    ///
-    /// # Errors
-    /// [`DecodeError`] when the bytes are not those of the footer.
+    /// Opens a pack from the bytes of its footer. `pack` and `footer` are their ranges in the same object.
     pub fn open(bytes: &[u8], footer: &CheckedRange, pack: &ByteRange) -> Result<Self, DecodeError> {
         check_range(BLOCK, bytes, footer)?;
         Ok(Self { footer: Footer::decode(bytes, footer, pack)? })
     }
 
-    /// The one namespace (NS-1).
+    /// The pack's namespace (NS-1).
     #[must_use]
     pub fn namespace(&self) -> NamespaceId {
         self.footer.namespace
     }
 
-    /// The chunks by rising id.
+    /// The chunks in id order.
     #[must_use]
     pub fn chunks(&self) -> &[ChunkEntry] {
         &self.footer.chunks
@@ -51,16 +48,13 @@ impl PackReader {
         self.footer.chunks.get(place)
     }
 
-    /// Where the shared patterns lie in the object: just before the footer.
+    /// The location of the shared patterns in the object, immediately before the footer.
     #[must_use]
     pub fn patterns_range(&self) -> CheckedRange {
         self.footer.patterns
     }
 
-    /// Reads the shared patterns from the bytes of their range.
-    ///
-    /// # Errors
-    /// [`DecodeError`] when the bytes are not those that were written there. So do all that follow.
+    /// Decodes the shared patterns from the bytes of their range.
     pub fn decode_patterns(&self, bytes: &[u8]) -> Result<PackPatterns, DecodeError> {
         check_range(PATTERNS, bytes, &self.footer.patterns)?;
         PackPatterns::decode(bytes)
@@ -72,7 +66,7 @@ impl PackReader {
         Bodies::decode(bytes, patterns, entry.rows as usize, wanted.map_or(Wanted::All, Wanted::Rows))
     }
 
-    /// Reads single variables of a chunk from the bytes of its body block: those in the `wanted` slots, each with a row that has their pattern.
+    /// Decodes individual variables from a chunk's body block. `wanted` lists slots, each with a row that identifies their pattern.
     pub fn decode_slots(
         &self,
         entry: &ChunkEntry,
@@ -90,13 +84,13 @@ impl PackReader {
         get_meta(bytes, entry.rows as usize)
     }
 
-    /// Reads the timestamps of a chunk from the bytes of its meta block, and nothing else of it.
+    /// Decodes only the timestamps from a chunk's meta block.
     pub fn decode_timestamps(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Vec<i64>, DecodeError> {
         check_range("a pack's meta block", bytes, &entry.range(Column::Meta))?;
         get_meta_timestamps(bytes, entry.rows as usize)
     }
 
-    /// Reads the attributes of a chunk. No bytes, no attributes.
+    /// Decodes the attributes of a chunk. An empty block means no attributes.
     pub fn decode_attributes(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Vec<AttributeColumn>, DecodeError> {
         check_range(ATTRIBUTES, bytes, &entry.range(Column::Attributes))?;
         if bytes.is_empty() {
@@ -109,7 +103,7 @@ impl PackReader {
         Ok(columns)
     }
 
-    /// Reads which rows of a chunk have vectors of which fields. No bytes, no vectors.
+    /// Decodes which rows of a chunk have vectors in which fields. An empty block means no vectors.
     pub fn decode_vector_fields(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Vec<VectorColumn>, DecodeError> {
         check_range(FIELDS, bytes, &entry.range(Column::VectorFields))?;
         if bytes.is_empty() {
@@ -137,7 +131,7 @@ impl PackReader {
         if columns.iter().all(VectorColumn::is_loaded) {
             return Ok(columns);
         }
-        Err(DecodeError::Corrupt { block: VECTORS, what: "fields without vectors" })
+        Err(DecodeError::Corrupt { block: VECTORS, what: "vector fields have no values" })
     }
 
     /// Reads a whole chunk from the bytes of [`ChunkEntry::range_of_all`].
@@ -146,7 +140,7 @@ impl PackReader {
         self.decode_columns(entry, patterns, bytes, self.decode_vectors(entry, vectors)?)
     }
 
-    /// Reads a chunk from the bytes of [`ChunkEntry::range_without_vectors`]: of vectors the fields alone.
+    /// Decodes a chunk from the bytes of [`ChunkEntry::range_without_vectors`], with vector fields but no vector values.
     pub fn decode_rows_without_vectors(&self, entry: &ChunkEntry, patterns: &PackPatterns, bytes: &[u8]) -> Result<Rows, DecodeError> {
         let (bytes, fields) = split(bytes, entry.columns_len())?;
         self.decode_columns(entry, patterns, bytes, self.decode_vector_fields(entry, fields)?)
@@ -161,7 +155,7 @@ impl PackReader {
         let namespace = self.namespace();
         let mut rows = Rows { namespace, timestamps_ns, severities, flags, deployment, pod, container, attributes, vectors, ..Rows::default() };
         bodies.into_rows(&mut rows)?;
-        rows.check().map_err(|_| corrupt("its columns contradict each other"))?;
+        rows.check().map_err(|_| corrupt("the columns are inconsistent"))?;
         Ok(rows)
     }
 }
@@ -171,5 +165,5 @@ fn corrupt(what: &'static str) -> DecodeError {
 }
 
 fn split(bytes: &[u8], at: u32) -> Result<(&[u8], &[u8]), DecodeError> {
-    bytes.split_at_checked(at as usize).ok_or_else(|| corrupt("it has another length than its blocks"))
+    bytes.split_at_checked(at as usize).ok_or_else(|| corrupt("the length does not match its blocks"))
 }

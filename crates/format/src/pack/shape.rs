@@ -1,6 +1,6 @@
-//! What the values of a column of variables have in common, and so how they are written.
+//! Detects the common shape of a variable column's values, which determines its encoding.
 
-/// How values look, once a common prefix and suffix are taken away.
+/// The shape of values after removing their common prefix and suffix.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Shape {
     /// Decimal numbers below 2^64 without leading zeros.
@@ -11,13 +11,13 @@ pub(super) enum Shape {
     HexLower(u8),
     /// The same in upper case.
     HexUpper(u8),
-    /// Anything of this length.
+    /// Arbitrary bytes of this length.
     TextFixed(u8),
-    /// Anything.
+    /// Arbitrary bytes.
     Text,
 }
 
-/// Digits of a number that always fit 64 bits.
+/// The maximum number of decimal digits that always fits in 64 bits.
 pub(super) const DIGITS_MAX: usize = 19;
 
 const DIGIT: u8 = 1;
@@ -40,11 +40,11 @@ const CLASSES: [u8; 256] = {
     classes
 };
 
-/// The lengths of the bytes that all values begin and end with, each next to a byte that is no digit, and never overlapping.
-/// There is at least one value.
+/// Returns the lengths of the common prefix and suffix of `values`, which must not be empty. The affixes never overlap, and the inner end of each
+/// is a non-digit.
 pub(super) fn common_affixes(values: &[&[u8]]) -> (usize, usize) {
     let first = values[0];
-    // Most columns are plain numbers: neither end of the first value is worth a look then.
+    // Fast path: most columns are plain numbers, which have no affixes.
     let is_digit = |byte: &u8| byte.is_ascii_digit();
     let mut prefix = first.iter().rposition(|byte| !is_digit(byte)).map_or(0, |last| last + 1);
     if prefix == 0 {
@@ -90,7 +90,7 @@ where
     }
 }
 
-/// The number that decimal digits stand for. There are at most [`DIGITS_MAX`].
+/// Parses at most [`DIGITS_MAX`] decimal digits.
 pub(super) fn parse_decimal(digits: &[u8]) -> u64 {
     digits.iter().fold(0, |value, digit| value * 10 + u64::from(digit - b'0'))
 }

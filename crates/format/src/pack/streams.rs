@@ -1,24 +1,24 @@
-//! The streams of a chunk's body block: bytes of one nature lie together, so that each compresses by its own statistics.
+//! The streams of a chunk's body block. Bytes of the same kind are grouped, so that each stream compresses by its own statistics.
 
 use crate::compress::{BlockCompressor, decompress};
 use crate::wire::{DecodeError, Reader, put_bytes};
 
-/// What the encoders of bodies append to. The order of the fields is the order on disk.
+/// The output buffers of the body encoders. The field order is the order on disk.
 #[derive(Default)]
 pub(super) struct Streams {
     /// Per row: the number of its pattern in the chunk.
     pub(super) ids: Vec<u8>,
-    /// How each column of variables is written.
+    /// The encoding of each variable column.
     pub(super) heads: Vec<u8>,
     /// Numbers, as byte planes.
     pub(super) planes: Vec<u8>,
-    /// Numbers of distinct values, as byte planes.
+    /// Dictionary indexes, as byte planes.
     pub(super) distinct: Vec<u8>,
-    /// Hexadecimal digits, two a byte.
+    /// Hexadecimal digits, two per byte.
     pub(super) hex: Vec<u8>,
-    /// Lengths of texts.
+    /// Lengths of text values.
     pub(super) lengths: Vec<u8>,
-    /// Texts.
+    /// Text values.
     pub(super) text: Vec<u8>,
 }
 
@@ -34,7 +34,7 @@ impl Streams {
         [&mut self.ids, &mut self.heads, &mut self.planes, &mut self.distinct, &mut self.hex, &mut self.lengths, &mut self.text]
     }
 
-    /// Appends the streams, each a compressed block with its length before it. Returns how long they were.
+    /// Appends each stream as a length-prefixed compressed block. Returns their total uncompressed size.
     pub(super) fn compress(&mut self, compressor: &mut BlockCompressor, out: &mut Vec<u8>) -> usize {
         let mut block = Vec::new();
         let mut raw = 0;

@@ -1,4 +1,4 @@
-//! Packs from chunks.
+//! Builds packs from chunks.
 
 use super::PackError;
 use super::body::BodyWriter;
@@ -13,10 +13,11 @@ use crate::rows::{Rows, VectorColumn};
 use crate::wire::{crc, put_bytes};
 use siltstone_core::{ChunkId, NamespaceId};
 
-/// zstd's level for packs. On 37.6 MB of real bodies level 6 stores 5.9 % at 250 MB/s, level 3 6.3 % at 315: sealing must keep up with ingest first.
+/// The zstd level for packs. Keeping up with ingest takes priority: on 37.6 MB of real bodies, level 6 compresses to 5.9 % at 250 MB/s and level
+/// 3 to 6.3 % at 315 MB/s.
 const ZSTD_LEVEL: i32 = 3;
 
-/// Makes one pack. Holds its chunks compressed, and its distinct patterns.
+/// Builds one pack, buffering its compressed chunks and distinct patterns.
 pub struct PackWriter {
     namespace: NamespaceId,
     compressor: BlockCompressor,
@@ -27,7 +28,7 @@ pub struct PackWriter {
     bytes: usize,
 }
 
-/// A chunk whose pattern block waits until the pack knows which patterns are shared.
+/// A chunk whose pattern block is deferred until the shared patterns are known.
 struct Pending {
     entry: ChunkEntry,
     patterns: Vec<u32>,
@@ -38,7 +39,7 @@ struct Pending {
     vectors: Vec<u8>,
 }
 
-/// A pack, and where its footer lies in it.
+/// A complete pack and the location of its footer.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PackBytes {
     /// All bytes, to be added to an object as a section.
@@ -70,11 +71,11 @@ impl PackWriter {
         }
     }
 
-    /// Appends a chunk. `offsets` are those of its rows within the chunk: as many, rising, with gaps where offsets were burned.
+    /// Appends a chunk. `offsets` has the chunk offset of each row, ascending, with gaps for burned offsets.
     ///
     /// # Errors
-    /// [`PackError`] when the rows are of another namespace, the chunk does not follow the one before, the offsets are not those of the rows,
-    /// or the rows were read without their vectors.
+    /// [`PackError`] if the rows belong to another namespace, the chunk is out of order, the offsets do not match the rows, or the rows were
+    /// decoded without their vectors.
     pub fn add_chunk(&mut self, chunk: ChunkId, rows: &Rows, offsets: &[u16]) -> Result<(), PackError> {
         if rows.namespace != self.namespace {
             return Err(PackError::Namespace { chunk, rows: rows.namespace, pack: self.namespace });
@@ -123,7 +124,7 @@ impl PackWriter {
         Ok(())
     }
 
-    /// About how many bytes the pack has so far: all but its patterns.
+    /// The approximate size of the pack so far, excluding patterns.
     #[must_use]
     pub fn len_bytes(&self) -> usize {
         self.bytes
@@ -135,7 +136,7 @@ impl PackWriter {
         self.chunks.len()
     }
 
-    /// The whole pack.
+    /// Returns the complete pack.
     #[must_use]
     pub fn finish(mut self) -> PackBytes {
         let mut patterns = Vec::new();
@@ -158,9 +159,9 @@ impl PackWriter {
     }
 }
 
-/// Appends a block and says where it lies.
+/// Appends a block and returns its range.
 fn append(bytes: &mut Vec<u8>, block: &[u8]) -> CheckedRange {
-    let len = u32::try_from(block.len()).expect("a block is shorter than what a block of rows may hold, which is below 4 GiB");
+    let len = u32::try_from(block.len()).expect("a block is bounded by the size limit for rows, which is below 4 GiB");
     let range = CheckedRange { offset: bytes.len() as u64, len, crc32c: crc(block) };
     bytes.extend_from_slice(block);
     range

@@ -1,4 +1,4 @@
-//! Rows from entries, one at a time, at the speed of the splitter.
+//! Builds rows from entries, one at a time, at the speed of the splitter.
 
 use super::intern::{PatternIntern, TagIntern, hash_of};
 use super::vectors::{check_vectors, push_vectors, vector_bytes};
@@ -7,16 +7,16 @@ use hashbrown::HashTable;
 use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_core::{CHUNK_ROWS_MAX, EntryFlags, EntryVector, NamespaceId, Severity, Value};
 
-/// An entry as ingest has it when its namespace and time are settled: borrowed parts.
+/// A borrowed entry whose namespace and timestamp ingest has resolved.
 #[derive(Clone, Copy, Debug)]
 pub struct EntryRef<'a> {
     /// The line, byte for byte.
     pub body: &'a [u8],
     /// Nanoseconds since the Unix epoch.
     pub timestamp_ns: i64,
-    /// How bad it is.
+    /// The severity.
     pub severity: Severity,
-    /// What was noticed at arrival.
+    /// Flags set at arrival.
     pub flags: EntryFlags,
     /// The workload, empty if unknown.
     pub deployment: &'a str,
@@ -24,14 +24,14 @@ pub struct EntryRef<'a> {
     pub pod: &'a str,
     /// The container, empty if unknown.
     pub container: &'a str,
-    /// Everything else. Where a name repeats, the last value wins.
+    /// All other fields. If a name repeats, the last value wins.
     pub attributes: &'a [(String, Value)],
-    /// Vectors that came with it. Where a field repeats, the last one wins.
+    /// Vectors supplied with the entry. If a field repeats, the last one wins.
     pub vectors: &'a [EntryVector],
 }
 
 impl EntryRef<'_> {
-    /// What the entry counts for against [`ROWS_BYTES_MAX`] at most. A body counts twice: each byte of it may need an escape in a pattern.
+    /// An upper bound on the entry's size as counted against [`ROWS_BYTES_MAX`]. The body counts twice, because every byte may need an escape.
     #[must_use]
     pub fn block_bytes(&self) -> usize {
         let attribute = |(name, value): &(String, Value)| {
@@ -44,11 +44,11 @@ impl EntryRef<'_> {
     }
 }
 
-/// Collects the entries of one namespace (NS-1) into [`Rows`]. Made once, used for many blocks: its tables keep their memory.
+/// Collects the entries of one namespace (NS-1) into [`Rows`]. Reuse it across blocks to keep its tables allocated.
 #[derive(Default)]
 pub struct RowsBuilder {
     rows: Rows,
-    /// At least what [`Rows::block_bytes`] will say.
+    /// An upper bound on [`Rows::block_bytes`].
     bytes: usize,
     split: Split,
     patterns: PatternIntern,
@@ -76,7 +76,7 @@ impl RowsBuilder {
         Self { rows: Rows { namespace, ..Rows::default() }, ..Self::default() }
     }
 
-    /// Drops what was pushed and begins a block of `namespace`.
+    /// Discards the pushed rows and starts a block for `namespace`.
     pub fn restart(&mut self, namespace: NamespaceId) {
         self.rows = Rows { namespace, ..Rows::default() };
         self.bytes = 0;
@@ -94,13 +94,13 @@ impl RowsBuilder {
         self.rows.len()
     }
 
-    /// Whether none were.
+    /// Whether no rows were pushed.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
 
-    /// What the block counts for against [`ROWS_BYTES_MAX`] so far: about what it takes in memory beyond some 60 bytes a row.
+    /// The block's size so far as counted against [`ROWS_BYTES_MAX`]: roughly its memory use, excluding about 60 bytes per row.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes
@@ -109,9 +109,9 @@ impl RowsBuilder {
     /// Appends an entry.
     ///
     /// # Errors
-    /// [`RowsError::Full`] when the block has [`CHUNK_ROWS_MAX`] rows or would pass [`ROWS_BYTES_MAX`]: finish it and push again;
-    /// [`RowsError::EntryTooLong`] when no block can hold the entry; [`RowsError::Dimension`] when a vector has another length
-    /// than those of its field. Nothing is changed then.
+    /// [`RowsError::Full`] if the block has [`CHUNK_ROWS_MAX`] rows or would exceed [`ROWS_BYTES_MAX`]: finish it and push again.
+    /// [`RowsError::EntryTooLong`] if no block can hold the entry. [`RowsError::Dimension`] if a vector's dimension differs from its field's. On
+    /// error, the builder is unchanged.
     pub fn push(&mut self, entry: &EntryRef<'_>) -> Result<(), RowsError> {
         let bytes = entry.block_bytes();
         if bytes > ROWS_BYTES_MAX {
@@ -121,7 +121,7 @@ impl RowsBuilder {
             return Err(RowsError::Full);
         }
         check_vectors(&self.rows.vectors, entry.vectors)?;
-        // The body's share is known better once it is split.
+        // The body's exact size is added after splitting.
         self.bytes += bytes - 2 * entry.body.len();
         let row = self.len() as u32;
         self.push_body(entry.body);
@@ -173,7 +173,7 @@ impl RowsBuilder {
         self.columns[number as usize].push(row, value);
     }
 
-    /// The rows that were pushed. The builder is empty then, for the same namespace.
+    /// Returns the pushed rows and resets the builder for the same namespace.
     #[must_use]
     pub fn finish(&mut self) -> Rows {
         let mut rows = std::mem::take(&mut self.rows);

@@ -1,48 +1,48 @@
-//! What holds for every block of rows, checked on each block that comes from bytes.
+//! The invariants of a block of rows, checked on every decoded block.
 
 use super::{AttributeColumn, AttributeValues, Rows, TagColumn, VectorColumn};
 use siltstone_core::pattern::slot_count;
 use siltstone_core::{CHUNK_ROWS_MAX, ErrorKind, NamespaceId};
 
-/// What went wrong with rows in memory.
+/// An error building, concatenating or validating rows.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RowsError {
-    /// The block holds as much as a block may: finish it and begin another.
-    #[error("push a row: the block is full")]
+    /// The block is full: finish it and start another.
+    #[error("failed to add a row: the block is full")]
     Full,
     /// No block can hold the entry.
-    #[error("push a row: the entry counts for {bytes} bytes, more than any block holds")]
+    #[error("failed to add a row: the entry takes {bytes} bytes, which exceeds the block size limit")]
     EntryTooLong {
-        /// What it counts for.
+        /// The entry's accounted size.
         bytes: usize,
     },
-    /// A vector of another length than those of its field, or without numbers, or with too many.
-    #[error("push a row: a vector of {found} numbers does not fit its field")]
+    /// A vector's dimension is zero, too large, or different from its field's.
+    #[error("failed to add a row: a vector with {found} dimensions does not match its field")]
     Dimension {
-        /// How many it has.
+        /// The vector's dimension.
         found: usize,
     },
-    /// There was nothing to join.
-    #[error("join blocks of rows: there are none")]
+    /// There were no blocks to concatenate.
+    #[error("failed to concatenate blocks of rows: no blocks were given")]
     NoParts,
     /// NS-1: blocks of different namespaces.
-    #[error("join blocks of rows: NS-1: one is of namespace {left}, another of {right}")]
+    #[error("failed to concatenate blocks of rows: NS-1: one belongs to namespace {left}, another to {right}")]
     Namespaces {
-        /// The first block's.
+        /// The first block's namespace.
         left: NamespaceId,
-        /// Another one's.
+        /// The conflicting namespace.
         right: NamespaceId,
     },
-    /// The columns contradict each other.
-    #[error("check a block of rows: {what}")]
+    /// The columns are inconsistent.
+    #[error("invalid block of rows: {what}")]
     Inconsistent {
-        /// Which part, and how.
+        /// A description of the inconsistency.
         what: &'static str,
     },
 }
 
 impl RowsError {
-    /// What the caller should do.
+    /// The kind of error, which determines how the caller handles it.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -55,25 +55,25 @@ impl RowsError {
 }
 
 impl Rows {
-    /// Whether every number points somewhere, so that no accessor can panic.
+    /// Checks that every index is in range, so that no accessor can panic.
     ///
     /// # Errors
-    /// [`RowsError::Inconsistent`] names the first part that does not hold.
+    /// [`RowsError::Inconsistent`] describes the first violation.
     pub fn check(&self) -> Result<(), RowsError> {
         let rows = self.len();
         hold(rows <= CHUNK_ROWS_MAX, "more rows than a chunk holds")?;
         hold(self.patterns.len() <= CHUNK_ROWS_MAX, "more patterns than a chunk has rows")?;
         let lengths = [self.variable_starts.len(), self.timestamps_ns.len(), self.severities.len(), self.flags.len()];
-        hold(lengths.iter().all(|length| *length == rows), "a column has another length than the rows")?;
+        hold(lengths.iter().all(|length| *length == rows), "a column's length differs from the row count")?;
         let is_pattern_true = |pattern: &super::Pattern| slot_count(&pattern.bytes) == pattern.slots as usize;
-        hold(self.patterns.iter().all(is_pattern_true), "a pattern's slots were miscounted")?;
-        hold(self.pattern_ids.iter().all(|id| (*id as usize) < self.patterns.len()), "a pattern number without a pattern")?;
+        hold(self.patterns.iter().all(is_pattern_true), "a pattern's slot count is wrong")?;
+        hold(self.pattern_ids.iter().all(|id| (*id as usize) < self.patterns.len()), "a pattern number is out of range")?;
         let mut next = 0_usize;
         for (row, start) in self.variable_starts.iter().enumerate() {
-            hold(*start as usize == next, "a row's variables begin at the wrong place")?;
+            hold(*start as usize == next, "a row's variables start at the wrong index")?;
             next += self.pattern(row).slots as usize;
         }
-        hold(next == self.variable_ends.len(), "more or fewer variables than slots")?;
+        hold(next == self.variable_ends.len(), "the variable count differs from the slot count")?;
         hold(self.variable_ends.is_sorted(), "variables overlap")?;
         let end = self.variable_ends.last().copied().unwrap_or(0);
         hold(end as usize == self.variable_bytes.len(), "variables and their bytes have different lengths")?;
@@ -92,23 +92,23 @@ fn order(column: &AttributeColumn) -> (&str, u8) {
 }
 
 fn check_tags(column: &TagColumn, rows: usize) -> Result<(), RowsError> {
-    hold(column.ids.len() == rows, "a tag column has another length than the rows")?;
-    hold(column.ids.iter().all(|id| (*id as usize) < column.values.len()), "a tag number without a value")
+    hold(column.ids.len() == rows, "a tag column's length differs from the row count")?;
+    hold(column.ids.iter().all(|id| (*id as usize) < column.values.len()), "a tag number is out of range")
 }
 
 fn check_attribute(column: &AttributeColumn, rows: usize) -> Result<(), RowsError> {
     hold(column.rows.is_sorted_by(|left, right| left < right), "the rows of an attribute are out of order")?;
-    hold(column.rows.last().is_none_or(|row| (*row as usize) < rows), "an attribute of a row that is not there")?;
-    hold(column.values.len() == column.rows.len(), "an attribute has more or fewer values than rows")?;
+    hold(column.rows.last().is_none_or(|row| (*row as usize) < rows), "an attribute's row number is out of range")?;
+    hold(column.values.len() == column.rows.len(), "an attribute's value count differs from its row count")?;
     if let AttributeValues::Str(tags) = &column.values { check_tags(tags, column.rows.len()) } else { Ok(()) }
 }
 
 fn check_vectors(column: &VectorColumn, rows: usize) -> Result<(), RowsError> {
     let dimension = column.dimension as usize;
-    hold((1..=crate::vectors::DIMENSION_MAX).contains(&dimension), "a vector field has no dimension, or too many")?;
+    hold((1..=crate::vectors::DIMENSION_MAX).contains(&dimension), "a vector field's dimension is out of range")?;
     hold(!column.rows.is_empty() && column.rows.is_sorted_by(|left, right| left < right), "the rows of vectors are out of order")?;
-    hold(column.rows.last().is_none_or(|row| (*row as usize) < rows), "a vector of a row that is not there")?;
-    hold(!column.is_loaded() || column.values.len() == column.rows.len() * dimension, "more or fewer numbers than vectors")
+    hold(column.rows.last().is_none_or(|row| (*row as usize) < rows), "a vector's row number is out of range")?;
+    hold(!column.is_loaded() || column.values.len() == column.rows.len() * dimension, "the value count does not match the vectors")
 }
 
 fn hold(truth: bool, what: &'static str) -> Result<(), RowsError> {

@@ -1,4 +1,4 @@
-//! Blocks of one namespace, one after the other, as one block: the slices of a chunk before it is packed.
+//! Concatenates blocks of one namespace. Used to combine the slices of a chunk before packing.
 
 use super::intern::{PatternIntern, TagIntern};
 use super::vectors::concat_vectors;
@@ -7,19 +7,18 @@ use siltstone_core::CHUNK_ROWS_MAX;
 use std::collections::BTreeMap;
 
 impl Rows {
-    /// All rows of `parts`, in order. Local numbers of patterns and tags are given anew.
+    /// Concatenates the rows of `parts` in order, renumbering patterns and tags.
     ///
     /// # Errors
-    /// [`RowsError::NoParts`] without parts; [`RowsError::Namespaces`] when they are of different namespaces (NS-1);
-    /// [`RowsError::Full`] when they have more rows or bytes than one block may have; [`RowsError::Inconsistent`] when vectors of one field have
-    /// different dimensions.
+    /// [`RowsError::NoParts`] if `parts` is empty; [`RowsError::Namespaces`] if they belong to different namespaces (NS-1); [`RowsError::Full`]
+    /// if they exceed a block's row or byte limit; [`RowsError::Inconsistent`] if vectors of one field differ in dimension.
     pub fn concat(parts: &[&Self]) -> Result<Self, RowsError> {
         let Some(first) = parts.first() else { return Err(RowsError::NoParts) };
         if let Some(other) = parts.iter().find(|part| part.namespace != first.namespace) {
             return Err(RowsError::Namespaces { left: first.namespace, right: other.namespace });
         }
         let total = parts.iter().map(|part| part.len()).sum::<usize>();
-        // Patterns that parts share are counted more than once; the bound is far from any real chunk.
+        // Shared patterns are counted more than once, but real chunks are far below the limit.
         if total > CHUNK_ROWS_MAX || parts.iter().map(|part| part.block_bytes()).sum::<usize>() > ROWS_BYTES_MAX {
             return Err(RowsError::Full);
         }
@@ -87,7 +86,7 @@ fn concat_attributes(parts: &[&Rows]) -> Vec<AttributeColumn> {
                 (AttributeValues::Int(joined), AttributeValues::Int(part)) => joined.extend_from_slice(part),
                 (AttributeValues::Float(joined), AttributeValues::Float(part)) => joined.extend_from_slice(part),
                 (AttributeValues::Bool(joined), AttributeValues::Bool(part)) => joined.extend_from_slice(part),
-                _ => unreachable!("columns meet by type"),
+                _ => unreachable!("columns are matched by type"),
             }
         }
         first_row += part.len() as u32;

@@ -1,4 +1,4 @@
-//! Numbers for values that repeat. The table holds numbers only, so that emptying it frees nothing and the next block reuses it.
+//! Interning of repeated values. The tables hold only numbers, so clearing them frees nothing and the next block reuses them.
 
 use super::{Pattern, TagColumn};
 use hashbrown::HashTable;
@@ -6,7 +6,7 @@ use rustc_hash::FxHasher;
 use siltstone_core::pattern::PatternHash;
 use std::hash::Hasher;
 
-/// Gives local numbers to patterns.
+/// Assigns local numbers to patterns.
 #[derive(Default)]
 pub(super) struct PatternIntern {
     table: HashTable<u32>,
@@ -17,7 +17,7 @@ impl PatternIntern {
         self.table.clear();
     }
 
-    /// The number of the pattern in `patterns`, to which it is appended if it is new. Hashes find, bytes decide.
+    /// Returns the index of the pattern in `patterns`, appending it if new. Hash matches are confirmed by comparing bytes.
     pub(super) fn number(&mut self, patterns: &mut Vec<Pattern>, hash: PatternHash, bytes: &[u8], slots: u32) -> u32 {
         let place = |hash: PatternHash| hash.0 as u64;
         let is_same = |number: &u32| {
@@ -34,7 +34,7 @@ impl PatternIntern {
     }
 }
 
-/// Gives local numbers to the values of a tag column.
+/// Assigns local numbers to the values of a tag column.
 #[derive(Default)]
 pub(super) struct TagIntern {
     table: HashTable<u32>,
@@ -49,14 +49,14 @@ impl TagIntern {
     pub(super) fn push(&mut self, column: &mut TagColumn, value: &str) {
         let last = column.ids.last().copied();
         let number = match last {
-            // Neighbours mostly come from one pod.
+            // Adjacent rows usually come from the same pod.
             Some(last) if column.values[last as usize] == value => last,
             _ => self.number(&mut column.values, value),
         };
         column.ids.push(number);
     }
 
-    /// The number of `value` in `values`, to which it is appended if it is new.
+    /// Returns the index of `value` in `values`, appending it if new.
     pub(super) fn number(&mut self, values: &mut Vec<String>, value: &str) -> u32 {
         let hash = hash_of(value.as_bytes());
         if let Some(number) = self.table.find(hash, |number| values[*number as usize] == value) {
@@ -69,7 +69,7 @@ impl TagIntern {
     }
 }
 
-/// A hash for tables in memory only.
+/// A hash for in-memory tables only.
 pub(super) fn hash_of(bytes: &[u8]) -> u64 {
     let mut hasher = FxHasher::default();
     hasher.write(bytes);

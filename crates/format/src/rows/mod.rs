@@ -1,8 +1,8 @@
-//! Rows in memory: the columns of up to 2,048 entries of one namespace, in arrival order. What ingest builds, a batch and a pack store, the
-//! scan of live rows reads and a segment is built from.
+//! In-memory rows: the columns of up to 2,048 entries of one namespace, in arrival order. Ingest builds them, batches and packs store them, live
+//! scans read them, and segments are built from them.
 //!
-//! Bodies are split: a row has the local number of its pattern and its variables. What is not here: row addresses (the owner of the rows knows
-//! the chunk and the first offset) and bytes on disk (`batch`, `pack`).
+//! Bodies are split: each row has a local pattern number and its variables. Not handled here: row addresses (the owner of the rows knows the
+//! chunk and first offset) and on-disk encodings (`batch`, `pack`).
 
 mod builder;
 mod check;
@@ -17,17 +17,17 @@ pub use vectors::VectorColumn;
 use siltstone_core::pattern::{PatternHash, Piece, join, pieces};
 use siltstone_core::{Entry, EntryFlags, EntryVector, NamespaceId, Severity, Value};
 
-/// What a block of rows holds at most, as [`EntryRef::block_bytes`] and [`Rows::block_bytes`] count it: 256 MiB. A reader must be able to hold a
-/// block, whoever wrote it. An ingest seals far earlier, so this bounds single giant entries.
+/// Maximum size of a block of rows, as counted by [`EntryRef::block_bytes`] and [`Rows::block_bytes`]: 256 MiB. It guarantees that a reader can
+/// hold any block. Ingest seals much earlier, so in practice this only limits single huge entries.
 pub const ROWS_BYTES_MAX: usize = 256 << 20;
 
-/// What an attribute's value counts for beside its name and its text.
+/// The accounted size of an attribute value, in addition to its name and text.
 pub(crate) const ATTRIBUTE_BYTES: usize = 16;
 
 /// Columns of entries of one namespace (NS-1). Every per-row vector has `len` elements.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Rows {
-    /// The one namespace.
+    /// The namespace of all rows.
     pub namespace: NamespaceId,
     /// Distinct patterns in order of first appearance; the position is the local number.
     pub patterns: Vec<Pattern>,
@@ -35,7 +35,7 @@ pub struct Rows {
     pub pattern_ids: Vec<u32>,
     /// All variables' bytes, row by row, slot by slot, back to back.
     pub variable_bytes: Vec<u8>,
-    /// The end of each variable in `variable_bytes`; the start is the end of the one before.
+    /// The end of each variable in `variable_bytes`. Each starts where the previous one ends.
     pub variable_ends: Vec<u32>,
     /// Per row: the number of its first variable in `variable_ends`. Its count is its pattern's slot count.
     pub variable_starts: Vec<u32>,
@@ -62,13 +62,13 @@ pub struct Rows {
 pub struct Pattern {
     /// The 128-bit hash of (splitter version, bytes).
     pub hash: PatternHash,
-    /// The words that stay, with a placeholder for each slot, as `siltstone_core::pattern` writes them.
+    /// The constant text with a placeholder for each slot, in the `siltstone_core::pattern` format.
     pub bytes: Box<[u8]>,
     /// How many variables a row of this pattern has.
     pub slots: u32,
 }
 
-/// A column of strings, each distinct value held once.
+/// A dictionary-encoded column of strings.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct TagColumn {
     /// Distinct values in order of first appearance.
@@ -91,13 +91,13 @@ pub struct AttributeColumn {
 /// Values of one type.
 #[derive(Clone, PartialEq, Debug)]
 pub enum AttributeValues {
-    /// Text.
+    /// Strings.
     Str(TagColumn),
-    /// Whole numbers.
+    /// Integers.
     Int(Vec<i64>),
     /// Floating-point numbers.
     Float(Vec<f64>),
-    /// Truth values.
+    /// Booleans.
     Bool(Vec<bool>),
 }
 
@@ -183,7 +183,7 @@ impl Rows {
     /// When the row's pattern has no such slot.
     #[must_use]
     pub fn variable_of(&self, row: usize, slot: usize) -> &[u8] {
-        assert!(slot < self.pattern(row).slots as usize, "slot {slot} of a pattern with fewer");
+        assert!(slot < self.pattern(row).slots as usize, "slot {slot} is out of range for the pattern");
         self.variable(self.variable_starts[row] as usize + slot)
     }
 
@@ -197,7 +197,7 @@ impl Rows {
         join(&self.pattern(row).bytes, self.variables(row), out).expect("a row has as many variables as its pattern has slots");
     }
 
-    /// A row as an entry of the namespace that is called `namespace`.
+    /// Converts a row to an entry with the given namespace name.
     #[must_use]
     pub fn entry(&self, row: usize, namespace: &str) -> Entry {
         let mut body = Vec::new();
@@ -221,7 +221,7 @@ impl Rows {
         Severity::from_number(self.severities[row])
     }
 
-    /// What was noticed about a row at arrival.
+    /// The flags set on a row at arrival.
     #[must_use]
     pub fn flags(&self, row: usize) -> EntryFlags {
         EntryFlags(self.flags[row])
@@ -235,7 +235,7 @@ impl Rows {
         })
     }
 
-    /// The vectors of a row, by field; without numbers where only the fields were read.
+    /// The vectors of a row, by field. The values are empty if only the fields were decoded.
     pub fn vectors_of(&self, row: usize) -> impl Iterator<Item = EntryVector> {
         let row = u32::try_from(row).ok();
         self.vectors.iter().filter_map(move |column| {
@@ -250,15 +250,14 @@ impl Rows {
         Some((*self.timestamps_ns.iter().min()?, *self.timestamps_ns.iter().max()?))
     }
 
-    /// The bytes of all bodies together.
+    /// The total size of all bodies in bytes.
     #[must_use]
     pub fn body_bytes(&self) -> u64 {
         let literals = self.patterns.iter().map(Pattern::literal_bytes).collect::<Vec<_>>();
         self.pattern_ids.iter().map(|id| literals[*id as usize]).sum::<u64>() + self.variable_bytes.len() as u64
     }
 
-    /// What the block counts for against [`ROWS_BYTES_MAX`]: patterns, variables, distinct tags, attributes with their names, and
-    /// vectors.
+    /// The block's size as counted against [`ROWS_BYTES_MAX`]: patterns, variables, distinct tags, attributes with their names, and vectors.
     #[must_use]
     pub fn block_bytes(&self) -> usize {
         let patterns = self.patterns.iter().map(|pattern| pattern.bytes.len()).sum::<usize>();
@@ -272,7 +271,7 @@ impl Rows {
         self.variable_bytes.len() + patterns + tags + attributes.sum::<usize>() + vectors
     }
 
-    /// About how much memory the columns take, in bytes.
+    /// The approximate memory use of the columns in bytes.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
         // Per row: a pattern number, a variable start, a timestamp, severity, flags and three tag numbers.
@@ -287,7 +286,7 @@ impl Rows {
 }
 
 impl Pattern {
-    /// The bytes of a body that are not variables.
+    /// The number of body bytes that are not in variables.
     #[must_use]
     pub fn literal_bytes(&self) -> u64 {
         let literal = |piece| if let Piece::Literal(bytes) = piece { bytes.len() as u64 } else { 0 };

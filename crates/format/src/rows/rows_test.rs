@@ -1,7 +1,7 @@
 use super::*;
 use proptest::prelude::*;
 
-/// An entry for tests: owned parts.
+/// An owned test entry.
 #[derive(Clone, Debug)]
 pub(crate) struct Sample {
     pub(crate) entry: Entry,
@@ -94,7 +94,7 @@ pub(crate) fn build(samples: &[Sample]) -> Rows {
     builder.finish()
 }
 
-/// Entries as text: equal also where a NaN is equal.
+/// Formats an entry as text, so that NaN values compare equal.
 pub(crate) fn shown(rows: &Rows, row: usize) -> String {
     format!("{:?} {:?}", rows.entry(row, "shop"), rows.flags(row))
 }

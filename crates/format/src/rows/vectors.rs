@@ -1,4 +1,4 @@
-//! Vectors that came with entries, as columns: a field's vectors side by side.
+//! Entry vectors, stored as one contiguous column per field.
 
 use super::{ATTRIBUTE_BYTES, RowsError};
 use siltstone_core::EntryVector;
@@ -8,38 +8,38 @@ use siltstone_core::EntryVector;
 pub struct VectorColumn {
     /// The field's name.
     pub field: String,
-    /// Numbers in each vector, 1..=[`DIMENSION_MAX`](crate::vectors::DIMENSION_MAX).
+    /// The vector dimension, 1..=[`DIMENSION_MAX`](crate::vectors::DIMENSION_MAX).
     pub dimension: u32,
-    /// The rows that have one, ascending; one at least.
+    /// The rows that have a vector, ascending; at least one.
     pub rows: Vec<u32>,
-    /// Their vectors, back to back; empty where only the fields were read.
+    /// Their concatenated vectors; empty if only the fields were decoded.
     pub values: Vec<f32>,
 }
 
 impl VectorColumn {
-    /// Whether the vectors themselves are here.
+    /// Whether the vector values were decoded.
     #[must_use]
     pub fn is_loaded(&self) -> bool {
         !self.values.is_empty()
     }
 
-    /// The vector at position `index` of `rows`; no numbers where only the fields were read.
+    /// The vector at position `index` of `rows`; empty if only the fields were decoded.
     ///
     /// # Panics
-    /// When the vectors are here and there are fewer.
+    /// If the values are loaded and `index` is out of range.
     #[must_use]
     pub fn vector(&self, index: usize) -> &[f32] {
         let dimension = self.dimension as usize;
         if self.is_loaded() { &self.values[index * dimension..][..dimension] } else { &[] }
     }
 
-    /// The vector of a row: no numbers where only the fields were read, `None` where the row has none.
+    /// The vector of a row: empty if only the fields were decoded, `None` if the row has none.
     #[must_use]
     pub fn of_row(&self, row: u32) -> Option<&[f32]> {
         self.rows.binary_search(&row).ok().map(|index| self.vector(index))
     }
 
-    /// What the column counts for against [`ROWS_BYTES_MAX`](super::ROWS_BYTES_MAX), whether its vectors are here or not.
+    /// The column's size as counted against [`ROWS_BYTES_MAX`](super::ROWS_BYTES_MAX), whether or not its values are loaded.
     #[must_use]
     pub(super) fn block_bytes(&self) -> usize {
         self.rows.len() * vector_bytes(&self.field, self.dimension as usize)
@@ -50,12 +50,12 @@ impl VectorColumn {
     }
 }
 
-/// What a vector counts for.
+/// The accounted size of one vector.
 pub(super) const fn vector_bytes(field: &str, dimension: usize) -> usize {
     field.len() + dimension * 4 + ATTRIBUTE_BYTES
 }
 
-/// Whether vectors can be pushed as a row that follows all others: of each field the dimension of the column.
+/// Checks that the vectors of a new row match the dimensions of their columns.
 pub(super) fn check_vectors(columns: &[VectorColumn], vectors: &[EntryVector]) -> Result<(), RowsError> {
     for (at, vector) in vectors.iter().enumerate() {
         let found = vector.values.len();
@@ -68,7 +68,7 @@ pub(super) fn check_vectors(columns: &[VectorColumn], vectors: &[EntryVector]) -
     Ok(())
 }
 
-/// Pushes vectors that were checked. The last one of a field wins.
+/// Pushes vectors that were already checked. If a field repeats, the last one wins.
 pub(super) fn push_vectors(columns: &mut Vec<VectorColumn>, row: u32, vectors: &[EntryVector]) {
     for vector in vectors.iter().rev() {
         let place = columns.iter().position(|column| column.field == vector.field).unwrap_or_else(|| {
@@ -83,7 +83,7 @@ pub(super) fn push_vectors(columns: &mut Vec<VectorColumn>, row: u32, vectors: &
     }
 }
 
-/// The columns of blocks, one after the other. `parts`: the number of rows of each block, and its columns.
+/// Concatenates the vector columns of blocks. `parts` yields each block's row count and columns.
 pub(super) fn concat_vectors<'a, I>(parts: I) -> Result<Vec<VectorColumn>, RowsError>
 where
     I: Iterator<Item = (usize, &'a [VectorColumn])>,
@@ -98,7 +98,7 @@ where
                 return Err(RowsError::Inconsistent { what: "vectors of one field have different dimensions" });
             }
             if !into.rows.is_empty() && into.is_loaded() != column.is_loaded() {
-                return Err(RowsError::Inconsistent { what: "vectors of some blocks were read, of others only their fields" });
+                return Err(RowsError::Inconsistent { what: "only some blocks have their vector values loaded" });
             }
             into.rows.extend(column.rows.iter().map(|row| first_row + row));
             into.values.extend_from_slice(&column.values);

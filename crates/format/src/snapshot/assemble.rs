@@ -1,4 +1,4 @@
-//! From root and shards to a manifest. Everything that follows from other parts is counted anew, and what does not fit is refused.
+//! Assembles a manifest from a root and its shards. Derived state is recomputed, and inconsistent input is rejected.
 
 use super::directory::StoredDirectory;
 use super::encode::namespace_shard;
@@ -15,10 +15,10 @@ use siltstone_core::{BatchId, CHUNK_ROWS_MAX, ChunkId, CommitIndex, Epoch, Names
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The manifest of a root and its shards' bytes, given in the root's order.
+/// Assembles a manifest from a root and the bytes of its shards, given in the root's order.
 ///
 /// # Errors
-/// [`SnapshotError`] where a shard is not the one that the root names, or the parts do not fit each other; never a panic.
+/// [`SnapshotError`] if a shard does not match the root's reference, or the parts are inconsistent. Never panics.
 pub fn assemble<'a>(root: &SnapshotRoot, shards: impl IntoIterator<Item = &'a [u8]>) -> Result<Manifest, SnapshotError> {
     let mut builder = Builder::new(&root.stored)?;
     let mut shards = shards.into_iter();
@@ -30,7 +30,7 @@ pub fn assemble<'a>(root: &SnapshotRoot, shards: impl IntoIterator<Item = &'a [u
         reference.check(bytes)?;
         checked.push((reference, bytes));
     }
-    // What namespaces name comes first. Shards are decoded one at a time: all at once, they leave holes between the manifest's records.
+    // Load the records that namespaces reference first. Decode one shard at a time, because decoding all together fragments the heap.
     checked.sort_by_key(|(reference, _)| !matches!(reference.content, ShardContent::Batches | ShardContent::Objects | ShardContent::Models));
     let mut described = BTreeMap::new();
     for (reference, bytes) in checked {
@@ -62,7 +62,7 @@ pub fn assemble<'a>(root: &SnapshotRoot, shards: impl IntoIterator<Item = &'a [u
     builder.finish()
 }
 
-/// A manifest that grows. Batches, objects and models come before namespaces, and these before vectors.
+/// Builds a manifest incrementally. Add batches, objects and models before namespaces, and namespaces before vectors.
 pub(super) struct Builder {
     manifest: Manifest,
     epochs: BTreeMap<Epoch, EpochRecord>,
@@ -113,7 +113,7 @@ impl Builder {
             }
         };
         let is_given = epoch.0 != 0 && epoch.0 < counters.epoch && !self.manifest.is_of_former_life(epoch);
-        ensure(is_new && !owned_twice && is_given, || format!("EP-1: epoch {epoch} cannot be alive"))
+        ensure(is_new && !owned_twice && is_given, || format!("EP-1: epoch {epoch} cannot be live"))
     }
 
     pub(super) fn batch(&mut self, shard: &ShardRef, stored: StoredBatch) -> Result<(), SnapshotError> {
@@ -121,12 +121,12 @@ impl Builder {
         let fits = rises(&stored.duplicates) && stored.duplicates.last().is_none_or(|&last| last < stored.slices);
         let state = BatchState { record: stored.record, live_slices: 0, slices: stored.slices, duplicates: stored.duplicates.into() };
         let is_new = self.batches.insert(id, state).is_none();
-        ensure(is_new && fits && self.is_in_place(shard, id), || format!("batch {id} cannot be in shard {shard}"))
+        ensure(is_new && fits && self.is_in_place(shard, id), || format!("batch {id} is invalid in shard {shard}"))
     }
 
     fn retired(&mut self, shard: &ShardRef, stored: &StoredRetired) -> Result<(), SnapshotError> {
         let is_even = [stored.epochs.len(), stored.at_ms.len(), stored.footer_crcs.len()].iter().all(|&len| len == stored.ids.len());
-        ensure(is_even, || format!("the columns of shard {shard} are not of one length"))?;
+        ensure(is_even, || format!("the columns of shard {shard} differ in length"))?;
         let mut duplicates = stored.duplicates.iter().peekable();
         let (mut before, mut at_ms) = (BatchId(0), 0_i64);
         for (position, &delta) in stored.ids.iter().enumerate() {
@@ -135,7 +135,7 @@ impl Builder {
             at_ms = at_ms.wrapping_add(stored.at_ms[position]);
             let positions = duplicates.next_if(|(other, _)| *other == id).map_or(&[][..], |(_, positions)| positions);
             let is_new = !self.batches.contains_key(&id) && id.0 != 0;
-            ensure(is_new && rises(positions) && self.is_in_place(shard, id), || format!("MF-1: batch {id} cannot be retired in shard {shard}"))?;
+            ensure(is_new && rises(positions) && self.is_in_place(shard, id), || format!("MF-1: retired batch {id} is invalid in shard {shard}"))?;
             self.manifest.retired_batches.insert(RetiredBatch { id, epoch, at_ms, footer_crc32c, duplicates: positions });
             before = id;
         }
@@ -154,14 +154,14 @@ impl Builder {
         }
         let is_new = self.objects.insert(id, state).is_none();
         let in_place = [OBJECT_SHARD_BITS, ID_SHARD_BITS].iter().any(|bits| id.0 >> bits == shard.number) && id.0 < self.manifest.counters.id;
-        ensure(is_new && in_place, || format!("object {id} cannot be in shard {shard}"))
+        ensure(is_new && in_place, || format!("object {id} is invalid in shard {shard}"))
     }
 
     pub(super) fn namespace(&mut self, shard: &ShardRef, stored: StoredNamespace) -> Result<(), SnapshotError> {
         let (id, name) = (stored.id, Arc::<str>::from(stored.name));
         let in_place = namespace_shard(id) == shard.number && id.0 != 0 && id.0 < self.manifest.counters.namespace;
         let is_new = !self.manifest.namespaces.contains_key(&id) && !self.manifest.names.contains_key(&name);
-        ensure(in_place && is_new && is_namespace_name(&name), || format!("namespace {id} ({name:?}) cannot be in shard {shard}"))?;
+        ensure(in_place && is_new && is_namespace_name(&name), || format!("namespace {id} ({name:?}) is invalid in shard {shard}"))?;
         let mut namespace = NamespaceManifest::new(id, name.clone(), stored.created_at_ms);
         for chunk in stored.chunks {
             let (chunk_id, record) = (chunk.id, self.chunk(&namespace, chunk)?);
@@ -176,7 +176,7 @@ impl Builder {
             namespace.segments.insert_mut(segment.id, Arc::new(segment));
         }
         for (key, state) in stored.producers {
-            ensure(state.window & 1 == 1, || format!("AK-2: a producer of namespace {id} has accepted nothing"))?;
+            ensure(state.window & 1 == 1, || format!("AK-2: a producer of namespace {id} has no accepted sequence"))?;
             namespace.producers.insert_mut(key, state);
         }
         namespace.totals = namespace.count_totals();
@@ -193,7 +193,7 @@ impl Builder {
         let serves_twice = model.state == ModelState::Serving && self.manifest.serving_model().is_some();
         let is_new = !self.manifest.models.contains_key(&model.id) && shard.number == 0;
         let is_sound = (1..=DIMENSION_MAX).contains(&usize::from(model.dimension));
-        ensure(is_new && is_sound && !serves_twice, || format!("model {} cannot be in shard {shard}", model.id))?;
+        ensure(is_new && is_sound && !serves_twice, || format!("model {} is invalid in shard {shard}", model.id))?;
         self.manifest.models.insert_mut(model.id.clone(), Arc::new(model));
         Ok(())
     }
@@ -202,21 +202,21 @@ impl Builder {
         let is_new = !self.manifest.settings.contains_key(setting.key.as_str()) && shard.number == 0;
         let is_sound = (1..=SETTING_KEY_LEN_MAX).contains(&setting.key.len()) && setting.value.len() <= SETTING_VALUE_LEN_MAX;
         let is_past = setting.changed_at != CommitIndex(0) && setting.changed_at <= self.manifest.version;
-        ensure(is_new && is_sound && is_past, || format!("setting {:?} cannot be in shard {shard}", setting.key))?;
+        ensure(is_new && is_sound && is_past, || format!("setting {:?} is invalid in shard {shard}", setting.key))?;
         self.manifest.settings.insert_mut(setting.key.as_str().into(), Arc::new(setting));
         Ok(())
     }
 
-    /// After all namespaces, objects and models.
+    /// Call after all namespaces, objects and models were added.
     pub(super) fn vectors(&mut self, shard: &ShardRef, id: NamespaceId, sets: Vec<VectorSetRecord>) -> Result<(), SnapshotError> {
-        let bad = || SnapshotError::Inconsistent { detail: format!("the vectors of namespace {id} cannot be in shard {shard}") };
+        let bad = || SnapshotError::Inconsistent { detail: format!("the vectors of namespace {id} are invalid in shard {shard}") };
         let namespace = self.manifest.namespaces.get(&id).filter(|_| namespace_shard(id) == shard.number && !sets.is_empty());
         let mut namespace = NamespaceManifest::clone(namespace.filter(|namespace| namespace.vectors.is_empty()).ok_or_else(bad)?);
         for set in sets {
             self.part(set.object, set.id.0)?;
             let fits = self.manifest.models.get(&set.model).is_some_and(|model| model.dimension == set.dimension);
             let is_new = set.id.0 < self.manifest.counters.id && !namespace.vectors.contains_key(&set.id);
-            ensure(is_new && fits && set.patterns != 0, || format!("VE-1: vector set {} cannot be in namespace {id}", set.id))?;
+            ensure(is_new && fits && set.patterns != 0, || format!("VE-1: vector set {} is invalid in namespace {id}", set.id))?;
             namespace.totals.add_vectors(&set);
             self.manifest.totals.add_vectors(&set);
             namespace.vectors.insert_mut(set.id, Arc::new(set));
@@ -225,10 +225,10 @@ impl Builder {
         Ok(())
     }
 
-    /// After all namespaces and objects.
+    /// Call after all namespaces and objects were added.
     pub(super) fn entry_vectors(&mut self, shard: &ShardRef, stored: StoredEntryVectors) -> Result<(), SnapshotError> {
         let id = stored.namespace;
-        let bad = || format!("the vector fields or indexes of namespace {id} cannot be in shard {shard}");
+        let bad = || format!("the vector fields or indexes of namespace {id} are invalid in shard {shard}");
         let namespace = self.manifest.namespaces.get(&id).filter(|_| namespace_shard(id) == shard.number && !stored.fields.is_empty());
         let namespace = namespace.filter(|namespace| namespace.vector_fields.is_empty());
         let mut namespace = NamespaceManifest::clone(namespace.ok_or_else(|| SnapshotError::Inconsistent { detail: bad() })?);
@@ -252,7 +252,7 @@ impl Builder {
 
     fn chunk(&mut self, namespace: &NamespaceManifest, stored: StoredChunk) -> Result<ChunkRecord, SnapshotError> {
         let id = stored.id;
-        let bad = || format!("RA-1: chunk {id} of namespace {} has slices, an id or an end that cannot be", namespace.id);
+        let bad = || format!("RA-1: chunk {id} of namespace {} has an invalid id, end offset or slices", namespace.id);
         let is_new = self.unsealed.insert(id) && id.0 <= CHUNK_ID_MAX && id.0 < self.manifest.counters.chunk;
         ensure(is_new && usize::from(stored.next_offset) <= CHUNK_ROWS_MAX, bad)?;
         let mut record = ChunkRecord {
@@ -276,14 +276,14 @@ impl Builder {
             record.timestamp_min_ns = record.timestamp_min_ns.min(slice.timestamp_min_ns);
             record.timestamp_max_ns = record.timestamp_max_ns.max(slice.timestamp_max_ns);
             let batch = self.batches.get_mut(&slice.batch);
-            let missing = || SnapshotError::Inconsistent { detail: format!("MF-1: chunk {id} names batch {}, which is not there", slice.batch) };
+            let missing = || SnapshotError::Inconsistent { detail: format!("MF-1: chunk {id} references missing batch {}", slice.batch) };
             batch.ok_or_else(missing)?.live_slices += 1;
         }
         ensure(record.rows != 0 || record.state == ChunkState::Open, bad)?;
         if record.state == ChunkState::Open {
             let owner = self.epochs.get_mut(&record.epoch).filter(|owner| owner.owner == EpochOwner::Writer(record.writer));
             let owner = owner.filter(|owner| !owner.chunk_ids.contains(id.0));
-            let owner = owner.ok_or_else(|| SnapshotError::Inconsistent { detail: format!("EP-1: chunk {id} is open to no live epoch") })?;
+            let owner = owner.ok_or_else(|| SnapshotError::Inconsistent { detail: format!("EP-1: chunk {id} is open without a live epoch") })?;
             owner.open_chunks.insert_mut(id, namespace.id);
         }
         Ok(record)
@@ -291,7 +291,7 @@ impl Builder {
 
     fn part(&mut self, object: ObjectId, part: u64) -> Result<(), SnapshotError> {
         let missing =
-            || SnapshotError::Inconsistent { detail: format!("MF-1: pack, segment or vector set {part} names object {object}, which is not there") };
+            || SnapshotError::Inconsistent { detail: format!("MF-1: pack, segment or vector set {part} references missing object {object}") };
         self.objects.get_mut(&object).ok_or_else(missing)?.parts += 1;
         Ok(())
     }
@@ -300,11 +300,11 @@ impl Builder {
         let mut manifest = self.manifest;
         for (id, batch) in self.batches {
             let live_max = batch.slices - batch.duplicates.len() as u32;
-            ensure(batch.live_slices != 0 && batch.live_slices <= live_max, || format!("MF-1: batch {id} is named by no slice, or by too many"))?;
+            ensure(batch.live_slices != 0 && batch.live_slices <= live_max, || format!("MF-1: batch {id} is referenced by no slices or too many"))?;
             manifest.batches.insert_mut(id, Arc::new(batch));
         }
         for (id, object) in self.objects {
-            ensure((object.parts == 0) == object.retired_at_ms.is_some(), || format!("MF-1: object {id} is retired and named, or neither"))?;
+            ensure((object.parts == 0) == object.retired_at_ms.is_some(), || format!("MF-1: object {id} must be either retired or referenced"))?;
             manifest.objects.insert_mut(id, object);
         }
         for (epoch, record) in self.epochs {
@@ -314,10 +314,10 @@ impl Builder {
     }
 }
 
-/// The lives of a group whose counters are those of the last, and whose incarnations rise as their numbers do.
+/// Builds the incarnation history. The counters must be in the current lane, and incarnation ids must increase with their numbers.
 fn lives(root: &StoredRoot) -> Result<Lives, SnapshotError> {
     let bad = || SnapshotError::Inconsistent {
-        detail: format!("RA-1: life {} of the group cannot have these lives before it, or these counters", root.life),
+        detail: format!("RA-1: incarnation {} of the group has an invalid history or invalid counters", root.life),
     };
     let lives = Lives::new(root.life, &root.former_lives).ok_or_else(bad)?;
     let incarnations = lives.former().iter().map(|life| life.incarnation).chain([root.incarnation]);
@@ -330,14 +330,14 @@ fn rises(positions: &[u32]) -> bool {
     positions.windows(2).all(|pair| pair[0] < pair[1])
 }
 
-/// The set of these blocks, all of whose ids were given out.
+/// Builds the id set from stored blocks, checking that all their ids were allocated.
 fn blocks(stored: &[(u64, u64)], next: u64) -> Result<IdBlocks, SnapshotError> {
     let mut set = IdBlocks::default();
     let mut end_before = 0;
     for &(first, count) in stored {
         let end = first.checked_add(count).filter(|&end| end <= next && count != 0 && first != 0 && first >= end_before);
         end_before =
-            end.ok_or_else(|| SnapshotError::Inconsistent { detail: format!("{count} ids from {first} on were never given out, or twice") })?;
+            end.ok_or_else(|| SnapshotError::Inconsistent { detail: format!("{count} ids starting at {first} are unallocated or duplicated") })?;
         set.add(first, count);
     }
     Ok(set)

@@ -1,12 +1,9 @@
-//! A snapshot in one piece: the root, then its shards in its order, nothing between. What Raft sends to a replica that is far behind.
+//! A snapshot as a single blob: the root, immediately followed by its shards in order. Raft sends this to a replica that is far behind.
 
 use super::{SnapshotError, SnapshotRoot, assemble, encode};
 use crate::manifest::Manifest;
 
-/// A manifest in one piece. Equal manifests have equal bytes.
-///
-/// # Errors
-/// As [`encode()`].
+/// Encodes a manifest as a single blob. Equal manifests have equal bytes. Fails like [`encode()`].
 pub fn encode_blob(manifest: &Manifest) -> Result<Vec<u8>, SnapshotError> {
     let encoded = encode(manifest)?;
     let mut bytes = encoded.root.encode()?;
@@ -14,10 +11,7 @@ pub fn encode_blob(manifest: &Manifest) -> Result<Vec<u8>, SnapshotError> {
     Ok(bytes)
 }
 
-/// The manifest of a snapshot in one piece.
-///
-/// # Errors
-/// [`SnapshotError`] for any bytes that are not one whole snapshot; never a panic.
+/// Decodes a manifest from a blob that spans all of `bytes`. Never panics, regardless of the input.
 pub fn decode_blob(bytes: &[u8]) -> Result<Manifest, SnapshotError> {
     let (root, mut rest) = SnapshotRoot::decode_prefix(bytes)?;
     let mut shards = Vec::with_capacity(root.shards().len());

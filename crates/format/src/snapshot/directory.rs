@@ -1,26 +1,26 @@
-//! The directory of a shard of namespaces: which namespace lies where in it, so that one can be read without the others.
+//! The directory of a namespace shard: the location of each namespace, so that one can be read without the others.
 //!
-//! It is a shard of its own beside the one that it describes. Groups with few namespaces have none: their shards are short.
+//! A directory is stored as a separate shard. Groups with few namespaces have none, because their shards are small.
 
 use super::skim::Extent;
 use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
 
-/// From this many namespaces on shards of namespaces have directories.
+/// Namespace shards have directories once there are at least this many namespaces.
 pub const DIRECTORY_NAMESPACES_MIN: usize = 1_024;
 
-/// Where a namespace lies in the bytes of its shard. They lie one after the other, so the first's offset and the lengths say where.
+/// A namespace's entry in the directory. Namespaces are contiguous, so the first offset and the lengths determine each location.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(super) struct StoredPlace {
     pub(super) id: NamespaceId,
     pub(super) name: String,
-    /// Bytes.
+    /// Length in bytes.
     pub(super) len: u32,
-    /// CRC-32C of them: who reads them alone cannot check the shard's hash.
+    /// CRC-32C of its bytes, because a partial read cannot verify the shard's hash.
     pub(super) crc32c: u32,
 }
 
-/// By the order in the shard.
+/// The entries, in shard order.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(super) struct StoredDirectory {
     /// Where the first namespace begins.
@@ -29,7 +29,7 @@ pub(super) struct StoredDirectory {
 }
 
 impl StoredDirectory {
-    /// The directory of a shard whose namespaces these are. A shard has less than 4 GiB: its envelope sees to that.
+    /// Builds the directory for a shard's namespaces. The envelope limits a shard to less than 4 GiB.
     pub(super) fn of(extents: &[Extent<'_>]) -> Self {
         let place = |extent: &Extent<'_>| StoredPlace {
             id: extent.id,

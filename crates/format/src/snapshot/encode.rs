@@ -1,4 +1,4 @@
-//! From a manifest to root and shards.
+//! Encodes a manifest as a root and shards.
 
 use super::directory::{DIRECTORY_NAMESPACES_MIN, StoredDirectory};
 use super::stored::{
@@ -13,41 +13,41 @@ use std::sync::Arc;
 /// A snapshot's root, and the bytes of shards.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Encoded {
-    /// The root; it names all shards.
+    /// The root, which references all shards.
     pub root: SnapshotRoot,
-    /// The shards that are to be written.
+    /// The shards to write.
     pub shards: Vec<Shard>,
 }
 
 /// A shard and its bytes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Shard {
-    /// Its place and name.
+    /// Its identity and content hash.
     pub reference: ShardRef,
     /// Its bytes.
     pub bytes: Vec<u8>,
 }
 
-/// The snapshot of a manifest, with every shard. Equal manifests have equal bytes.
+/// Encodes a full snapshot of a manifest. Equal manifests have equal bytes.
 ///
 /// # Errors
-/// [`SnapshotError::Envelope`] where a part is past 4 GiB.
+/// [`SnapshotError::Envelope`] if a part exceeds 4 GiB.
 pub fn encode(manifest: &Manifest) -> Result<Encoded, SnapshotError> {
     encode_shards(manifest, None)
 }
 
-/// The snapshot of a manifest, given an earlier one of the same group: shards whose content is the same structure in memory are neither encoded nor
-/// among the result's `shards`, only named by its root.
+/// Encodes a snapshot incrementally against an earlier one of the same group. Shards whose content still shares its in-memory structure with the
+/// earlier manifest are referenced by the root, but are not encoded or included in `shards`.
 pub fn encode_changed(manifest: &Manifest, earlier: &Manifest, earlier_root: &SnapshotRoot) -> Result<Encoded, SnapshotError> {
     encode_shards(manifest, Some((earlier, earlier_root)))
 }
 
 type Key = (ShardContent, u64);
 
-/// What goes into one shard, by rising id.
+/// The contents of one shard, in id order.
 enum Members<'a> {
     Namespaces(Vec<&'a Arc<NamespaceManifest>>),
-    /// With the retired batches of this number's ids.
+    /// Includes the retired batches in this shard number's id range.
     Batches(Vec<&'a Arc<BatchState>>, &'a RetiredBatches, u64),
     Objects(Vec<&'a ObjectState>),
     Vectors(Vec<&'a Arc<NamespaceManifest>>),
@@ -106,8 +106,8 @@ fn shard(key: Key, stored: &StoredShard) -> Result<Shard, SnapshotError> {
     Ok(Shard { reference, bytes })
 }
 
-/// Whether the objects' shards that an earlier root names go by [`OBJECT_SHARD_BITS`]: with fewer bits their last number is greater, unless all
-/// objects lie in the first, and then it is the same shard.
+/// Whether an earlier root's object shards are keyed by [`OBJECT_SHARD_BITS`]. With fewer bits, the last shard number would be greater, unless
+/// all objects are in the first shard, which is then identical.
 fn goes_by_object_bits(members: &BTreeMap<Key, Members<'_>>, named: &BTreeMap<Key, ShardRef>) -> bool {
     let last = |keys: &mut dyn Iterator<Item = &Key>| keys.filter(|key| key.0 == ShardContent::Objects).last().copied();
     last(&mut members.keys()) == last(&mut named.keys())

@@ -1,7 +1,7 @@
-//! What changed? Counts of a window of time are compared with those of the baseline before it.
+//! Change detection: compares the counts in a time window with those in the baseline period before it.
 //!
-//! [`Periods`] says what is counted, [`group_variants`] joins patterns that differ by a name, [`compare`] says how surprising each group's counts
-//! are, and [`rollouts`] finds new pod templates and versions. What is deliberately not here: counting, and any state between two questions.
+//! [`Periods`] defines the time buckets, [`group_variants`] groups patterns that differ only by a name, [`compare`] scores how surprising each
+//! group's counts are, and [`rollouts`] finds new pod templates and versions. Not handled here: counting, and any state between queries.
 
 mod periods;
 mod rollout;

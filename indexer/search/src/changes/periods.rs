@@ -1,43 +1,43 @@
-//! The baseline and the window, and the parts of time that they are counted in.
+//! The baseline and window periods, and the time buckets ("parts") they are divided into.
 
-/// Equal parts of the baseline: they show how much a rate varies by itself.
+/// Number of equal buckets in the baseline, used to estimate the normal variation of a rate.
 pub const BASELINE_PARTS: usize = 24;
 
-/// Equal parts of the window: they show a short burst in a long window.
+/// Number of equal buckets in the window, used to detect a short burst in a long window.
 pub(crate) const WINDOW_PARTS: usize = 12;
 
-/// Those of the baseline, then those of the window.
+/// Total number of buckets: the baseline's, followed by the window's.
 pub const PARTS: usize = BASELINE_PARTS + WINDOW_PARTS;
 
-/// Entries in each part.
+/// Entry count per bucket.
 pub type Series = [u64; PARTS];
 
 const HOUR_NS: i64 = 3_600_000_000_000;
 
-/// The baseline is so many windows long, and an hour at least.
+/// Default baseline length, in windows. The default is never shorter than an hour.
 const BASELINE_WINDOWS: i64 = 6;
 
-/// Some 140 years on either side of 1970: lengths between such times fit into 64 bits.
+/// About 140 years on either side of 1970, so that the difference between any two times fits in 64 bits.
 const TIME_NS_MAX: i64 = i64::MAX / 2 - HOUR_NS;
 
-/// Two periods, one right after the other.
+/// The baseline and the window that immediately follows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Periods {
-    /// Where the baseline begins.
+    /// Start of the baseline.
     pub baseline_ns: i64,
-    /// Where it ends and the window begins.
+    /// End of the baseline and start of the window.
     pub start_ns: i64,
-    /// Where the window ends.
+    /// End of the window.
     pub end_ns: i64,
 }
 
 impl Periods {
-    /// Fills in what a caller left open, and keeps to the time of the logs, whose first and last entry are at `logs_ns`.
+    /// Fills in unspecified bounds and clamps them to `logs_ns`, the timestamps of the first and last entry.
     #[must_use]
     pub fn choose(baseline_ns: Option<i64>, start_ns: Option<i64>, end_ns: Option<i64>, logs_ns: (i64, i64), now_ns: i64) -> Self {
         let bounded = |time_ns: i64| time_ns.clamp(-TIME_NS_MAX, TIME_NS_MAX);
         let (first_ns, last_ns, now_ns) = (bounded(logs_ns.0), bounded(logs_ns.1) + 1, bounded(now_ns));
-        // Silence until now is a change, but for logs that were imported long after they ended. A clock that is far ahead has no say.
+        // Silence up to now counts as a change, except for logs imported long after they ended. Timestamps far in the future are ignored.
         let latest_ns = if (-HOUR_NS..0).contains(&(now_ns - last_ns)) || now_ns - last_ns > 24 * HOUR_NS { last_ns } else { now_ns };
         let end_ns = end_ns.map_or(latest_ns, |end_ns| bounded(end_ns).min(latest_ns.max(last_ns)));
         let start_ns = start_ns.map_or(end_ns - HOUR_NS, bounded).max(first_ns.min(end_ns - WINDOW_PARTS as i64));
@@ -46,19 +46,19 @@ impl Periods {
         Self { baseline_ns: baseline_ns.max(first_ns).min(start_ns - BASELINE_PARTS as i64), start_ns, end_ns }
     }
 
-    /// Whether the logs reach back before the window.
+    /// Whether the logs start before the window.
     #[must_use]
     pub const fn has_baseline(&self) -> bool {
         self.start_ns - self.baseline_ns > BASELINE_PARTS as i64
     }
 
-    /// For logs that begin within the window: its first fifth becomes the baseline.
+    /// For logs that start within the window: uses the first fifth of the window as the baseline.
     #[must_use]
     pub const fn with_own_baseline(self) -> Self {
         Self { start_ns: self.start_ns + (self.end_ns - self.start_ns - WINDOW_PARTS as i64) / 5, ..self }
     }
 
-    /// Where a part begins; for [`PARTS`], where the last one ends.
+    /// Returns the start of a bucket or, for [`PARTS`], the end of the last one.
     #[must_use]
     pub fn cut_ns(&self, part: usize) -> i64 {
         let between = |from: i64, to: i64, part: usize, parts: usize| from + (i128::from(to - from) * part as i128 / parts as i128) as i64;
@@ -68,7 +68,7 @@ impl Periods {
         }
     }
 
-    /// The length of a part of the window, in parts of the baseline.
+    /// Length of a window bucket divided by the length of a baseline bucket.
     pub(crate) fn part_ratio(&self) -> f64 {
         ((self.end_ns - self.start_ns) as f64 / WINDOW_PARTS as f64) / ((self.start_ns - self.baseline_ns) as f64 / BASELINE_PARTS as f64)
     }

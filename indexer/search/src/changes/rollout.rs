@@ -1,26 +1,26 @@
-//! Rollouts, as logs show them: pods of a new template, or a new version.
+//! Detects rollouts from logs: pods with a new template hash or a new version.
 
 use crate::changes::periods::{BASELINE_PARTS, PARTS, Series};
 use std::collections::BTreeMap;
 
-/// Attributes that name a version. The first that an entry has counts.
+/// Attributes that hold a version, in order of precedence.
 pub const VERSION_ATTRIBUTES: [&str; 4] = ["service.version", "container.image.tag", "app.kubernetes.io/version", "version"];
 
-/// What Kubernetes makes generated names of.
+/// The characters Kubernetes uses in generated names.
 const NAME_ALPHABET: &str = "bcdfghjklmnpqrstvwxz2456789";
 
-/// The entries that a pod wrote under one version.
+/// Entry counts for one pod and version.
 #[derive(Clone, Debug)]
 pub struct PodSeries {
-    /// Empty where entries name none.
+    /// Empty if the entries have no pod.
     pub pod: String,
-    /// Empty where entries name none.
+    /// Empty if the entries have no version.
     pub version: String,
-    /// When it wrote.
+    /// Entry count per bucket.
     pub series: Series,
 }
 
-/// What pods run. Either may be empty.
+/// The template and version that pods run. Either may be empty.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Revision {
     /// The hash of the pod template.
@@ -29,18 +29,18 @@ pub struct Revision {
     pub version: String,
 }
 
-/// A revision whose first entry lies in the window.
+/// A revision whose first entry is in the window.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Rollout {
-    /// What ran before.
+    /// The previous revision.
     pub from: Revision,
-    /// What came.
+    /// The new revision.
     pub to: Revision,
-    /// Its pods.
+    /// The pods of the new revision.
     pub pods: Vec<String>,
 }
 
-/// The template's hash in the name of a Deployment's pod. A CronJob's pods have eight digits there.
+/// Extracts the template hash from the name of a Deployment's pod. A CronJob's pods have eight digits in that position.
 fn template_of(pod: &str) -> Option<&str> {
     let mut parts = pod.rsplitn(3, '-');
     let (suffix, hash, _workload) = (parts.next()?, parts.next()?, parts.next()?);
@@ -48,7 +48,7 @@ fn template_of(pod: &str) -> Option<&str> {
     (is_generated && !(hash.len() == 8 && hash.bytes().all(|byte| byte.is_ascii_digit()))).then_some(hash)
 }
 
-/// The rollouts among the pods of one workload. More pods of the same template are none, and neither is a workload's first entry.
+/// Finds the rollouts among the pods of one workload. Scaling up an existing template is not a rollout, nor is a workload's first entry.
 #[must_use]
 pub fn rollouts(pods: &[PodSeries]) -> Vec<Rollout> {
     let mut revisions: BTreeMap<&str, Vec<&PodSeries>> = BTreeMap::new();
@@ -59,7 +59,7 @@ pub fn rollouts(pods: &[PodSeries]) -> Vec<Rollout> {
     let first_part = |pod: &PodSeries| pod.series.iter().position(|count| *count > 0);
     let last_before = |pods: &[&PodSeries], part: usize| pods.iter().filter_map(|pod| pod.series[..part].iter().rposition(|count| *count > 0)).max();
     let begun = |pods: &[&PodSeries]| pods.iter().filter_map(|pod| first_part(pod)).min();
-    // What ran last, once for each part and not for each revision: an attribute `version` may have a value an entry.
+    // Compute the latest revision once per bucket, not once per revision: a `version` attribute may differ in every entry.
     let latest_before = |part| {
         let pods = revisions.values().max_by_key(|pods| (last_before(pods, part), begun(pods)))?;
         Some((last_before(pods, part), revision_of(pods)))
@@ -69,7 +69,7 @@ pub fn rollouts(pods: &[PodSeries]) -> Vec<Rollout> {
         let active: Vec<_> = pods.iter().filter(|pod| pod.series[BASELINE_PARTS..].iter().any(|count| *count > 0)).collect();
         let part = active.iter().filter_map(|pod| first_part(pod)).min().filter(|part| *part >= BASELINE_PARTS)?;
         let (last_part, from) = latest[part - BASELINE_PARTS].as_ref()?;
-        // A rollback brings a known template, after another one has run.
+        // A rollback returns to a known template after a different one has run.
         (*last_part > last_before(pods, part)).then(|| {
             let mut names: Vec<String> = active.iter().map(|pod| pod.pod.clone()).filter(|name| !name.is_empty()).collect();
             names.sort_unstable();

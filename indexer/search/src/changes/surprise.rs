@@ -1,34 +1,34 @@
-//! How surprising a pattern's counts in the window are, given its baseline.
+//! Scores how surprising a pattern's counts in the window are, given its baseline.
 //!
-//! Surprise is the log-likelihood ratio of two Poisson rates against one, over the stretch of the window where it is largest. It is divided by the
-//! dispersion of the baseline, so what always comes in bursts surprises little.
+//! Surprise is the log-likelihood ratio of two Poisson rates against one, maximized over all bucket ranges of the window. It is divided by the
+//! dispersion of the baseline, so patterns that are always bursty score low.
 
 use crate::changes::periods::{BASELINE_PARTS, PARTS, Periods, Series, WINDOW_PARTS};
 use siltstone_core::Severity;
 use std::ops::Range;
 
-/// A rate may move by this factor without a word: among a million entries any drift is significant.
+/// Rate changes within this factor are not reported: with a million entries, any drift is statistically significant.
 const DRIFT: f64 = 1.5;
 
-/// Less is chance: about one in a thousand.
+/// Significance threshold: a probability of about one in a thousand.
 const SURPRISE_MIN: f64 = 5.5;
 
-/// A stretch is the best of 78, and pays the logarithm of that.
+/// Multiple-comparison penalty: a range is the best of 78 candidates, and this is ln(78).
 const STRETCH_PENALTY: f64 = 4.4;
 
-/// Traffic is read from at least so many ordinary patterns, with so many entries in the baseline each.
+/// Estimating traffic requires at least this many ordinary patterns, each with at least this many entries in the baseline.
 const TRAFFIC_PATTERNS_MIN: usize = 8;
 const TRAFFIC_ENTRIES_MIN: f64 = 30.0;
 
-/// Traffic that moves by more than this factor is news.
+/// Traffic changes beyond this factor are reported rather than normalized away.
 const TRAFFIC_FACTOR_MAX: f64 = 3.0;
 
-/// What became of a pattern.
+/// How a pattern changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ChangeKind {
-    /// Nothing that chance and traffic do not explain.
+    /// No change beyond chance and overall traffic.
     Steady,
-    /// The baseline has none of it.
+    /// Absent from the baseline.
     New,
     /// It has stopped.
     Gone,
@@ -38,16 +38,16 @@ pub enum ChangeKind {
     Fewer,
 }
 
-/// What a comparison found.
+/// The result of comparing a window with its baseline.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Verdict {
-    /// What became of the pattern.
+    /// How the pattern changed.
     pub kind: ChangeKind,
-    /// Higher comes first; 0 for what is steady.
+    /// Ranking score, highest first; 0 for a steady pattern.
     pub score: f64,
-    /// The parts in which it happened.
+    /// The buckets in which the change occurred.
     pub parts: Range<usize>,
-    /// The rate there over that of the baseline, if that has entries.
+    /// The rate in those buckets divided by the baseline rate; `None` if the baseline is empty.
     pub factor: Option<f64>,
 }
 
@@ -60,7 +60,7 @@ fn factor(series: &Series, parts: Range<usize>, periods: &Periods) -> Option<f64
     (expected > 0.0).then(|| sum(&series[parts]) / expected)
 }
 
-/// By how much ordinary patterns have moved together, as they do from night to day: the median of their factors.
+/// Estimates the overall change in traffic, such as from night to day: the median factor of the ordinary patterns.
 pub fn traffic_factor<'a>(patterns: impl Iterator<Item = (&'a Series, Severity)>, periods: &Periods) -> f64 {
     let ordinary = patterns.filter(|(series, severity)| *severity < Severity::WARN && sum(&series[..BASELINE_PARTS]) >= TRAFFIC_ENTRIES_MIN);
     let mut factors: Vec<f64> = ordinary.filter_map(|(series, _)| factor(series, BASELINE_PARTS..PARTS, periods)).collect();
@@ -71,12 +71,12 @@ pub fn traffic_factor<'a>(patterns: impl Iterator<Item = (&'a Series, Severity)>
     factors[factors.len() / 2].clamp(1.0 / TRAFFIC_FACTOR_MAX, TRAFFIC_FACTOR_MAX)
 }
 
-/// What a baseline lets one expect.
+/// Summary statistics of a baseline.
 struct Baseline {
     entries: f64,
-    /// Its length in parts of the window.
+    /// Length in window buckets.
     length: f64,
-    /// Variance over mean, 1 at least. The variance is that between neighbouring parts, which a slow trend does not raise.
+    /// Variance divided by mean, at least 1. The variance is estimated from adjacent buckets, so a slow trend does not inflate it.
     dispersion: f64,
 }
 
@@ -91,7 +91,7 @@ impl Baseline {
         self.entries * length < entries * self.length
     }
 
-    /// The surprise of so many entries in so many parts; 0 unless their rate is off in the given direction.
+    /// Returns the surprise of `entries` in `length` buckets, or 0 unless the rate deviates in the given direction.
     fn surprise(&self, entries: f64, length: f64, is_rise: bool) -> f64 {
         if self.is_below(entries, length) != is_rise {
             return 0.0;
@@ -111,14 +111,14 @@ pub fn compare(series: &Series, severity: Severity, traffic: f64, periods: &Peri
         return steady;
     }
     let whole = Baseline::new(&series[..BASELINE_PARTS], periods);
-    // Trouble that began shortly before the window must not become its own baseline.
+    // An incident that began shortly before the window must not become its own baseline.
     let lead = ((periods.part_ratio() * WINDOW_PARTS as f64 / 3.0).ceil() as usize).min(BASELINE_PARTS / 3);
     let early = Baseline::new(&series[..BASELINE_PARTS - lead], periods);
-    // Only what was there most of the time can be missed: a burst that is over is no change.
+    // Only a pattern that was present most of the time can go missing: the end of a burst is not a change.
     let is_regular = series[..BASELINE_PARTS].iter().filter(|count| **count > 0).count() * 2 > BASELINE_PARTS;
     let (mut surprise, mut parts, mut is_rise) = (0.0, window.clone(), true);
     for stretch in window.clone().flat_map(|start| (start..PARTS).map(move |last| start..last + 1)) {
-        // A rise is best told without the empty parts at its ends, and most patterns are rare.
+        // Skip ranges with empty buckets at either end: they never describe a rise best, and most patterns are rare.
         if !is_regular && stretch != window && (series[stretch.start] == 0 || series[stretch.end - 1] == 0) {
             continue;
         }
@@ -133,7 +133,7 @@ pub fn compare(series: &Series, severity: Severity, traffic: f64, periods: &Peri
     }
     let is_new = whole.entries == 0.0 && surprise > 0.0;
     let kind = match is_rise {
-        // A single panic is worth a line.
+        // Even a single new panic is worth reporting.
         _ if is_new && severity >= Severity::ERROR => ChangeKind::New,
         _ if surprise < SURPRISE_MIN => return steady,
         _ if is_new => ChangeKind::New,
@@ -141,7 +141,7 @@ pub fn compare(series: &Series, severity: Severity, traffic: f64, periods: &Peri
         false if series[PARTS - 1] == 0 && sum(&series[parts.start + 1..]) == 0.0 => ChangeKind::Gone,
         false => ChangeKind::Fewer,
     };
-    // The logarithm keeps a crawler's thousand lines below a dozen new errors.
+    // The logarithm ranks a thousand lines from a crawler below a dozen new errors.
     let weight = 1.0 + if is_rise { f64::from(severity >= Severity::WARN) + f64::from(severity >= Severity::ERROR) } else { 0.0 };
     Verdict { kind, score: weight * surprise.ln_1p(), factor: factor(series, parts.clone(), periods), parts: if is_new { window } else { parts } }
 }
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
     use ChangeKind::{Fewer, Gone, More, New, Steady};
 
-    /// All parts are of one length.
+    /// All buckets have the same length.
     const PERIODS: Periods = Periods { baseline_ns: 0, start_ns: 24_000, end_ns: 36_000 };
 
     fn series(usual: u64, parts: Range<usize>, there: u64) -> Series {

@@ -1,4 +1,4 @@
-//! Joins patterns that differ by a name only. Stored patterns take words with digits for variables, so `alice` and `bob` make two.
+//! Groups patterns that differ only by a name. Stored patterns treat only words with digits as variables, so `alice` and `bob` yield two patterns.
 
 use crate::changes::words::{MANY_VALUES_MIN, VALUES_MIN, Word, words};
 use rustc_hash::FxHashMap;
@@ -8,13 +8,13 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// Each round finds one more name in a line.
 const ROUNDS: usize = 3;
 
-/// Names are looked for among the first words: a stack trace has thousands.
+/// Only the first words are searched for names, because a stack trace has thousands.
 const WORDS_MAX: usize = 96;
 
-/// So many words must stay, or all short lines would be one.
+/// Minimum number of words that stay constant. Otherwise all short lines would merge into one group.
 const CONSTANTS_MIN: usize = 2;
 
-/// Patterns that are equal but for their variables. The hash is a sum over the words, so that one can be taken out.
+/// Patterns that are equal except for their variables. The hash is a sum over the words, so that a word can be subtracted.
 struct Shape {
     hash: u64,
     constants: usize,
@@ -22,7 +22,7 @@ struct Shape {
     patterns: Vec<usize>,
 }
 
-/// A word that may be a name, in all places where a line has it.
+/// A word that may be a name, covering all of its occurrences in a line.
 struct Candidate {
     hash: u64,
     values_min: usize,
@@ -65,7 +65,7 @@ impl Shape {
     }
 }
 
-/// The positions of the patterns, group by group. They are those of one workload and level, as `siltstone_core::pattern` writes them.
+/// Returns groups of indexes into `patterns`, which must belong to one workload and level and be in the `siltstone_core::pattern` format.
 #[must_use]
 pub fn group_variants(patterns: &[&[u8]], are_errors: bool) -> Vec<Vec<usize>> {
     let mut shapes: FxHashMap<u64, Shape> = FxHashMap::default();
@@ -89,9 +89,9 @@ pub fn group_variants(patterns: &[&[u8]], are_errors: bool) -> Vec<Vec<usize>> {
     groups
 }
 
-/// Makes a variable of that word of each shape in whose place the most others stand, if they are enough.
+/// In each shape, turns the word whose position has the most distinct values into a variable, if there are enough values.
 fn without_a_name(shapes: FxHashMap<u64, Shape>) -> FxHashMap<u64, Shape> {
-    // A shape that has a variable in the place already counts as several values.
+    // A shape that already has a variable in that position counts as several values.
     let mut values: FxHashMap<u64, usize> = shapes.keys().map(|hash| (*hash, VALUES_MIN)).collect();
     for shape in shapes.values() {
         shape.candidates.iter().for_each(|word| *values.entry(shape.hash.wrapping_sub(word.hash)).or_default() += 1);
@@ -109,7 +109,7 @@ fn without_a_name(shapes: FxHashMap<u64, Shape>) -> FxHashMap<u64, Shape> {
     joined
 }
 
-/// Lines like "ada wrote to bob" have no twin that differs in one word. Their names are their two rarest words.
+/// Lines like "ada wrote to bob" have no variant that differs in a single word, so their two rarest words are treated as names.
 fn without_two_names(shapes: FxHashMap<u64, Shape>) -> FxHashMap<u64, Shape> {
     let (mut frequencies, mut values) = (FxHashMap::<u64, usize>::default(), FxHashMap::<u64, usize>::default());
     shapes.values().flat_map(|shape| &shape.candidates).for_each(|word| *frequencies.entry(word.hash).or_default() += 1);
@@ -128,12 +128,12 @@ fn without_two_names(shapes: FxHashMap<u64, Shape>) -> FxHashMap<u64, Shape> {
     joined
 }
 
-/// What the patterns of a group have in common, itself a pattern.
+/// The common pattern of a group of patterns.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Template(pub Vec<u8>);
 
 impl Template {
-    /// The first pattern, with a variable for each word that another one does not share.
+    /// Returns the first pattern with a variable in place of each word that differs in another pattern.
     #[must_use]
     pub fn of<'p>(mut patterns: impl Iterator<Item = &'p [u8]>) -> Self {
         let mut common: Vec<(&[u8], &[u8])> = words(patterns.next().unwrap_or_default()).map(|word| (word.separator, word.text)).collect();
@@ -143,12 +143,12 @@ impl Template {
         Self(common.into_iter().flat_map(|(separator, text)| [separator, text]).flatten().copied().collect())
     }
 
-    /// Phrases of whole words that every line of the group has, the longest first.
+    /// Returns the whole-word phrases that occur in every line of the group, longest first.
     #[must_use]
     pub fn phrases(&self, bytes_max: usize) -> Vec<&str> {
         let literals = pieces(&self.0).filter_map(|piece| if let Piece::Literal(text) = piece { Some(text) } else { None });
         let phrases = literals.filter_map(|text| {
-            // A backslash may be an escape, which takes the letter behind it along.
+            // A backslash may start an escape that consumes the following letter.
             let text = text.split(|byte| *byte == b'\\' || byte.is_ascii_control()).next()?;
             let places = words(text).map(|word| word.place).filter(|place| !place.is_empty() && place.end <= bytes_max);
             std::str::from_utf8(&text[places.reduce(|first, last| first.start..last.end)?]).ok()
@@ -164,7 +164,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// The templates of a line with each of some words in place of `%`. `#` is a variable.
+    /// Returns the templates of `line` with each of `words` substituted for `%`. `#` is a variable.
     fn templates(line: &str, words: &str) -> Vec<String> {
         let lines: Vec<String> = words.split(',').map(|word| line.replace('%', word).replace('#', "\x11")).collect();
         let patterns: Vec<&[u8]> = lines.iter().map(String::as_bytes).collect();

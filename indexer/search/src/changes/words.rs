@@ -1,34 +1,34 @@
-//! The words of a pattern, and which of them may be names.
+//! Splits a pattern into words and decides which of them may be names.
 
 use siltstone_core::pattern::SLOT_BYTE;
 use std::ops::Range;
 
-/// What stands before a user's name.
+/// Keys that precede a user name.
 const USER_KEYS: [&str; 12] =
     ["user", "username", "user_name", "user.name", "userid", "user_id", "ruser", "logname", "account", "customer", "principal", "owner"];
 
-/// What stands before a value that says what happened.
+/// Keys that precede an outcome.
 const OUTCOME_KEYS: [&str; 11] = ["error", "err", "reason", "status", "state", "result", "code", "level", "msg", "message", "event"];
 
-/// Words that say what happened, beside those that their ending gives away.
+/// Words that describe an outcome, in addition to those recognized by their suffix.
 const OUTCOMES: [&str; 22] = [
     "ok", "no", "not", "up", "down", "true", "false", "null", "error", "fatal", "panic", "failure", "success", "timeout", "reset", "lost", "full",
     "invalid", "unknown", "added", "login", "logout",
 ];
 const OUTCOME_ENDINGS: [&str; 2] = ["Error", "Exception"];
 
-/// Endings of verbs, and of a few names.
+/// Suffixes of verbs, and of a few names.
 const VERB_ENDINGS: [&str; 3] = ["ed", "ing", "able"];
 
 /// Without these, every pattern with a date would be new at midnight.
 const CALENDAR: &[u8] = b"JanFebMarAprMayJunJulAugSepOctNovDecMonTueWedThuFriSatSun";
 
-/// Different words in one place that show it to be a variable: after a word like "user", elsewhere, and where joining may hide news.
+/// Distinct words needed to treat a position as a variable: after a word like "user", in general, and where grouping could hide a change.
 const NAMES_MIN: usize = 2;
 pub(crate) const VALUES_MIN: usize = 5;
 pub(crate) const MANY_VALUES_MIN: usize = 20;
 
-/// A word with what stands before it.
+/// A word with the separator and word that precede it.
 pub(crate) struct Word<'p> {
     pub(crate) place: Range<usize>,
     pub(crate) text: &'p [u8],
@@ -42,7 +42,7 @@ fn is_among<const N: usize>(word: &[u8], list: &[&str; N]) -> bool {
     list.iter().any(|known| known.as_bytes().eq_ignore_ascii_case(word))
 }
 
-/// What a byte is, as bits. Those of a word's bytes are gathered while it is found.
+/// Byte class bits. The classes of a word's bytes are accumulated while it is scanned.
 const LETTER: u8 = 1;
 const LOWER_CASE: u8 = 2;
 const SLOT: u8 = 4;
@@ -108,14 +108,14 @@ impl Word<'_> {
         matches!(self.separator, [b'='] | [b'=', b'"' | b'\''] | [b'"', b':', b'"'] | [b'"', b':', b' ', b'"']) && is_among(self.previous, keys)
     }
 
-    /// Whether it varies by its form alone: an id, a mail address, a date, the value of `user=`.
+    /// Whether the word is a variable by its form alone: an id, an email address, a date or the value of `user=`.
     pub(crate) fn is_variable(&self) -> bool {
         let [has_slot, has_dot, has_at] = [SLOT, DOT, AT].map(|class| self.classes & class != 0);
-        // With dots it may be the name of a class or a host.
+        // A word with dots may be a class name or a host name.
         (has_slot && !has_dot) || (has_at && has_dot) || is_date(self.text) || (!self.text.is_empty() && self.is_value_of(&USER_KEYS))
     }
 
-    /// How many different words in its place show that it varies; `None` for one that says what happened.
+    /// Returns the number of distinct words needed to treat this position as a variable, or `None` if the word describes an outcome.
     pub(crate) fn values_min(&self, is_error: bool) -> Option<usize> {
         let ends_with = |ending: &&str| self.text.len() > 5 && self.text.ends_with(ending.as_bytes());
         if is_among(self.text, &OUTCOMES) || OUTCOME_ENDINGS.iter().any(ends_with) || self.is_value_of(&OUTCOME_KEYS) {
@@ -125,10 +125,10 @@ impl Word<'_> {
         } else if is_among(self.previous, &USER_KEYS) && !self.separator.contains(&b':') {
             Some(NAMES_MIN)
         } else if self.classes & LOWER_CASE == 0 {
-            // Capitals alone are constants, and in a script without spaces a word is a whole sentence.
+            // All-caps words are constants, and in a script without spaces a word is a whole sentence.
             None
         } else {
-            // In an error, one of a few words is more often a service or a reason than a person.
+            // In an error, a word with few distinct values is more often a service or a reason than a person.
             Some(if is_error && !is_among(self.previous, &["for", "by", "as"]) { MANY_VALUES_MIN } else { VALUES_MIN })
         }
     }

@@ -1,4 +1,4 @@
-//! Kernels for AVX2 with POPCNT: eight 256-bit registers a block.
+//! Kernels for AVX2 with POPCNT: eight 256-bit registers per block.
 
 use super::{Block, Kernels, LIST_MAX, Level, scalar};
 use crate::bitmap::Run;
@@ -35,7 +35,7 @@ fn store(block: &mut Block, lane: usize, value: __m256i) {
     unsafe { _mm256_store_si256(block.0.as_mut_ptr().cast::<__m256i>().add(lane), value) }
 }
 
-/// Bits of each byte: a table of the counts of four bits, looked up for either half.
+/// Population count of each byte, by table lookup of each nibble.
 #[target_feature(enable = "avx2")]
 fn byte_counts(value: __m256i) -> __m256i {
     let table = _mm256_setr_epi8(0, 1, 1, 2, 1, 2, 2, 3, 1, 2, 2, 3, 2, 3, 3, 4, 0, 1, 1, 2, 1, 2, 2, 3, 1, 2, 2, 3, 2, 3, 3, 4);
@@ -45,7 +45,7 @@ fn byte_counts(value: __m256i) -> __m256i {
     _mm256_add_epi8(low, high)
 }
 
-/// The sum of all bytes. A block's eight lanes sum to 64 a byte at most, so bytes do not overflow before this.
+/// Sums all bytes. A block's eight lanes add up to at most 64 per byte, so the bytes cannot have overflowed.
 #[target_feature(enable = "avx2")]
 fn sum_bytes(bytes: __m256i) -> u32 {
     let sums = _mm256_sad_epu8(bytes, _mm256_setzero_si256());
@@ -93,7 +93,7 @@ fn and_count(a: &Block, b: &Block) -> u32 {
 
 const LIST_LANES: usize = LIST_MAX / 16;
 
-/// A list in registers; what is left of the last one holds `u16::MAX`, which is no offset.
+/// Loads a list into registers, padding with `u16::MAX`, which is not a valid offset.
 #[target_feature(enable = "avx2")]
 fn load_list(list: &[u16]) -> [__m256i; LIST_LANES] {
     let mut padded = [u16::MAX; LIST_MAX];
@@ -117,7 +117,7 @@ fn holds(lanes: &[__m256i; LIST_LANES], used: usize, offset: u16) -> bool {
     _mm256_testz_si256(hit, hit) == 0
 }
 
-/// Compares each offset of the shorter list with the whole longer one: no step depends on the data.
+/// Compares each offset of the shorter list with the whole longer one, without data-dependent branches.
 #[target_feature(enable = "avx2")]
 fn list_and(a: &[u16], b: &[u16], out: &mut [u16]) -> usize {
     let (short, long) = if a.len() <= b.len() { (a, b) } else { (b, a) };
@@ -160,7 +160,7 @@ fn list_and_count(a: &[u16], b: &[u16]) -> u32 {
     short.iter().map(|offset| u32::from(holds(&lanes, used, *offset))).sum()
 }
 
-/// The plain loop, with the instruction that counts a word's bits.
+/// The scalar loop, compiled with POPCNT.
 #[target_feature(enable = "popcnt")]
 pub(super) fn count_runs(block: &Block, runs: &[Run]) -> u32 {
     scalar::count_runs(block, runs)

@@ -20,7 +20,7 @@ fn store(block: &mut Block, lane: usize, value: __m512i) {
     unsafe { _mm512_store_si512(block.0.as_mut_ptr().cast::<__m512i>().add(lane), value) }
 }
 
-/// A list that fits one register; what is left holds `u16::MAX`, which is no offset.
+/// Loads a list into one register, padding with `u16::MAX`, which is not a valid offset.
 #[target_feature(enable = "avx512f,avx512bw")]
 fn load_list(list: &[u16]) -> __m512i {
     debug_assert!(list.len() <= LIST_MAX);
@@ -28,17 +28,17 @@ fn load_list(list: &[u16]) -> __m512i {
     unsafe { _mm512_mask_loadu_epi16(_mm512_set1_epi16(-1), low_mask(list.len()), list.as_ptr().cast()) }
 }
 
-/// The low `count` bits, 32 at most.
+/// A mask of the low `count` bits, at most 32.
 const fn low_mask(count: usize) -> u32 {
     ((1_u64 << count) - 1) as u32
 }
 
-/// Where the offsets of `long` are that `short` holds too.
+/// Returns a mask of the positions in `long` whose offsets are also in `short`.
 ///
-/// Compares each offset of one list with the whole other one: no step depends on the data.
+/// Compares each offset of one list with the whole other one, without data-dependent branches.
 #[target_feature(enable = "avx512f,avx512bw")]
 fn matches(short: &[u16], long: __m512i) -> u32 {
-    // Two sums, so that one need not wait for the other.
+    // Two accumulators, to shorten the dependency chain.
     let (pairs, odd) = short.as_chunks::<2>();
     let mut hits = odd.iter().fold(0, |hits, offset| hits | _mm512_cmpeq_epi16_mask(long, _mm512_set1_epi16(*offset as i16)));
     let mut more = 0;
@@ -128,13 +128,13 @@ macro_rules! blocks {
     };
 }
 
-/// AVX-512 F and BW: bits are counted by table, four at a time.
+/// AVX-512 F and BW: population count by nibble lookup.
 pub(super) mod plain {
     blocks!("avx512f,avx512bw", add_counts, sum_counts);
 
     #[target_feature(enable = "avx512f,avx512bw")]
     fn add_counts(counts: __m512i, value: __m512i) -> __m512i {
-        // The counts of 0 to 15, a byte each, as four 32-bit words.
+        // The population counts of 0 to 15, one byte each, as four 32-bit words.
         let table = _mm512_set4_epi32(0x0403_0302, 0x0302_0201, 0x0302_0201, 0x0201_0100);
         let half = _mm512_set1_epi8(0x0f);
         let low = _mm512_shuffle_epi8(table, _mm512_and_si512(value, half));
@@ -142,7 +142,7 @@ pub(super) mod plain {
         _mm512_add_epi8(counts, _mm512_add_epi8(low, high))
     }
 
-    /// Four lanes sum to 32 a byte at most, so bytes do not overflow before this.
+    /// Four lanes add up to at most 32 per byte, so the bytes cannot have overflowed.
     #[target_feature(enable = "avx512f,avx512bw")]
     fn sum_counts(counts: __m512i) -> u32 {
         _mm512_reduce_add_epi64(_mm512_sad_epu8(counts, _mm512_setzero_si512())) as u32
@@ -188,9 +188,9 @@ pub(super) mod popcnt {
         count
     }
 
-    /// Which of a register's offsets are set in `block`; for lanes that hold no offset the answer means nothing.
+    /// Returns a mask of the register's offsets that are set in `block`. The result is meaningless for padding lanes.
     ///
-    /// A block is 256 bytes: two look-ups of 128 bytes each, of which bit 10 of the offset chooses one, then a test of the byte's bit.
+    /// A block is 256 bytes: do two 128-byte lookups, select one by bit 10 of the offset, then test the bit within the byte.
     #[target_feature(enable = "avx512f,avx512bw,avx512vbmi")]
     fn probe_lane(offsets: __m512i, block: &Block) -> u32 {
         let byte = _mm512_srli_epi16::<3>(offsets);

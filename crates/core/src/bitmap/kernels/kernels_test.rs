@@ -1,4 +1,4 @@
-//! Every vector kernel against its plain twin.
+//! Tests every SIMD kernel against its scalar equivalent.
 
 use super::{Kernels, LIST_SLACK, Level, active, force_level};
 use crate::bitmap::sample::{chunk, every_kernels, print_levels};

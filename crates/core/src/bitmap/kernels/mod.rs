@@ -1,6 +1,6 @@
 //! The inner loops over blocks and lists, once for each instruction set, chosen at run time.
 //!
-//! Not done here: containers and sets. A kernel knows 2,048 bits or two short lists, no more.
+//! Not handled here: containers and sets. A kernel operates only on 2,048-bit blocks and short lists.
 
 #[cfg(target_arch = "x86_64")]
 mod avx2;
@@ -14,7 +14,7 @@ mod kernels_test;
 use super::{BitmapError, Block, LIST_MAX, Run};
 use std::sync::atomic::{AtomicU8, Ordering};
 
-/// An instruction set that kernels exist for, from the plainest to the best.
+/// An instruction set for which kernels exist, from the most basic to the fastest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[repr(u8)]
 pub enum Level {
@@ -29,7 +29,7 @@ pub enum Level {
 }
 
 impl Level {
-    /// Every level there is, the plainest first.
+    /// All levels, the most basic first.
     pub const ALL: [Self; 4] = [Self::Scalar, Self::Avx2, Self::Avx512, Self::Avx512Popcnt];
 
     /// A short name for logs and test output.
@@ -43,7 +43,7 @@ impl Level {
         }
     }
 
-    /// The levels that this CPU has, the plainest first.
+    /// The levels that this CPU supports, the most basic first.
     pub fn available() -> impl Iterator<Item = Self> {
         Self::ALL.into_iter().filter(|level| level.is_available())
     }
@@ -89,7 +89,7 @@ impl Level {
     }
 }
 
-/// One instruction set's kernels. Only to be had through [`Kernels::at`], which checks the CPU.
+/// The kernels for one instruction set. Obtained through [`Kernels::at`], which checks CPU support.
 pub struct Kernels {
     level: Level,
     and: unsafe fn(&Block, &Block, &mut Block) -> u32,
@@ -105,16 +105,16 @@ pub struct Kernels {
     count_runs: unsafe fn(&Block, &[Run]) -> u32,
 }
 
-/// Offsets that [`Kernels::list_and`] may scribble on past its result: it writes each candidate before it knows whether it stays.
+/// Extra offsets that [`Kernels::list_and`] may overwrite past its result, because it writes each candidate before testing it.
 pub const LIST_SLACK: usize = 1;
 
-/// The level that sets use, 0 until the first use.
+/// The active level; 0 until first use.
 static ACTIVE: AtomicU8 = AtomicU8::new(0);
 
-/// The kernels that sets use: the best that this CPU has, unless [`force_level`] chose others.
+/// The active kernels: the fastest that this CPU supports, unless overridden by [`force_level`].
 #[must_use]
 pub fn active() -> &'static Kernels {
-    // Relaxed: every table gives the same answers, so it does not matter when another thread sees a change.
+    // Relaxed: all tables return the same results, so it does not matter when another thread sees a change.
     match ACTIVE.load(Ordering::Relaxed) {
         0 => choose(),
         level => Level::ALL[usize::from(level) - 1].kernels(),
@@ -128,7 +128,7 @@ fn choose() -> &'static Kernels {
     best.kernels()
 }
 
-/// Makes every set of this process use `level`, for tests and benchmarks; `None` goes back to the best one.
+/// Forces all sets in this process to use `level`, for tests and benchmarks. `None` restores the default.
 ///
 /// # Errors
 /// [`BitmapError::LevelMissing`] when this CPU lacks the instructions.
@@ -153,28 +153,28 @@ impl Kernels {
         self.level
     }
 
-    /// `out = a & b`; how many bits that is.
+    /// Computes `out = a & b` and returns its population count.
     #[inline]
     pub fn and(&self, a: &Block, b: &Block, out: &mut Block) -> u32 {
-        // SAFETY: a table is given out only where the CPU has its instructions (`at`, `choose`, `force_level`).
+        // SAFETY: a table is only handed out if the CPU supports its instructions (`at`, `choose`, `force_level`).
         unsafe { (self.and)(a, b, out) }
     }
 
-    /// `out = a | b`; how many bits that is.
+    /// Computes `out = a | b` and returns its population count.
     #[inline]
     pub fn or(&self, a: &Block, b: &Block, out: &mut Block) -> u32 {
         // SAFETY: as in `and`.
         unsafe { (self.or)(a, b, out) }
     }
 
-    /// `out = a & !b`; how many bits that is.
+    /// Computes `out = a & !b` and returns its population count.
     #[inline]
     pub fn and_not(&self, a: &Block, b: &Block, out: &mut Block) -> u32 {
         // SAFETY: as in `and`.
         unsafe { (self.and_not)(a, b, out) }
     }
 
-    /// How many bits `block` has.
+    /// Returns the population count of `block`.
     #[inline]
     #[must_use]
     pub fn count(&self, block: &Block) -> u32 {
@@ -182,7 +182,7 @@ impl Kernels {
         unsafe { (self.count)(block) }
     }
 
-    /// How many bits both have.
+    /// Returns the population count of `a & b`.
     #[inline]
     #[must_use]
     pub fn and_count(&self, a: &Block, b: &Block) -> u32 {
@@ -190,24 +190,24 @@ impl Kernels {
         unsafe { (self.and_count)(a, b) }
     }
 
-    /// Writes what two ascending lists of offsets share to `out`, ascending; how many that is.
+    /// Writes the intersection of two ascending lists to `out`, in ascending order, and returns its length.
     ///
     /// # Panics
-    /// When `out` is shorter than the shorter list and [`LIST_SLACK`].
+    /// If `out` is shorter than the shorter list plus [`LIST_SLACK`].
     #[inline]
     pub fn list_and(&self, a: &[u16], b: &[u16], out: &mut [u16]) -> usize {
-        assert!(out.len() >= a.len().min(b.len()) + LIST_SLACK, "the result's room is too short");
+        assert!(out.len() >= a.len().min(b.len()) + LIST_SLACK, "the output buffer is too short");
         // SAFETY: as in `and`.
         unsafe { (self.list_and)(a, b, out) }
     }
 
-    /// Writes the offsets of `a` that are not in `b` to `out`, ascending; how many that is.
+    /// Writes the offsets of `a` that are not in `b` to `out`, in ascending order, and returns their number.
     ///
     /// # Panics
-    /// When `out` is shorter than `a` and [`LIST_SLACK`].
+    /// If `out` is shorter than `a` plus [`LIST_SLACK`].
     #[inline]
     pub fn list_and_not(&self, a: &[u16], b: &[u16], out: &mut [u16]) -> usize {
-        assert!(out.len() >= a.len() + LIST_SLACK, "the result's room is too short");
+        assert!(out.len() >= a.len() + LIST_SLACK, "the output buffer is too short");
         // SAFETY: as in `and`.
         unsafe { (self.list_and_not)(a, b, out) }
     }
@@ -220,13 +220,13 @@ impl Kernels {
         unsafe { (self.list_and_count)(a, b) }
     }
 
-    /// Writes the offsets of an ascending list whose bit in `block` is `keep` to `out`, ascending; how many that is.
+    /// Writes the offsets of an ascending list whose bit in `block` equals `keep` to `out`, in ascending order, and returns their number.
     ///
     /// # Panics
-    /// When `out` is shorter than the list and [`LIST_SLACK`].
+    /// If `out` is shorter than the list plus [`LIST_SLACK`].
     #[inline]
     pub fn probe(&self, list: &[u16], block: &Block, keep: bool, out: &mut [u16]) -> usize {
-        assert!(out.len() >= list.len() + LIST_SLACK, "the result's room is too short");
+        assert!(out.len() >= list.len() + LIST_SLACK, "the output buffer is too short");
         // SAFETY: as in `and`.
         unsafe { (self.probe)(list, block, keep, out) }
     }

@@ -1,4 +1,4 @@
-//! Kernels in plain Rust: the referee of all others, and what a CPU without vectors uses.
+//! Scalar kernels: the reference for all others, and the fallback for CPUs without SIMD support.
 
 use super::{Block, Kernels, Level};
 use crate::bitmap::Run;
@@ -38,7 +38,7 @@ fn and_count(a: &Block, b: &Block) -> u32 {
     a.0.iter().zip(&b.0).map(|(a, b)| (a & b).count_ones()).sum()
 }
 
-/// Steps both lists without a branch that depends on the data: which is smaller cannot be foreseen.
+/// Advances through both lists without data-dependent branches, which would be unpredictable.
 pub(super) fn list_and(a: &[u16], b: &[u16], out: &mut [u16]) -> usize {
     let (mut i, mut j, mut count) = (0, 0, 0);
     while i < a.len() && j < b.len() {
