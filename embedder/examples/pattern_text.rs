@@ -1,4 +1,4 @@
-//! Reads lines, writes each line's pattern text: what `embedder/training/train.py` trains on, so that there is one rule only.
+//! Prints the pattern text of each input line. `embedder/training/train.py` trains on this output, so the rule has only one implementation.
 
 use siltstone_core::pattern::{Split, split};
 use siltstone_embedder::pattern_text;

@@ -1,36 +1,36 @@
-//! What can go wrong with a model.
+//! Errors from loading and running models.
 
 use siltstone_core::ErrorKind;
 
-/// Why there are no vectors.
+/// An error loading or running a model.
 #[derive(Debug, thiserror::Error)]
 pub enum EmbedError {
-    /// The model's files are not what they should be.
-    #[error("load the model {name}: {detail}")]
+    /// The model's files are invalid.
+    #[error("failed to load model {name}: {detail}")]
     Model {
         /// The model, or the file.
         name: String,
-        /// What is wrong with it, and what to do.
+        /// The problem and how to fix it.
         detail: String,
     },
-    /// The program has nothing that runs such a model.
-    #[error("load the model {name}: {}", siltstone_core::left_out("transformers"))]
+    /// The binary was built without support for this kind of model.
+    #[error("failed to load model {name}: {}", siltstone_core::left_out("transformers"))]
     LeftOut {
         /// The model.
         name: String,
     },
-    /// The model failed on a text.
-    #[error("embed {texts} texts: {detail}")]
+    /// Inference failed.
+    #[error("failed to embed {texts} texts: {detail}")]
     Run {
-        /// How many.
+        /// The number of texts in the batch.
         texts: usize,
-        /// What the model said.
+        /// The model's error message.
         detail: String,
     },
 }
 
 impl EmbedError {
-    /// What the caller should do about it.
+    /// Classifies the error for the caller.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {

@@ -1,6 +1,6 @@
 //! Turns text into vectors.
 //!
-//! Not here: which patterns want a vector, where vectors are kept, and how they are searched (`siltstone-indexer`, `siltstone-vector`).
+//! Not handled here: choosing the patterns to embed, and storing and searching vectors (`siltstone-indexer`, `siltstone-vector`).
 
 mod error;
 mod pattern_text;
@@ -21,17 +21,16 @@ pub use transformer::{TOKENS_MAX, TransformerFiles};
 
 use siltstone_core::ModelId;
 
-/// A model: text in, unit vectors out. The same text always gives the same vector, whatever stands beside it in the batch (to within rounding for
+/// An embedding model, which maps texts to unit vectors. A text's vector does not depend on the rest of the batch (except for rounding in
 /// transformers).
 pub trait Embedder: Send + Sync {
-    /// The model and the rule of pattern texts that its vectors belong to.
+    /// Identifies the model, and the pattern text rule that its vectors are based on.
     fn id(&self) -> &ModelId;
 
-    /// Numbers in a vector.
+    /// The number of elements in a vector.
     fn dimension(&self) -> usize;
 
-    /// One vector of length one per text, in order: `texts.len() × dimension()` numbers, row by row. A text without any known word gets the zero
-    /// vector.
+    /// Returns one unit vector per text, in order: `texts.len() × dimension()` numbers, row-major. A text with no known word gets the zero vector.
     ///
     /// # Errors
     /// [`EmbedError`] where the model cannot run.

@@ -1,21 +1,20 @@
-//! The text of a pattern: what a model is given to embed.
+//! Converts a pattern to the text that a model embeds.
 //!
-//! The rule, version [`PATTERN_TEXT_RULE`]: the words that stay, and nothing else. A word is a run of letters (and of bytes beyond ASCII that are
-//! letters of UTF-8); places of variables and all punctuation are a space. A name that was put together is taken apart: `KafkaController` is `Kafka
-//! Controller`, `ISRState` is `ISR State`, `become_leader` is `become leader`. The text follows from the pattern's bytes alone, so one pattern
-//! always has one text.
+//! The rule, version [`PATTERN_TEXT_RULE`], keeps only the constant words. A word is a run of letters, including non-ASCII letters in valid
+//! UTF-8. Variables and punctuation become a space. Compound identifiers are split: `KafkaController` becomes `Kafka Controller`, `ISRState`
+//! becomes `ISR State`, and `become_leader` becomes `become leader`. The text depends only on the pattern's bytes.
 //!
-//! Typed placeholders (`<ip>`, `<duration>`, …) were measured against this and lost: what varies tells a model nothing that an operator asks for, and
-//! every placeholder takes a share of the mean (`docs/decisions/0007-pattern-text.md`).
+//! Typed placeholders (`<ip>`, `<duration>`, …) measured worse: variables carry nothing that operators search for, and every placeholder dilutes
+//! the mean (`docs/decisions/0007-pattern-text.md`).
 //!
-//! Not here: the split of a body into its pattern (`siltstone_core::pattern`).
+//! Not handled here: extracting the pattern from a body (`siltstone_core::pattern`).
 
 use siltstone_core::pattern::{Piece, Split, pieces, split};
 
-/// The version of the rule: `+p1` in a model's id. Texts of two versions never meet.
+/// The version of the rule, shown as `+p1` in a model's id. Vectors from different versions are never compared.
 pub const PATTERN_TEXT_RULE: u32 = 1;
 
-/// The text of a pattern, by rule [`PATTERN_TEXT_RULE`]. Empty where the pattern has no letter. Any bytes will do.
+/// Returns a pattern's text under rule [`PATTERN_TEXT_RULE`], which is empty if the pattern has no letters. Accepts any bytes.
 #[must_use]
 pub fn pattern_text(pattern: &[u8]) -> String {
     let mut words = Words::default();
@@ -33,7 +32,7 @@ pub fn pattern_text(pattern: &[u8]) -> String {
     words.text
 }
 
-/// The text of what a user asks for, by the same rule: digits never match a pattern, whatever they are. A question of digits alone is taken as it is.
+/// Applies the same rule to a query, because digits never match a pattern. A query with no words left is used unchanged.
 #[must_use]
 pub fn query_text(query: &str) -> String {
     let mut parts = Split::default();
@@ -42,11 +41,11 @@ pub fn query_text(query: &str) -> String {
     if text.is_empty() { query.trim().to_owned() } else { text }
 }
 
-/// Gathers words.
+/// Accumulates words.
 #[derive(Default)]
 struct Words {
     text: String,
-    /// The two characters before, within the same run of letters.
+    /// The previous two characters in the current run of letters.
     before: [Option<char>; 2],
 }
 
@@ -59,7 +58,7 @@ impl Words {
         match self.before {
             [_, None] => self.space(),
             [_, Some(last)] if last.is_lowercase() && char.is_uppercase() => self.space(),
-            // The last capital of a run of them begins the word that follows: "ISRState".
+            // The last capital in a run of capitals starts the next word: "ISRState".
             [Some(first), Some(last)] if first.is_uppercase() && last.is_uppercase() && char.is_lowercase() => {
                 self.text.pop();
                 self.space();

@@ -1,17 +1,14 @@
-//! In place of `transformer` where the program is built without it: says so.
+//! The stub for `transformer` in builds without that feature. It returns an error.
 
 use crate::{EmbedError, Embedder};
 use siltstone_core::ModelId;
 use std::path::Path;
 
-/// A transformer, of which there can be none.
+/// An uninhabited stand-in for the transformer.
 pub enum Transformer {}
 
 impl Transformer {
-    /// Opens none.
-    ///
-    /// # Errors
-    /// [`EmbedError::LeftOut`], always.
+    /// Always fails with [`EmbedError::LeftOut`].
     pub fn open(name: &str, _: &Path) -> Result<Self, EmbedError> {
         Err(EmbedError::LeftOut { name: name.to_owned() })
     }

@@ -1,4 +1,4 @@
-//! What a process is started with, and which of it makes sense together.
+//! Node configuration and its validation.
 
 use crate::memory;
 use crate::{NodeEnd, RemoteConfig, Role, Roles};
@@ -11,48 +11,47 @@ use siltstone_store::ObjectStoreConfig;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// What a process is started with.
+/// The configuration of a node.
 pub struct NodeConfig {
-    /// Where everything is kept. The caller holds its lock.
+    /// The data directory. The caller holds its lock.
     pub data: PathBuf,
-    /// What the process does. One without [`Role::Metadata`] follows a group.
+    /// The roles to run. Without [`Role::Metadata`], the node follows an external group.
     pub roles: Roles,
-    /// Another object store than `data/objects`.
+    /// The object store. Default: `data/objects`.
     pub store: Option<ObjectStoreConfig>,
     /// The indexer's settings.
     pub indexer: IndexerConfig,
-    /// The memory that all those settings are made for, where they are made for any.
+    /// The memory limit that the settings were sized for, if any.
     pub memory_bytes_max: Option<u64>,
-    /// The settings of the metadata group inside.
+    /// The settings of the embedded metadata group.
     pub metadata: MemberConfig,
-    /// The metadata group in other processes that is followed where there is none inside.
+    /// The external metadata group to follow if there is no embedded one.
     pub group: Option<RemoteConfig>,
-    /// Where the other indexers under that group call this one. Left out: it works alone.
+    /// The port on which other indexers of that group call this one. Default: no peers.
     pub peers: Option<PeerPort>,
-    /// How long a start under such a group waits for it, and for the object store: they may be starting, too. Without an end where it is the largest
-    /// number.
+    /// How long startup waits for the external group and the object store, which may also be starting. `u64::MAX` waits forever.
     pub group_ready_ms_max: u64,
 }
 
 impl NodeConfig {
-    /// Some roles on a directory, as in a cluster: somebody administers it.
+    /// Returns the configuration for some roles on a directory, with the defaults of an administered cluster.
     #[must_use]
     pub fn new(data: PathBuf, roles: Roles) -> Self {
         let (indexer, metadata) = (IndexerConfig::default(), MemberConfig::single());
         Self { data, roles, store: None, indexer, memory_bytes_max: None, metadata, group: None, peers: None, group_ready_ms_max: u64::MAX }
     }
 
-    /// `siltstone dev` on a directory: every role, and namespaces are made by writing to them.
+    /// Returns the configuration of `siltstone dev`: all roles, and namespaces are created on first write.
     #[must_use]
     pub fn dev(data: PathBuf) -> Self {
         let mut config = Self::new(data, Roles::ALL);
         config.indexer.ingest.auto_create_namespaces = true;
-        // Nobody tunes a laptop: what was written is in packs within the hour, so that the live tier stays small.
+        // Seal within an hour, so that the live tier stays small on an untuned laptop.
         config.indexer.ingest.writer.chunk_age_ms_max = 3_600_000;
         config
     }
 
-    /// The same within so many bytes of memory: whatever grows gets a bound, unless it has a lower one.
+    /// Lowers the limits of everything that can grow, so that the process fits in `memory_bytes_max`.
     #[must_use]
     pub fn within(mut self, memory_bytes_max: u64) -> Self {
         memory::fit(&mut self.indexer, self.roles, memory_bytes_max);
@@ -60,15 +59,15 @@ impl NodeConfig {
         Self { memory_bytes_max: Some(memory_bytes_max), ..self }
     }
 
-    /// The same without a metadata group inside: this one is followed.
+    /// Follows an external metadata group instead of running an embedded one.
     #[must_use]
     pub fn following(self, group: RemoteConfig) -> Self {
         Self { roles: self.roles.without(Role::Metadata), group: Some(group), ..self }
     }
 
-    /// Refuses what could do no work.
+    /// Rejects configurations that could do no work.
     ///
-    /// Roles that leave work to others are no mistake: those may run elsewhere, or here in a later life.
+    /// A subset of roles is valid: the others may run elsewhere, or here after a restart.
     pub(crate) fn check(&self) -> Result<(), ConfigError> {
         let roles = self.roles;
         match (roles.has(Role::Metadata), &self.group) {
@@ -81,43 +80,43 @@ impl NodeConfig {
     }
 }
 
-/// Why a configuration makes no sense.
+/// An invalid node configuration.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ConfigError {
-    /// There is nothing to do.
-    #[error("choose roles: there is none; they are {}", Roles::ALL)]
+    /// No roles were selected.
+    #[error("no roles selected; the available roles are {}", Roles::ALL)]
     Idle,
-    /// A group inside and another one.
-    #[error("choose roles {roles}: metadata is a group inside this process, and another group is to be followed as well; leave out one of the two")]
+    /// Both an embedded and an external group were configured.
+    #[error("invalid roles {roles}: the metadata role runs an embedded group, but an external group is also configured; remove one of them")]
     TwoGroups {
-        /// What was chosen.
+        /// The selected roles.
         roles: Roles,
     },
-    /// None inside and no other one.
-    #[error("choose roles {roles}: they need a metadata group; add the role metadata, or say where the members of a group are")]
+    /// Neither an embedded nor an external group was configured.
+    #[error("invalid roles {roles}: a metadata group is required; add the metadata role, or specify the members of an external group")]
     NoGroup {
-        /// What was chosen.
+        /// The selected roles.
         roles: Roles,
     },
-    /// A group that nobody can reach.
+    /// An embedded group with no other role to use it.
     #[error(
-        "choose roles metadata: the group inside this process is for its other roles alone, and there is none; siltstone metadata serve is a member for \
-         other processes"
+        "invalid roles metadata: an embedded group serves only the other roles of its process, and none is selected; use siltstone metadata serve \
+         to serve other processes"
     )]
     Unheard,
 }
 
-/// What the outside world gives: injected, so that tests choose it.
+/// External dependencies, injected so that tests can replace them.
 pub struct NodeParts {
-    /// Where `data` lies.
+    /// The disk that holds `data`.
     pub disk: Arc<dyn Disk>,
-    /// The time.
+    /// The clock.
     pub clock: Arc<dyn Clock>,
-    /// A fresh random number, not 0: the life that a new group begins, and the seed of retries.
+    /// A fresh, nonzero random number. It determines the incarnation of a new group, and seeds retries.
     pub random: u64,
-    /// Told once when the process must end. Must not block.
+    /// Called once when the process must exit. Must not block.
     pub on_fatal: Arc<dyn Fn(NodeEnd) + Send + Sync>,
-    /// Told again and again what a start waits for, if it does. Must not block.
+    /// Called repeatedly with the reason while startup is waiting. Must not block.
     pub on_wait: Arc<dyn Fn(String) + Send + Sync>,
 }
 

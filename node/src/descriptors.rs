@@ -1,27 +1,27 @@
-//! Files and connections that a process may have open.
+//! The file descriptor limit, and the connection limit derived from it.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Connections at once. Each may hold a request of 64 MiB, and no cluster has so many shippers a node.
+/// The maximum number of concurrent connections. Each may hold a 64 MiB request, and no cluster has this many shippers per node.
 const CONNECTIONS_MAX: usize = 4_096;
 
-/// However few descriptors there are.
+/// The minimum, however low the descriptor limit is.
 const CONNECTIONS_MIN: usize = 16;
 
-/// As many as the system lets this process have. Every connection, object and log file takes one.
+/// Raises the soft descriptor limit to the hard limit and returns it. Every connection, object and log file uses a descriptor.
 pub(crate) fn raise_limit() -> u64 {
     let limit = getrlimit(Resource::Nofile);
     let raised = Rlimit { current: limit.maximum, maximum: limit.maximum };
     if limit.current != limit.maximum
         && let Err(error) = setrlimit(Resource::Nofile, raised)
     {
-        tracing::warn!(%error, "raise the limit of open files");
+        tracing::warn!(%error, "failed to raise the open file limit");
     }
-    // None is no limit.
+    // `None` means unlimited.
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }
 
-/// Connections at once where there are so many descriptors: three of four are left to the store, the log and what reads them.
+/// Returns the connection limit. Three quarters of the descriptors are reserved for the store, the log and their readers.
 pub(crate) fn connections_max(descriptors: u64) -> usize {
     usize::try_from(descriptors / 4).unwrap_or(CONNECTIONS_MAX).clamp(CONNECTIONS_MIN, CONNECTIONS_MAX)
 }

@@ -1,4 +1,4 @@
-//! Why roles do not start, and why those that run must end.
+//! Startup errors, and fatal errors of a running node.
 
 use crate::ConfigError;
 use siltstone_core::{ErrorKind, with_causes};
@@ -10,49 +10,49 @@ use siltstone_store::StoreError;
 use std::io;
 use std::path::PathBuf;
 
-/// Why roles do not start.
+/// An error starting a node.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// The configuration makes no sense.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The data directory can't be made.
-    #[error("make data directory {}: {source}; choose another with --data, or mend its permissions", path.display())]
+    /// The data directory could not be created.
+    #[error("failed to create data directory {}: {source}; choose another with --data, or fix its permissions", path.display())]
     Data {
         /// The directory.
         path: PathBuf,
-        /// Why not.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The object store can't be used.
-    #[error("open the object store: {0}")]
+    /// The object store could not be opened.
+    #[error("failed to open the object store: {0}")]
     Store(#[from] StoreError),
     /// The store belongs to another group.
     #[error(transparent)]
     Owner(#[from] OwnerError),
-    /// The store belongs to another group than the one that was named.
+    /// The store belongs to a different group than the specified one.
     #[error(
-        "{source}\n  help: the group at {members} is not the store's: name the members of the store's group with --group, or another store with --store"
+        "{source}\n  help: the group at {members} does not own this store: pass the owning group with --group, or a different store with --store"
     )]
     GroupOwner {
-        /// Whose it is.
+        /// The ownership error.
         source: OwnerError,
-        /// The group that was named.
+        /// The members of the specified group.
         members: String,
     },
-    /// The metadata group does not start.
-    #[error("start the metadata group: {}", with_causes(.0))]
+    /// The embedded metadata group failed to start.
+    #[error("failed to start the metadata group: {}", with_causes(.0))]
     Metadata(#[from] StartError),
-    /// The metadata group in other processes is not followed.
+    /// The external metadata group could not be followed.
     #[error("{error}{help}", error = .0, help = group_help(.0))]
     Group(#[from] FollowError),
-    /// The indexer does not start.
+    /// The indexer failed to start.
     #[error(transparent)]
     Indexer(#[from] IndexerError),
 }
 
 impl NodeError {
-    /// What the caller should do about it.
+    /// Classifies the error for the caller.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -71,16 +71,16 @@ impl NodeError {
     }
 }
 
-/// Why a process that runs must end.
+/// A fatal error of a running process.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum NodeEnd {
-    /// The state of the medium is unknown.
-    #[error("storage failed: {cause}\n  help: what was acknowledged is safe; mend the disk and start again")]
+    /// The state of the disk is unknown.
+    #[error("storage failed: {cause}\n  help: acknowledged writes are safe; fix the disk and restart")]
     Storage {
-        /// What failed.
+        /// The cause.
         cause: String,
     },
-    /// The metadata group can be followed no longer.
+    /// The metadata group can no longer be followed.
     #[error("{error}{help}", error = .0, help = group_help(.0))]
     Group(#[from] FollowError),
 }
@@ -88,12 +88,12 @@ pub enum NodeEnd {
 fn group_help(error: &FollowError) -> &'static str {
     match error {
         FollowError::NotReady { .. } => {
-            "\n  help: a new group begins once all its members run (siltstone metadata serve), and one that lives goes on with more than half of them; \
-             siltstone metadata status shows more"
+            "\n  help: a new group starts once all of its members are running (siltstone metadata serve), and an existing group needs a majority; \
+             run siltstone metadata status for details"
         }
-        FollowError::Address { .. } => "\n  help: say where the group's members are: --group HOST:PORT,HOST:PORT,HOST:PORT",
+        FollowError::Address { .. } => "\n  help: specify the group's members with --group HOST:PORT,HOST:PORT,HOST:PORT",
         FollowError::OtherIncarnation { .. } => {
-            "\n  help: what was acknowledged to this process is in the life that it followed; start it again to follow the group as it is now"
+            "\n  help: this process's acknowledged writes are in the incarnation that it followed; restart it to follow the current one"
         }
         _ => "",
     }

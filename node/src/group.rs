@@ -1,4 +1,4 @@
-//! The metadata group that a process works under: one inside it, or members in processes of their own.
+//! The metadata group that a process uses, either embedded or external.
 
 use crate::NodeEnd;
 use siltstone_indexer::{Indexer, Problems};
@@ -9,15 +9,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 
-/// How often is looked whether the group is heard.
+/// How often to check for contact with the group.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-/// Members tell every second that there is nothing new. An election takes some seconds, and is nobody's business.
+/// Members send a heartbeat every second. An election takes a few seconds and should not be reported.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
-/// The metadata group that a process works under.
+/// The metadata group that a process uses.
 pub(crate) enum Group {
-    /// A group of one, inside.
+    /// An embedded single-member group.
     Own(MetadataNode),
     /// Members in other processes.
     Remote(Arc<RemoteMetadata>),
@@ -38,7 +38,7 @@ impl Group {
     }
 }
 
-/// Tells of a group that is not heard, and of one that can be followed no longer.
+/// Reports loss of contact with the group, and calls `on_end` if it can no longer be followed.
 pub(crate) fn watch(remote: &Arc<RemoteMetadata>, indexer: &Indexer, on_end: Arc<dyn Fn(NodeEnd) + Send + Sync>) -> JoinHandle<()> {
     let (remote, problems) = (Arc::downgrade(remote), indexer.problems().clone());
     tokio::spawn(async move {
@@ -57,7 +57,7 @@ fn note_silence(remote: &RemoteMetadata, problems: &Problems) {
     if remote.metrics().silence > SILENCE_MAX {
         let group = remote.addresses().join(",");
         problems.note(&format!(
-            "the metadata group is not heard: searches show what was known before, and nothing is taken in; look with: siltstone metadata status --group {group}"
+            "the metadata group is not responding: search results may be stale and ingestion is paused; run siltstone metadata status --group {group}"
         ));
     }
 }

@@ -1,13 +1,13 @@
-//! What every Siltstone process is made of: some roles on a directory, under a metadata group of one inside or one that is followed where it is.
-//! `siltstone dev` has all of them.
+//! The core of every Siltstone process: a set of roles on a data directory, with an embedded single-member metadata group or an external one.
+//! `siltstone dev` runs all roles.
 //!
 //! ```text
-//! DIR/LOCK        held while the process lives
-//! DIR/metadata/   the group's log and snapshots, if it is inside
-//! DIR/objects/    batches, packs and segments, unless another store is named
+//! DIR/LOCK        held while the process runs
+//! DIR/metadata/   the group's log and snapshots, if it is embedded
+//! DIR/objects/    batches, packs and segments, unless another store is configured
 //! ```
-//! A [`Process`] is the whole of it, with its lock, its listeners and its signals; a [`Node`] the roles alone. What is deliberately not here: command
-//! lines and terminals (`siltstone`), and members of a group that other processes reach (`siltstone-metadata-cli`).
+//! A [`Process`] includes the lock, the listeners and signal handling; a [`Node`] is only the roles. Not handled here: command lines and terminal
+//! output (`siltstone`), and group members that serve other processes (`siltstone-metadata-cli`).
 
 mod config;
 mod descriptors;

@@ -1,4 +1,4 @@
-//! Roles that run, on one store and under one metadata group.
+//! Running roles that share one object store and one metadata group.
 
 use crate::group::{self, Group};
 use crate::patience::Waiting;
@@ -18,10 +18,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 
-/// A disk that others keep busy may take seconds for a sync, and is there nevertheless.
+/// A busy disk may take seconds to sync and still be healthy.
 const DISK_ANSWER_MS_MAX: u64 = 10_000;
 
-/// Roles that run.
+/// A set of running roles.
 pub struct Node {
     group: Group,
     store: Arc<dyn ObjectStore>,
@@ -31,12 +31,12 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts from what the directory holds.
+    /// Starts the roles from the contents of the data directory.
     ///
     /// # Errors
-    /// [`NodeError`]; nothing is left running then.
+    /// Nothing is left running after an error.
     pub fn start(config: NodeConfig, parts: NodeParts) -> Pin<Box<dyn Future<Output = Result<Self, NodeError>>>> {
-        // Boxed, so that it is compiled here once: an `async fn` is compiled anew in every crate that awaits it, and this one with all of the roles.
+        // Boxed so that it is compiled only here. An `async fn` is compiled again in every crate that awaits it, and this one includes all roles.
         Box::pin(Self::start_here(config, parts))
     }
 
@@ -51,7 +51,7 @@ impl Node {
         }
         let is_remote = matches!(store_config, ObjectStoreConfig::S3 { .. });
         let cache = is_remote.then(|| CacheDirectory { disk: disk.clone(), path: config.data.join("cache") });
-        // A process with a group inside has nobody to wait for.
+        // A process with an embedded group has no other process to wait for.
         let limit = config.group.as_ref().map_or(0, |_| config.group_ready_ms_max);
         let mut waiting = Waiting::new(Duration::from_millis(limit), on_wait);
         let is_passing = |error: &StoreError| error.kind().is_retryable();
@@ -115,7 +115,7 @@ impl Node {
             }
             (_, error) => error.into(),
         })?;
-        // Before the indexer begins new epochs, which the lost ones would be taken for.
+        // Check before the indexer begins new epochs, which could be confused with the lost ones.
         let unknown = unknown::lost(store.as_ref(), metadata.as_ref()).await?;
         let indexer = Indexer::start_with_peers(peers, cache, roles, config, store, metadata, clock).await?;
         if let Some(key) = unknown {
@@ -124,13 +124,13 @@ impl Node {
         Ok(indexer)
     }
 
-    /// The indexer, with the roles that were chosen.
+    /// The indexer, with the selected roles.
     #[must_use]
     pub fn indexer(&self) -> &Indexer {
         &self.indexer
     }
 
-    /// What its process tells of.
+    /// Returns the handles that metrics and health checks need.
     pub(crate) fn running(&self) -> Running {
         let remote = match &self.group {
             Group::Own(_) => None,
@@ -145,7 +145,7 @@ impl Node {
         &self.store
     }
 
-    /// Ends the roles. What was acknowledged is durable already.
+    /// Stops the roles. Acknowledged writes are already durable.
     pub async fn shutdown(self) {
         if let Some(watched) = self.watched {
             watched.abort();

@@ -1,19 +1,19 @@
-//! Starting while others are away: what only they can mend is waited for, and told to whoever asks.
+//! Waits for unavailable dependencies during startup, and reports the reason.
 //!
-//! What is deliberately not here: how long a running process tries (`siltstone_indexer::Patience`).
+//! Not handled here: the retry policy of a running process (`siltstone_indexer::Patience`).
 
 use siltstone_metadata_client::remote::{FollowError, RemoteMetadata};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The pause between two tries, and how soon a new reason is told.
+/// The delay between attempts, and between updates of the reported reason.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// How long a start waits, and who hears why.
+/// The startup deadline, and the callback that receives the reason for waiting.
 pub(crate) struct Waiting {
     begun: Instant,
-    /// For ever where it is `None`.
+    /// `None` waits forever.
     until: Option<Instant>,
     on_wait: Arc<dyn Fn(String) + Send + Sync>,
     told: Option<String>,
@@ -31,16 +31,16 @@ impl Waiting {
 
     fn tell(&mut self, reason: String) {
         if self.told.as_ref() != Some(&reason) {
-            tracing::warn!(reason, "the start waits");
+            tracing::warn!(reason, "startup is waiting");
             self.told = Some(reason.clone());
         }
         (self.on_wait)(reason);
     }
 
-    /// Waits until there is a group to follow.
+    /// Waits until the metadata group is ready.
     ///
     /// # Errors
-    /// [`FollowError`]: the last one when time is up, or one that waiting does not mend.
+    /// Returns the last [`FollowError`] on timeout, or a non-retryable one immediately.
     pub(crate) async fn for_group(&mut self, remote: &RemoteMetadata) -> Result<(), FollowError> {
         loop {
             let left = self.until.map_or(LOOK_EVERY, |until| until.saturating_duration_since(Instant::now()).min(LOOK_EVERY));
@@ -58,10 +58,10 @@ impl Waiting {
         }
     }
 
-    /// Tries something until it succeeds or fails for good.
+    /// Retries an operation until it succeeds or fails permanently.
     ///
     /// # Errors
-    /// Its last error when time is up, or one that trying again does not mend.
+    /// Returns the last error on timeout, or a non-retryable one immediately.
     pub(crate) async fn tried<T, E, F, Fut>(&mut self, is_passing: fn(&E) -> bool, mut attempt: F) -> Result<T, E>
     where
         E: std::fmt::Display,
@@ -80,12 +80,12 @@ impl Waiting {
     }
 }
 
-/// The members and what they say, on one line and without the time that passes.
+/// Formats the members and their status on one line. Omits the elapsed time, so that the text is stable.
 fn waits_for(error: &FollowError) -> String {
     match error {
         FollowError::NotReady { members, .. } => {
             let members: Vec<_> = members.iter().map(|(address, reason)| format!("{address}: {reason}")).collect();
-            format!("it waits for the metadata group ({})", members.join("; "))
+            format!("waiting for the metadata group ({})", members.join("; "))
         }
         error => error.to_string(),
     }

@@ -1,4 +1,4 @@
-//! The port where the other indexers of a cluster call this one.
+//! The peer port, on which the other indexers of a cluster call this one.
 
 use crate::ProcessError;
 use siltstone_runtime::cluster::PeerPort;
@@ -8,27 +8,27 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::net::TcpListener;
 
-/// How a process meets its peers. Whoever reaches this port can read and write every namespace.
+/// The configuration of the peer port. Anyone who can connect to it can read and write every namespace.
 #[derive(Clone, Debug)]
 pub struct PeerConfig {
-    /// Where it listens. Port 0 chooses a free one.
+    /// The address to listen on. Port 0 selects a free port.
     pub listen: SocketAddr,
-    /// The host that peers dial. Left out: the address where it listens.
+    /// The host that peers connect to. Default: the listen address.
     pub advertise_host: Option<String>,
-    /// Mutual TLS. Needed for any address that is not loopback.
+    /// Mutual TLS. Required for a non-loopback address.
     pub tls: Option<PeerTls>,
 }
 
-/// The files of mutual TLS between peers, in PEM.
+/// The PEM files for mutual TLS between peers.
 #[derive(Clone, Debug)]
 pub struct PeerTls {
-    /// The authorities that peers' certificates must come from.
+    /// The CA certificates used to verify peers.
     pub authority: PathBuf,
-    /// This side's certificate, as client and as server.
+    /// This process's certificate, used as both client and server.
     pub certificate: PathBuf,
-    /// Its key.
+    /// The certificate's private key.
     pub key: PathBuf,
-    /// The name that peers' certificates carry. Left out: the host that is dialled.
+    /// The name to expect in peers' certificates. Default: the host of the peer's address.
     pub name: Option<String>,
 }
 
@@ -43,10 +43,10 @@ impl PeerConfig {
         let Self { listen, advertise_host, tls } = self;
         let refused = |reason: &str| ProcessError::Peers { listen, reason: reason.to_owned() };
         if listen.ip().is_unspecified() && advertise_host.is_none() {
-            return Err(refused("say with --advertise-host what they are to dial"));
+            return Err(refused("a wildcard address requires --advertise-host"));
         }
         if !listen.ip().is_loopback() && tls.is_none() {
-            return Err(refused("whoever reaches it could read every namespace; give --tls-ca, --tls-cert and --tls-key"));
+            return Err(refused("without TLS, anyone who connects could read every namespace; pass --tls-ca, --tls-cert and --tls-key"));
         }
         let tls = tls.map(PeerTls::open).transpose()?;
         let listener = TcpListener::bind(listen).await.map_err(|error| refused(&format!("{error}; choose another with --listen-peers")))?;

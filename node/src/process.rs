@@ -1,4 +1,4 @@
-//! A process that serves: roles, and all around them that is not about a command line: the directory's lock, listeners, callers' rights, signals.
+//! A server process: the roles, plus the directory lock, listeners, authentication and signal handling.
 
 use crate::descriptors;
 use crate::report::Reporting;
@@ -17,32 +17,32 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinHandle, JoinSet};
 
-/// What a process serves, where, and to whom.
+/// The configuration of a server process.
 pub struct ProcessConfig {
-    /// Its roles and what they work on.
+    /// The roles and their storage.
     pub node: NodeConfig,
-    /// Where gRPC listens. Port 0 chooses a free one.
+    /// The gRPC listen address. Port 0 selects a free port.
     pub listen: SocketAddr,
-    /// Where HTTP listens. Left out: gRPC's address with the next port, or a free one where gRPC's is 0.
+    /// The HTTP listen address. Default: the port after the gRPC port, or a free port if that is 0.
     pub listen_http: Option<SocketAddr>,
-    /// The certificate that both show. Left out: both speak in the clear.
+    /// The server certificate for gRPC and HTTP. Default: plaintext.
     pub tls: Option<ServerFiles>,
-    /// How it meets other indexers, where its metadata group runs elsewhere.
+    /// The peer port, used only with an external metadata group.
     pub peers: PeerConfig,
-    /// Where metrics and health are served, to whoever comes. Left out: nowhere.
+    /// The address for metrics and health checks, served without authentication. Default: disabled.
     pub listen_metrics: Option<SocketAddr>,
-    /// A file of tokens and what each may do. This or `access` is needed for any address that is not loopback.
+    /// A file of tokens and their permissions. A non-loopback address requires this or `access`.
     pub tokens: Option<PathBuf>,
-    /// Who tells apart the callers that have none of these tokens.
+    /// The authenticator for callers that have none of these tokens.
     pub access: Option<Arc<dyn Authenticator>>,
-    /// How OTLP resources become tags.
+    /// How OTLP resources are mapped to tags.
     pub mapping: OtlpMapping,
-    /// What else is served over HTTP, such as the web page.
+    /// Additional HTTP handlers, such as the web UI.
     pub gateway: Option<Gateway>,
 }
 
 impl ProcessConfig {
-    /// For callers on this machine, who may do everything.
+    /// Returns a configuration for local callers, who have all permissions.
     #[must_use]
     pub fn new(node: NodeConfig, listen: SocketAddr) -> Self {
         Self {
@@ -60,62 +60,62 @@ impl ProcessConfig {
     }
 }
 
-/// Why a process does not start, or serves no longer.
+/// An error starting or running a server process.
 #[derive(Debug, thiserror::Error)]
 pub enum ProcessError {
-    /// gRPC has the last port.
-    #[error("listen on {grpc}: there is no next port for HTTP; say where it is to listen with --listen-http")]
+    /// The gRPC port is the highest port, so there is no default HTTP port.
+    #[error("failed to listen on {grpc}: there is no next port for HTTP; specify an address with --listen-http")]
     NoNextPort {
-        /// Where gRPC is to listen.
+        /// The gRPC listen address.
         grpc: SocketAddr,
     },
-    /// The port for other indexers is not to be had.
-    #[error("listen for other indexers on {listen}: {reason}")]
+    /// The peer port could not be opened.
+    #[error("failed to listen for other indexers on {listen}: {reason}")]
     Peers {
-        /// Where it is to be.
+        /// The listen address.
         listen: SocketAddr,
-        /// Why not, and what mends it.
+        /// The cause and how to fix it.
         reason: String,
     },
-    /// Nobody can be told from others.
+    /// Authentication could not be configured.
     #[error(transparent)]
     Auth(#[from] AuthError),
-    /// There is no certificate to show.
+    /// The TLS certificate could not be loaded.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// The data directory can't be made.
-    #[error("make data directory {}: {source}; choose another with --data", path.display())]
+    /// The data directory could not be created.
+    #[error("failed to create data directory {}: {source}; choose another with --data", path.display())]
     Data {
         /// The directory.
         path: PathBuf,
-        /// Why not.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The data directory is another process's.
+    /// The data directory could not be locked.
     #[error("{error}{cause}\n  help: {help}", error = .0, cause = lock_cause(.0), help = lock_help(.0))]
     Lock(#[from] LockError),
-    /// Listening or serving.
+    /// Listening or serving failed.
     #[error(transparent)]
     Serve(#[from] ServeError),
     /// A listener has no address.
-    #[error("listen: {0}")]
+    #[error("failed to get the listen address: {0}")]
     Listen(io::Error),
-    /// The roles do not start.
+    /// The roles failed to start.
     #[error(transparent)]
     Node(#[from] Box<NodeError>),
-    /// It was told to stop before it was ready.
-    #[error("start: told to stop")]
+    /// A stop signal arrived during startup.
+    #[error("startup was interrupted by a stop signal")]
     Asked,
-    /// Nobody could tell the process to stop.
-    #[error("listen for signals: {0}")]
+    /// Signal handlers could not be installed.
+    #[error("failed to install signal handlers: {0}")]
     Signals(io::Error),
-    /// The task that serves ended: a bug.
-    #[error("serve: {0}")]
+    /// The server task ended unexpectedly, which is a bug.
+    #[error("the server task failed: {0}")]
     Ended(JoinError),
 }
 
 impl ProcessError {
-    /// What the caller should do about it.
+    /// Classifies the error for the caller.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -138,26 +138,26 @@ fn lock_cause(error: &LockError) -> String {
 const fn lock_help(error: &LockError) -> &'static str {
     match error {
         LockError::InUse { .. } => "stop the other process, or choose another directory with --data",
-        LockError::Io { .. } => "this process must be able to write there: mend that, or choose another directory with --data",
+        LockError::Io { .. } => "make the directory writable by this process, or choose another with --data",
     }
 }
 
-/// Why a process is to stop.
+/// The reason why a process should stop.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Stop {
-    /// It was asked to, by Ctrl-C or SIGTERM: [`Process::shutdown`] is next.
+    /// Ctrl-C or SIGTERM was received. Call [`Process::shutdown`] next.
     Asked,
-    /// The state of the medium, or of the group, is unknown. Exit at once: nothing may be acknowledged any more, not even by an orderly end.
+    /// The state of the disk or the group is unknown. Exit immediately: nothing more may be acknowledged, not even during a graceful shutdown.
     Fatal(NodeEnd),
-    /// It serves no longer.
+    /// The server has stopped.
     Ended,
 }
 
-/// A process that serves.
+/// A running server process.
 pub struct Process {
-    /// Where gRPC listens.
+    /// The gRPC address.
     pub grpc: SocketAddr,
-    /// Where HTTP listens.
+    /// The HTTP address.
     pub http: SocketAddr,
     node: Node,
     reporting: Reporting,
@@ -169,7 +169,7 @@ pub struct Process {
     _lock: DirLock,
 }
 
-/// Ctrl-C and SIGTERM, heard from the start on: the first process of a container has no others that would end it.
+/// Handlers for Ctrl-C and SIGTERM. They are installed first, because PID 1 in a container has no default handlers.
 struct Signals {
     interrupt: Signal,
     terminate: Signal,
@@ -190,10 +190,10 @@ impl Signals {
 }
 
 impl Process {
-    /// Starts the roles and serves. It listens at once and says why it is not ready, for as long as that takes.
+    /// Starts the roles and serves requests. Listens immediately, and reports why it is not ready until startup completes.
     ///
     /// # Errors
-    /// [`ProcessError`]; nothing is left running then.
+    /// Nothing is left running after an error.
     pub async fn start(config: ProcessConfig) -> Result<Self, ProcessError> {
         let mut signals = Signals::hear()?;
         let ProcessConfig { mut node, listen, listen_http, peers, listen_metrics, tls, tokens, access, mapping, gateway } = config;
@@ -211,7 +211,7 @@ impl Process {
         };
         let tls = tls.map(ServerTls::open).transpose()?;
         let lock = lock(&node.data)?;
-        // Bound before the data is opened: an address in use is found at once.
+        // Bind before opening the data, so that an address in use is reported immediately.
         let (grpc, http) = (siltstone_api::bind(listen).await?, siltstone_api::bind(listen_http).await?);
         let addr = |listener: &TcpListener| listener.local_addr().map_err(ProcessError::Listen);
         let (grpc_addr, http_addr) = (addr(&grpc)?, addr(&http)?);
@@ -255,10 +255,10 @@ impl Process {
         }
     }
 
-    /// Serves until Ctrl-C or SIGTERM, until storage fails, or until the metadata group can be followed no longer. All goes on until the caller acts.
+    /// Waits for Ctrl-C or SIGTERM, a storage failure, or the loss of the metadata group. Everything keeps running until the caller acts.
     ///
     /// # Errors
-    /// [`ProcessError`] where signals can't be heard, or serving failed.
+    /// Returns an error if the server failed.
     pub async fn wait(&mut self) -> Result<Stop, ProcessError> {
         tokio::select! {
             () = self.signals.stop() => Ok(Stop::Asked),
@@ -270,15 +270,15 @@ impl Process {
         }
     }
 
-    /// Where metrics and health are served, if they are.
+    /// Returns the address for metrics and health checks, if enabled.
     #[must_use]
     pub const fn metrics(&self) -> Option<SocketAddr> {
         self.reporting.address()
     }
 
-    /// Stops serving and ends all roles.
+    /// Stops the server and all roles.
     pub async fn shutdown(self) {
-        // An error means that serving has ended already.
+        // An error means that the server has already stopped.
         let _ = self.stop.send(true);
         self.node.indexer().cluster().leave().await;
         if !self.served.is_finished() {
@@ -292,7 +292,7 @@ impl Process {
     }
 }
 
-/// Waits for Ctrl-C or SIGTERM. A program that has started a process hears them nowhere else any more.
+/// Waits for Ctrl-C or SIGTERM. Once a process has been started, these signals no longer terminate the binary by default.
 pub async fn told_to_stop() -> Result<(), ProcessError> {
     Signals::hear()?.stop().await;
     Ok(())
@@ -305,7 +305,7 @@ async fn fatal(end: &mut watch::Receiver<Option<NodeEnd>>) -> NodeEnd {
     }
 }
 
-/// HTTP's port, where none was given: the next one; any free one where gRPC takes any.
+/// Returns the default HTTP port: the one after the gRPC port, or 0 if that is 0.
 fn port_after(grpc: SocketAddr) -> Result<u16, ProcessError> {
     match grpc.port() {
         0 => Ok(0),

@@ -1,8 +1,8 @@
-//! What a process says of itself on its port for metrics, from before it is ready until it ends.
+//! A process's metrics and health endpoints, from startup until exit.
 //!
-//! It is ready when it can do its work. One that answers searches is, whatever happens to the object store or the metadata group: it goes on with
-//! what it knows, and taking it out of a service would take the searches away. What is deliberately not here: gRPC's health, which tells services
-//! apart.
+//! A process is ready when it can do its work. One that serves searches stays ready during an outage of the object store or the metadata group:
+//! it continues with the data it has, and removing it from a Service would make searches unavailable. Not handled here: gRPC health checks, which
+//! are per service.
 
 use crate::{ProcessError, Role, Roles};
 use async_trait::async_trait;
@@ -15,15 +15,15 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
-/// What runs.
+/// Handles to the running roles.
 pub(crate) struct Running {
     pub(crate) indexer: Indexer,
     pub(crate) store: Arc<StoreMetrics>,
-    /// The group, where it is elsewhere.
+    /// The metadata group, if it is external.
     pub(crate) remote: Option<Arc<RemoteMetadata>>,
 }
 
-/// The port, if there is one, and what is said there. Clones share it; with the last one it closes.
+/// The optional metrics listener and its state. Clones share it, and it closes when the last one is dropped.
 #[derive(Clone)]
 pub(crate) struct Reporting {
     report: Arc<ProcessReport>,
@@ -32,9 +32,9 @@ pub(crate) struct Reporting {
 }
 
 impl Reporting {
-    /// Listens, where that is wanted: from now on the process says that it starts.
+    /// Starts the listener, if configured. The process initially reports that it is starting.
     pub(crate) async fn start(listen: Option<SocketAddr>, memory_bytes_max: Option<u64>) -> Result<Self, ProcessError> {
-        let report = Arc::new(ProcessReport { state: Mutex::new(State::Waiting("it is starting".to_owned())), memory_bytes_max });
+        let report = Arc::new(ProcessReport { state: Mutex::new(State::Waiting("starting up".to_owned())), memory_bytes_max });
         let (mut address, mut serving) = (None, JoinSet::new());
         if let Some(listen) = listen {
             let listener = siltstone_api::bind(listen).await?;
@@ -48,24 +48,24 @@ impl Reporting {
         self.address
     }
 
-    /// The start waits for something.
+    /// Reports that startup is waiting, and why.
     pub(crate) fn wait(&self, reason: &str) {
         *self.report.state.lock() = State::Waiting(reason.to_owned());
     }
 
-    /// There is something to tell of.
+    /// Reports that the roles are running.
     pub(crate) fn begin(&self, running: Running) {
         *self.report.state.lock() = State::Running(running);
     }
 
-    /// It ends, and nothing of it is held here any more.
+    /// Reports that the process is shutting down, and releases the handles.
     pub(crate) fn end(&self) {
-        self.wait("it is ending");
+        self.wait("shutting down");
     }
 }
 
 enum State {
-    /// For this reason there is nothing to tell of.
+    /// The roles are not running, for this reason.
     Waiting(String),
     Running(Running),
 }
@@ -79,19 +79,19 @@ struct ProcessReport {
 impl Report for ProcessReport {
     async fn metrics(&self) -> Vec<MetricFamily> {
         let mut families = Families::new("siltstone_indexer");
-        families.gauge("is_ready", "Whether this process can do its work.", f64::from(u8::from(self.not_ready().await.is_none())));
+        families.gauge("is_ready", "Whether this process is ready.", f64::from(u8::from(self.not_ready().await.is_none())));
         if let Some(bytes) = self.memory_bytes_max {
-            families.gauge("memory_limit_bytes", "The memory that all bounds of this process are made for.", bytes as f64);
+            families.gauge("memory_limit_bytes", "Memory limit that this process is sized for.", bytes as f64);
         }
         let state = self.state.lock();
         let State::Running(Running { indexer, store, remote }) = &*state else { return families.into_vec() };
         store_families(&mut families, store);
         if let Some(remote) = remote {
             let follow = remote.metrics();
-            let help = "How long the member of the metadata group that is followed has said nothing; it speaks every second.";
+            let help = "Time since the last message from the followed metadata member, which sends one every second.";
             families.gauge("group_silence_seconds", help, follow.silence.as_secs_f64());
-            families.gauge("group_lag_entries", "Places of the group's log that this process is behind that member.", follow.lag() as f64);
-            families.counter("group_reconnects_total", "Connections to members that were lost or given up.", follow.reconnects as f64);
+            families.gauge("group_lag_entries", "Log entries by which this process lags the followed metadata member.", follow.lag() as f64);
+            families.counter("group_reconnects_total", "Connections to metadata members that were lost or abandoned.", follow.reconnects as f64);
         }
         [families.into_vec(), indexer.metrics()].concat()
     }
@@ -104,7 +104,7 @@ impl Report for ProcessReport {
     }
 }
 
-/// Why a process with these roles is of no use to its callers.
+/// Returns the reason why a process with these roles cannot serve its callers, if any.
 fn trouble_of<F>(roles: Roles, of_ingest: F) -> Option<String>
 where
     F: FnOnce() -> Option<String>,
@@ -115,9 +115,9 @@ where
 fn store_families(families: &mut Families, store: &StoreMetrics) {
     let counts = |of: fn(OperationCounts) -> u64| Operation::ALL.map(|operation| (operation.as_str(), of(store.of(operation)) as f64));
     let (requests, failures, bytes) = (counts(|counts| counts.requests), counts(|counts| counts.failures), counts(|counts| counts.bytes));
-    families.counters("store_requests_total", "Requests to the object store that have ended, repeated ones too.", "operation", requests);
-    families.counters("store_failures_total", "Those that failed; a missing object is one.", "operation", failures);
-    families.counters("store_bytes_total", "Bytes of objects that were written or read.", "operation", bytes);
+    families.counters("store_requests_total", "Completed object store requests, including retries.", "operation", requests);
+    families.counters("store_failures_total", "Failed object store requests, including those for missing objects.", "operation", failures);
+    families.counters("store_bytes_total", "Bytes written to or read from the object store.", "operation", bytes);
 }
 
 #[cfg(test)]

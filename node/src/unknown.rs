@@ -1,9 +1,8 @@
-//! Whether the store holds what the log does not know: then the log has lost what it had acknowledged.
+//! Detects objects in the store that the metadata log does not know about, which means that the log has lost acknowledged entries.
 //!
-//! Epochs and ids are given out by the log before anything is put under them. So a batch or an object of an epoch, or with an id, that the log has
-//! not given out yet was made by a log that had more in it: its tail was torn off by a disk that lies about syncs, or an old copy of the data
-//! directory was put back. What former lives of the group left is not looked at: they may well have done more than is known. What is deliberately not
-//! here: mending that.
+//! The log allocates epochs and ids before anything is stored under them. A batch or object with an epoch or id that has not been allocated yet
+//! was therefore written under a longer log: either a disk that ignores syncs lost its tail, or an old copy of the data directory was restored.
+//! Objects from earlier incarnations are not checked, since those may legitimately have gone further. Not handled here: repair.
 
 use crate::NodeError;
 use futures::stream::{self, StreamExt};
@@ -14,19 +13,19 @@ use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_store::paths::{ObjectPath, PathKind, epoch_prefix, kind_prefix};
 use siltstone_store::{ObjectKey, ObjectStore};
 
-/// How often the two are compared while what is found changes.
+/// The maximum number of comparisons while the result keeps changing.
 const LOOKS: u32 = 3;
 
-/// Each running indexer holds eight epochs, and a start must not take longer with every one of them.
+/// Each running indexer holds eight epochs, and startup time must not grow with every indexer.
 const LISTS_AT_ONCE: usize = 32;
 
-/// The first key that the log knows nothing of, though it was asked for all that it knows.
+/// Returns the first key that is unknown to an up-to-date manifest.
 pub(crate) async fn lost(store: &dyn ObjectStore, metadata: &dyn MetadataClient) -> Result<Option<ObjectKey>, NodeError> {
     let mut before = None;
     for _ in 0..LOOKS {
         let manifest = metadata.linearizable_manifest().await.map_err(IndexerError::from)?;
         let found = first_unknown(store, &manifest).await?;
-        // Another process of the group may begin an epoch between the look at the log and that at the store. What is lost stays unknown.
+        // Another process may begin an epoch between reading the log and listing the store. A key that is really lost stays unknown on a retry.
         if found.is_none() || found == before {
             return Ok(found);
         }
@@ -35,7 +34,7 @@ pub(crate) async fn lost(store: &dyn ObjectStore, metadata: &dyn MetadataClient)
     Ok(None)
 }
 
-/// The first key that the log knows nothing of.
+/// Returns the first key that is unknown to `manifest`.
 async fn first_unknown(store: &dyn ObjectStore, manifest: &Manifest) -> Result<Option<ObjectKey>, NodeError> {
     let incarnation = manifest.incarnation;
     for kind in [PathKind::Batch, PathKind::Object] {
@@ -65,12 +64,12 @@ async fn first_unknown(store: &dyn ObjectStore, manifest: &Manifest) -> Result<O
     Ok(None)
 }
 
-/// What to tell about it.
+/// Returns the problem report for an unknown key.
 pub(crate) fn message(key: &ObjectKey) -> String {
     format!(
-        "the metadata log has lost acknowledged entries: the object store holds {key}, of which the log knows nothing; \
-         either the disk lost what it had reported as durable, or an older copy of the data directory was put back: restore the newest copy, or import \
-         again what was written last"
+        "the metadata log has lost acknowledged entries: the object store contains {key}, which is not in the log; \
+         either the disk lost data that it had reported as durable, or an older copy of the data directory was restored; restore the newest copy, \
+         or import the most recent data again"
     )
 }
 

@@ -55,7 +55,7 @@ fn a_summary_of_many_namespaces_is_short_and_adds_up() {
     assert_eq!((namespaces.len(), namespaces.iter().map(|(_, cost)| cost.0).sum::<u64>()), (100, 5 * 150 * 301));
 }
 
-/// A file as its page describes it, made without the writer.
+/// Builds a file as the format documentation describes it, without using the writer.
 fn file_of_version_1(json: &str) -> Vec<u8> {
     let frames = vec![(HOUR_MS, zstd::bulk::compress(json.as_bytes(), 1).unwrap())];
     let bytes = [b"SiltUsge\x01\0\0\0".to_vec(), postcard::to_stdvec(&frames).unwrap()].concat();
@@ -88,13 +88,13 @@ fn version_1_stays_readable_and_damage_is_noticed() {
     }
 }
 
-/// What holds for some seconds of a cluster's life.
+/// The state of a cluster during some seconds.
 #[derive(Debug)]
 struct Event {
     seconds: i64,
     price: u64,
     indexers: u32,
-    /// A bit for each of three processes.
+    /// One bit for each of three processes.
     recorders: u8,
     used: Used,
 }
@@ -108,7 +108,7 @@ prop_compose! {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// The count knows nothing of records or of who made them: it walks through the events second by second.
+    /// The reference model ignores records and who wrote them. It steps through the events second by second.
     #[test]
     fn every_period_costs_what_a_count_from_the_events_says(events in prop::collection::vec(event(), 1..16)) {
         let (stored, mut now_ms) = ([("bank", 7 * GIB), ("shop", 4 * GIB)], DAY_MS - HOUR_MS - 17_000);

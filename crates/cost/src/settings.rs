@@ -1,21 +1,21 @@
-//! What a cluster is told about its costs: prices, pods and teams. The metadata group keeps them as settings.
+//! A cluster's cost configuration: prices, pods and teams. The metadata group stores them as settings.
 
 use crate::{GIB, HOUR_MS, MONTH_HOURS, Micros};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What the keys of all these settings begin with.
+/// The common key prefix of these settings.
 pub const SETTINGS_PREFIX: &str = "cost/";
 /// The setting with [`Prices`] as JSON.
 pub const PRICES_KEY: &str = "cost/prices";
 /// The setting with a list of [`PodGroup`] as JSON.
 pub const PODS_KEY: &str = "cost/pods";
-/// Before a namespace's name: the setting with its team.
+/// The key prefix of a namespace's team setting. The namespace's name follows it.
 pub const TEAM_KEY_PREFIX: &str = "cost/team/";
 
-/// The pool whose pods are shared by GPU time, not by processor time.
+/// The pool whose cost is allocated by GPU time instead of CPU time.
 pub const GPU_POOL: &str = "gpu";
-/// The pool whose pods work for everybody: overhead, not idle.
+/// The pool that serves all namespaces. Its cost counts as overhead, not as idle.
 pub const METADATA_POOL: &str = "metadata";
 
 /// A price list.
@@ -24,19 +24,19 @@ pub const METADATA_POOL: &str = "metadata";
 pub struct Prices {
     /// Where the prices come from.
     pub source: String,
-    /// When they were read there.
+    /// The date on which the prices were taken from the source.
     pub as_of: String,
-    /// A requested core.
+    /// Per requested core and hour.
     pub cpu_core_hour: Micros,
-    /// Requested memory.
+    /// Per requested GiB of memory and hour.
     pub memory_gib_hour: Micros,
-    /// Persistent volumes.
+    /// Per GiB of persistent volume and month.
     pub volume_gib_month: Micros,
-    /// The object store.
+    /// Per GiB in the object store and month.
     pub storage_gib_month: Micros,
-    /// GET and HEAD requests.
+    /// Per 1,000 GET and HEAD requests.
     pub thousand_gets: Micros,
-    /// PUT and LIST requests.
+    /// Per 1,000 PUT and LIST requests.
     pub thousand_puts: Micros,
 }
 
@@ -56,7 +56,7 @@ impl Default for Prices {
 }
 
 impl Prices {
-    /// An hour of one pod of a group, to the nearest millionth.
+    /// Returns the hourly cost of one pod of a group, rounded to the nearest millionth.
     #[must_use]
     pub fn pod_hour(&self, pods: &PodGroup) -> Micros {
         let denominator = u128::from(1_000 * GIB * MONTH_HOURS);
@@ -67,7 +67,7 @@ impl Prices {
         pods.node_hour.unwrap_or(Micros::rounded(requested, denominator))
     }
 
-    /// Some processor time of such a pod, with the memory that comes with it, and some GET requests. Rounded up.
+    /// Returns the cost of a query's CPU time on such a pod, including the proportional memory, and of its GET requests. Rounded up.
     #[must_use]
     pub fn of_query(&self, pods: &PodGroup, cpu_ns: u64, get_requests: u64) -> Micros {
         let capacity_ns = u128::from(pods.cpu_millis.max(1)) * HOUR_MS as u128 * 1_000;
@@ -77,46 +77,46 @@ impl Prices {
     }
 }
 
-/// Pods of one pool that request the same.
+/// Pods of one pool with identical resource requests.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct PodGroup {
-    /// Their pool.
+    /// The pool.
     pub pool: String,
-    /// How many there are.
+    /// The number of pods.
     pub count: u32,
-    /// Thousandths of a core, each.
+    /// CPU per pod, in millicores.
     #[serde(default)]
     pub cpu_millis: u64,
-    /// Memory, each.
+    /// Memory per pod.
     #[serde(default)]
     pub memory_bytes: u64,
-    /// Persistent volumes, each.
+    /// Persistent volume size per pod.
     #[serde(default)]
     pub volume_bytes: u64,
-    /// Where each has a node to itself: the node's price, in place of that of its requests.
+    /// If each pod has a dedicated node, the node's hourly price. It replaces the price of the requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_hour: Option<Micros>,
 }
 
-/// A change of the settings, or all of them.
+/// An update to the cost settings, or the complete settings.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct CostSettings {
-    /// What holds from now on.
+    /// The prices from now on.
     pub prices: Option<Prices>,
-    /// What runs from now on. Processes of pools that it does not name count themselves.
+    /// The pods from now on. Processes in unlisted pools account for themselves.
     pub pods: Option<Vec<PodGroup>>,
-    /// Teams by namespace. An empty one is removed.
+    /// Teams by namespace. An empty team removes the assignment.
     pub teams: BTreeMap<String, String>,
 }
 
 impl CostSettings {
-    /// The keys and values to put; none removes a setting.
+    /// Returns the settings to put. A value of `None` removes the setting.
     #[must_use]
     pub fn encode(&self) -> Vec<(String, Option<Vec<u8>>)> {
         fn json<T: Serialize>(key: &str, value: Option<&T>) -> Option<(String, Option<Vec<u8>>)> {
-            Some((key.to_owned(), Some(serde_json::to_vec(value?).expect("it has only texts and numbers"))))
+            Some((key.to_owned(), Some(serde_json::to_vec(value?).expect("only strings and numbers"))))
         }
         let teams = self.teams.iter().map(|(name, team)| (format!("{TEAM_KEY_PREFIX}{name}"), (!team.is_empty()).then(|| team.clone().into_bytes())));
         json(PRICES_KEY, self.prices.as_ref()).into_iter().chain(json(PODS_KEY, self.pods.as_ref())).chain(teams).collect()

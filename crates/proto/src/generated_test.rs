@@ -1,4 +1,4 @@
-//! Makes what is generated from the protocol files anew, without protoc.
+//! Regenerates the code from the protocol files, without protoc.
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +16,7 @@ fn what_is_generated_is_of_the_protocol_files() {
             stale.push(name);
         }
     }
-    assert!(stale.is_empty(), "the protocol files were changed: {stale:?} in crates/proto/generated are written anew now, to be committed with them");
+    assert!(stale.is_empty(), "the protocol files changed: regenerated {stale:?} in crates/proto/generated; commit them together");
 }
 
 fn generate(folder: &Path) {

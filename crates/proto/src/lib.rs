@@ -1,10 +1,10 @@
-//! gRPC messages and services: `siltstone.v1`, which users call, and `siltstone.metadata.v1`, which is between a cluster's own services. The protocol
-//! files are the documentation.
+//! gRPC messages and services: the public API `siltstone.v1`, and `siltstone.metadata.v1`, which is internal to a cluster. The protocol files are
+//! the documentation.
 //!
-//! After a change of them, `cargo test -p siltstone-proto` writes the folder `generated` anew. It is kept, since what generates it would compile for
-//! most of a minute before everything else, in every fresh clone.
+//! After changing them, run `cargo test -p siltstone-proto` to regenerate the `generated` directory. It is checked in because the generator would
+//! otherwise add almost a minute to the start of every fresh build.
 //!
-//! What is deliberately not here: conversions to the domain's types, which belong to the side that serves or calls.
+//! Not handled here: conversions to domain types, which belong to the server or the client.
 
 /// Version 1 of the API.
 pub mod v1 {
@@ -20,21 +20,21 @@ pub mod peer {
 
 /// The metadata group.
 pub mod metadata {
-    /// The trailer that names the leader's address (host:port), where who was asked does not lead.
+    /// The trailer in which a non-leader returns the leader's address (host:port).
     pub const LEADER_TRAILER: &str = "siltstone-leader";
 
-    /// The trailer of a member's own refusals, with the value [`OUTCOME_REFUSED`]: the call changed nothing and never will. What stands between a
-    /// caller and a member can answer UNAVAILABLE too, and knows nothing of that.
+    /// The trailer that marks a rejection by the member itself, with the value [`OUTCOME_REFUSED`]: the call had no effect and never will. A
+    /// proxy can also return UNAVAILABLE, but without that guarantee.
     pub const OUTCOME_TRAILER: &str = "siltstone-outcome";
 
     /// The value of [`OUTCOME_TRAILER`].
     pub const OUTCOME_REFUSED: &str = "refused";
 
-    /// Bytes of a message at most. Messages carry about 1 MiB, appends some 4 MiB, and both may carry one command or entry alone, of 64 MiB at most.
+    /// The maximum message size. Messages carry about 1 MiB and appends about 4 MiB, but either may carry a single command or entry of up to 64 MiB.
     pub const MESSAGE_BYTES_MAX: usize = 80 << 20;
 
-    /// Seconds after which a silent connection between members is probed; it is dropped when no answer comes within as long again. A host
-    /// that is gone says nothing.
+    /// Idle seconds after which a connection between members is probed. It is closed if the probe gets no response within the same time. This
+    /// detects hosts that disappear without closing their connections.
     pub const KEEPALIVE_S: u64 = 2;
 
     /// Version 1 of its services.

@@ -1,19 +1,19 @@
-//! The bytes of a static model. All numbers are little-endian.
+//! The file format of a static model. All numbers are little-endian.
 //!
 //! ```text
 //! 0   magic "SILTSTAT"
 //! 8   version u32 = 1
 //! 12  dimension u32
-//! 16  pieces u32                     how many vectors
+//! 16  pieces u32                     number of vectors
 //! 20  vocabulary bytes u32
-//! 24  pieces of a text u32           later ones are not read
+//! 24  pieces per text u32            later pieces are ignored
 //! 28  zero u32
 //! 32  bias f32 × dimension
-//!     scale f32 × pieces             of a vector's numbers; the weight is multiplied in
+//!     scale f32 × pieces             for a vector's elements; includes the weight
 //!     weight f32 × pieces
 //!     numbers i8 × pieces × dimension
-//!     vocabulary                     one piece a line, in UTF-8, "##" before those that continue a word
-//! -8  XXH3-64 of all that precedes
+//!     vocabulary                     one piece per line, in UTF-8; "##" marks a word continuation
+//! -8  XXH3-64 of all preceding bytes
 //! ```
 
 use xxhash_rust::xxh3::xxh3_64;
@@ -22,26 +22,26 @@ const MAGIC: &[u8; 8] = b"SILTSTAT";
 const VERSION: u32 = 1;
 const HEAD_BYTES: usize = 32;
 const SUM_BYTES: usize = 8;
-/// More than any model has: a bound for the arithmetic.
+/// Larger than any real model. Bounds the arithmetic.
 const DIMENSION_MAX: usize = 4_096;
 const PIECES_MAX: usize = 1 << 20;
 
-/// What is wrong with the bytes.
+/// A problem with a model file.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub(super) enum FormatError {
-    #[error("it is no static model of Siltstone: it does not begin with SILTSTAT")]
+    #[error("not a Siltstone static model: the file does not start with SILTSTAT")]
     Foreign,
-    #[error("it is of version {version} and this program reads version {VERSION}: use a newer program")]
+    #[error("unsupported version {version}: this binary reads version {VERSION}; use a newer binary")]
     Version { version: u32 },
-    #[error("it has {found} bytes where its head says {wanted}: it was cut off or written over")]
+    #[error("the file has {found} bytes, but its header specifies {wanted}: it was truncated or overwritten")]
     Length { found: usize, wanted: u64 },
-    #[error("its checksum does not match: it is damaged")]
+    #[error("checksum mismatch: the file is corrupt")]
     Checksum,
-    #[error("its {what} cannot be: it was not written whole")]
+    #[error("invalid {what}: the file was not written correctly")]
     Content { what: &'static str },
 }
 
-/// A model's head, and where its parts are.
+/// A model's header and the offsets of its sections.
 #[derive(Debug)]
 pub(super) struct Parts {
     pub(super) dimension: usize,
@@ -58,12 +58,12 @@ pub(super) struct Parts {
 pub(super) struct Row<'a> {
     pub(super) scale: f32,
     pub(super) weight: f32,
-    /// Each an i8.
+    /// Each byte is an i8.
     pub(super) numbers: &'a [u8],
 }
 
 impl Parts {
-    /// Checks a file and reads its head.
+    /// Validates a file and reads its header.
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, FormatError> {
         if !bytes.starts_with(MAGIC) {
             return Err(FormatError::Foreign);
@@ -79,7 +79,7 @@ impl Parts {
             return Err(FormatError::Version { version });
         }
         let (dimension, pieces, vocabulary_bytes) = (dimension as usize, pieces as usize, vocabulary_bytes as usize);
-        // A head that was written over may say anything.
+        // The header is not trusted yet.
         let wanted = (pieces as u64 * dimension as u64)
             .saturating_add(4 * dimension as u64 + 8 * pieces as u64 + vocabulary_bytes as u64)
             .saturating_add((HEAD_BYTES + SUM_BYTES) as u64);
@@ -130,7 +130,7 @@ impl Parts {
     }
 }
 
-/// Finite numbers; a checksum does not tell what whoever wrote them meant.
+/// Reads floats and checks that they are finite, which a valid checksum does not guarantee.
 fn floats(bytes: &[u8], what: &'static str) -> Result<Vec<f32>, FormatError> {
     let numbers: Vec<f32> = bytes.as_chunks::<4>().0.iter().map(|number| f32::from_le_bytes(*number)).collect();
     if numbers.iter().all(|number| number.is_finite()) { Ok(numbers) } else { Err(FormatError::Content { what }) }

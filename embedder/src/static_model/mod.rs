@@ -1,8 +1,8 @@
-//! The static model: a vector and a weight for each piece of a vocabulary; a text's vector is the weighted mean of its pieces' vectors plus a bias,
-//! brought to length one. No layers, so thousands of lines a second on one core; trained so that its vectors are near a transformer's
+//! The static model has a vector and a weight for each vocabulary piece. A text's vector is the weighted mean of its pieces' vectors plus a bias,
+//! normalized. With no layers, it embeds thousands of lines per second on one core. It is trained to approximate a transformer's vectors
 //! (`embedder/training`).
 //!
-//! Not here: how it is trained, and which of its words matter to a query.
+//! Not handled here: training, and weighting the words of a query.
 
 mod format;
 
@@ -13,10 +13,10 @@ use siltstone_core::ModelId;
 use std::borrow::Cow;
 use std::sync::OnceLock;
 
-/// The model that ships with the program.
+/// The model that is compiled into the binary.
 static BUILT_IN: &[u8] = include_bytes!("../../model/siltstone-static-1.bin");
 
-/// The name of the built-in model, without the rule of pattern texts.
+/// The name of the built-in model, without the pattern text rule suffix.
 pub const BUILT_IN_MODEL: &str = "siltstone-static-1";
 
 /// A loaded static model.
@@ -32,13 +32,13 @@ impl StaticModel {
     #[must_use]
     pub fn built_in() -> &'static Self {
         static LOADED: OnceLock<StaticModel> = OnceLock::new();
-        LOADED.get_or_init(|| Self::load(BUILT_IN_MODEL, Cow::Borrowed(BUILT_IN)).expect("the model in the program is whole: a test loads it"))
+        LOADED.get_or_init(|| Self::load(BUILT_IN_MODEL, Cow::Borrowed(BUILT_IN)).expect("the built-in model is valid; a test loads it"))
     }
 
     /// Loads a model's file. `name` becomes the first part of its id.
     ///
     /// # Errors
-    /// [`EmbedError::Model`] where the bytes are no static model, are damaged or cut off, or are of a later version; or where `name` is no id.
+    /// [`EmbedError::Model`] if the bytes are not a static model, are corrupt or truncated, or have a newer version, or if `name` is not a valid id.
     pub fn from_bytes(name: &str, bytes: Vec<u8>) -> Result<Self, EmbedError> {
         Self::load(name, Cow::Owned(bytes))
     }
@@ -51,7 +51,7 @@ impl StaticModel {
         Ok(Self { id, parts, bytes, pieces })
     }
 
-    /// Writes the vector of one text into `out`, which is of the model's dimension and zero.
+    /// Writes the vector of one text into `out`, which must be zeroed and have the model's dimension.
     fn write(&self, text: &str, buffers: &mut Buffers, out: &mut [f32]) {
         buffers.ids.clear();
         self.pieces.cut(text, self.parts.pieces_max, &mut buffers.scratch, &mut buffers.ids);
@@ -105,10 +105,10 @@ impl Embedder for StaticModel {
     }
 }
 
-/// The built-in model's vocabulary, for tests of the cut.
+/// The built-in model's vocabulary, for tokenizer tests.
 #[cfg(test)]
 pub(crate) fn built_in_pieces() -> Vec<&'static str> {
-    Parts::parse(BUILT_IN).and_then(|parts| parts.pieces(BUILT_IN)).expect("the model in the program is whole")
+    Parts::parse(BUILT_IN).and_then(|parts| parts.pieces(BUILT_IN)).expect("the built-in model is valid")
 }
 
 #[cfg(test)]

@@ -58,7 +58,7 @@ fn every_flipped_bit_and_every_cut_is_an_error() {
     for length in 0..whole.len() {
         assert!(StaticModel::from_bytes("tiny", whole[..length].to_vec()).is_err(), "{length} bytes");
     }
-    assert!(error([whole.clone(), vec![0]].concat()).contains("cut off or written over"));
+    assert!(error([whole.clone(), vec![0]].concat()).contains("truncated or overwritten"));
 }
 
 #[test]
@@ -74,8 +74,8 @@ fn the_built_in_model_notices_damage_anywhere() {
 
 #[test]
 fn foreign_later_and_senseless_files_say_what_they_are() {
-    assert!(error(b"{\"version\":\"1.0\"}".to_vec()).contains("no static model"));
-    assert!(error(Vec::new()).contains("no static model"));
+    assert!(error(b"{\"version\":\"1.0\"}".to_vec()).contains("not a Siltstone static model"));
+    assert!(error(Vec::new()).contains("not a Siltstone static model"));
     let changed = |change: &dyn Fn(&mut Vec<u8>)| {
         let mut bytes = tiny();
         bytes.truncate(bytes.len() - 8);
@@ -83,24 +83,24 @@ fn foreign_later_and_senseless_files_say_what_they_are() {
         seal(&mut bytes);
         error(bytes)
     };
-    assert!(changed(&|bytes| bytes[8] = 2).contains("of version 2"));
-    assert!(changed(&|bytes| bytes[32..36].copy_from_slice(&f32::NAN.to_le_bytes())).contains("its bias cannot be"));
+    assert!(changed(&|bytes| bytes[8] = 2).contains("unsupported version 2"));
+    assert!(changed(&|bytes| bytes[32..36].copy_from_slice(&f32::NAN.to_le_bytes())).contains("invalid bias"));
     assert!(
         changed(&|bytes| {
             let last = bytes.len() - 2;
             bytes[last] = b'\n'
         })
-        .contains("its vocabulary cannot be")
+        .contains("invalid vocabulary")
     );
     assert!(
         changed(&|bytes| {
             let last = bytes.len() - 2;
             bytes[last] = 0xff
         })
-        .contains("its vocabulary cannot be")
+        .contains("invalid vocabulary")
     );
-    // A head that promises more than memory holds must not be believed.
-    assert!(changed(&|bytes| bytes[12..20].fill(0xff)).contains("where its head says"));
+    // A header that claims more than fits in memory must be rejected.
+    assert!(changed(&|bytes| bytes[12..20].fill(0xff)).contains("but its header specifies"));
     assert!(matches!(StaticModel::from_bytes("no/name", tiny()), Err(EmbedError::Model { .. })));
 }
 

@@ -6,7 +6,7 @@ use super::weights::{Weights, WeightsError};
 use candle_core::{D, Device, Result, Tensor};
 use candle_nn::{LayerNorm, Linear, Module, ops::softmax_last_dim};
 
-/// Added to the scores of padding before the softmax: no other score comes near.
+/// Added to the scores of padding tokens before the softmax, which masks them out.
 const PADDING: f32 = -1e9;
 
 /// A loaded model.
@@ -20,7 +20,7 @@ pub(super) struct Bert {
 }
 
 struct Layer {
-    /// Query, key and value in one product.
+    /// The query, key and value projections, fused into one matrix.
     attention: Linear,
     joined: Linear,
     attention_norm: LayerNorm,
@@ -29,7 +29,7 @@ struct Layer {
     norm: LayerNorm,
 }
 
-/// Reads the parts of a model.
+/// Loads the layers of a model.
 struct Reader<'a> {
     weights: Weights<'a>,
     hidden: usize,
@@ -53,7 +53,7 @@ impl Reader<'_> {
         for part in ["query", "key", "value"] {
             let linear = self.linear(&format!("{at}.attention.self.{part}"), hidden, hidden)?;
             weights.push(linear.weight().clone());
-            biases.push(linear.bias().expect("it was given one").clone());
+            biases.push(linear.bias().expect("created with a bias").clone());
         }
         let joined = |parts: &[Tensor]| Tensor::cat(parts, 0).map_err(|error| WeightsError::Tensor { name: format!("{at}.attention.self"), error });
         Ok(Layer {
@@ -74,7 +74,7 @@ impl Bert {
         let reader = Reader { weights: Weights::open(bytes)?, hidden, eps: config.layer_norm_eps };
         let table = |name: &str, rows: usize| reader.weights.tensor(&format!("embeddings.{name}_embeddings.weight"), &[rows, hidden]);
         let types = table("token_type", config.type_vocab_size)?;
-        // Every token of a single text is of the first type: its vector goes into the positions'.
+        // All tokens of a single text have the first token type, so its embedding is folded into the position embeddings.
         let positions = table("position", config.max_position_embeddings)?;
         let positions = types.narrow(0, 0, 1).and_then(|first| positions.broadcast_add(&first));
         let layer = |number| reader.layer(&format!("encoder.layer.{number}"), config.intermediate_size);
@@ -92,7 +92,7 @@ impl Bert {
         self.dimension
     }
 
-    /// The vectors of texts given as tokens, none of them empty: mean over the tokens, length one.
+    /// Embeds non-empty tokenized texts, with mean pooling and normalization.
     pub(super) fn run(&self, texts: &[&[u32]]) -> Result<Vec<f32>> {
         let longest = texts.iter().map(|text| text.len()).max().unwrap_or(0);
         let (mut ids, mut bias, mut share) = (Vec::new(), Vec::new(), Vec::new());

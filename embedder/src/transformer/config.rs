@@ -1,24 +1,24 @@
-//! A model's `config.json`: what is used of it, checked.
+//! Parses and validates the fields of a model's `config.json` that are used.
 
 use serde::Deserialize;
 
-/// Bounds that keep a foreign file from asking for more memory than there is; the largest published model of this kind is within them.
+/// Limits that keep an untrusted file from exhausting memory. The largest published model of this kind is within them.
 const HIDDEN_MAX: usize = 4_096;
 const LAYERS_MAX: usize = 64;
 const TOKENS_MAX: usize = 1 << 20;
 
-/// What is wrong with it.
+/// A problem with `config.json`.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ConfigError {
-    #[error("it is no configuration of a BERT model: {0}")]
+    #[error("not a BERT model configuration: {0}")]
     Json(#[from] serde_json::Error),
-    #[error("the model is of type {0:?}, and only \"bert\" is supported")]
+    #[error("unsupported model type {0:?}: only \"bert\" is supported")]
     Architecture(String),
-    #[error("its activation is {0:?}, and only \"gelu\" is supported")]
+    #[error("unsupported activation {0:?}: only \"gelu\" is supported")]
     Activation(String),
-    #[error("its position embeddings are {0:?}, and only \"absolute\" is supported")]
+    #[error("unsupported position embedding type {0:?}: only \"absolute\" is supported")]
     Positions(String),
-    #[error("its {field} is {found}, which cannot be")]
+    #[error("invalid {field}: {found}")]
     Number { field: &'static str, found: usize },
 }
 

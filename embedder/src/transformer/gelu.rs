@@ -1,12 +1,12 @@
 //! The GELU activation, exact to within rounding: `x · Φ(x)`, Φ the normal distribution (Hendrycks and Gimpel, 2016).
 //!
-//! The error function follows Abramowitz and Stegun, 7.1.26, whose error is below 1.5e-7; the exponential is a power of two by bits and a Taylor
-//! polynomial for the rest. Plain arithmetic without branches, so that the compiler makes vectors of it: candle's own takes a quarter of a
-//! model's time.
+//! The error function follows Abramowitz and Stegun, 7.1.26, with an error below 1.5e-7. The exponential builds a power of two from bits and uses
+//! a Taylor polynomial for the remainder. The code is branch-free so that the compiler vectorizes it; candle's own GELU takes a quarter of the
+//! inference time.
 
 use candle_core::{CpuStorage, InplaceOp1, Layout, Result, bail};
 
-/// Replaces every number of a contiguous tensor by its GELU.
+/// Applies GELU in place to a contiguous tensor.
 pub(super) struct Gelu;
 
 impl InplaceOp1 for Gelu {
@@ -16,7 +16,7 @@ impl InplaceOp1 for Gelu {
 
     fn cpu_fwd(&self, storage: &mut CpuStorage, layout: &Layout) -> Result<()> {
         let (CpuStorage::F32(numbers), Some((from, to))) = (storage, layout.contiguous_offsets()) else {
-            bail!("gelu wants contiguous f32");
+            bail!("gelu requires a contiguous f32 tensor");
         };
         numbers[from..to].iter_mut().for_each(|number| *number = gelu(*number));
         Ok(())
@@ -31,16 +31,16 @@ fn gelu(x: f32) -> f32 {
     0.5 * x * (1.0 + erf)
 }
 
-/// e^x for x ≤ 0, 0 far below; relative error some 1e-7.
+/// Returns e^x for x ≤ 0, with a relative error of about 1e-7. Approaches 0 for very negative x.
 fn exp_of_negative(x: f32) -> f32 {
-    // e^-87 is the last normal number. Adding and taking away 1.5 · 2^23 rounds to a whole number.
+    // e^-87 is about the smallest normal number. Adding and subtracting 1.5 · 2^23 rounds to an integer.
     const ROUND: f32 = 12_582_912.0;
     let x = x.max(-87.0) * std::f32::consts::LOG2_E;
     let shifted = x + ROUND;
     let whole = shifted - ROUND;
     let rest = (x - whole) * std::f32::consts::LN_2;
     let series = 1.0 + rest * (1.0 + rest * (0.5 + rest * (1.0 / 6.0 + rest * (1.0 / 24.0 + rest * (1.0 / 120.0 + rest / 720.0)))));
-    // The low bits of `shifted` are the whole number itself: with 127 added they are the exponent of its power of two.
+    // The low bits of `shifted` hold that integer. Adding 127 gives the biased exponent of its power of two.
     f32::from_bits(shifted.to_bits().wrapping_add(127) << 23) * series
 }
 

@@ -1,10 +1,10 @@
-//! Sentence transformers of BERT's kind, from a folder: `config.json`, `tokenizer.json`, `model.safetensors`. Mean over a text's tokens, brought to
-//! length one (Reimers and Gurevych, "Sentence-BERT", 2019).
+//! BERT-style sentence transformers, loaded from a directory with `config.json`, `tokenizer.json` and `model.safetensors`. Uses mean pooling and
+//! normalization (Reimers and Gurevych, "Sentence-BERT", 2019).
 //!
-//! Padding and truncation that are baked into a `tokenizer.json` are overridden: texts are cut at [`TOKENS_MAX`] and padded to the longest of their
-//! batch only, and a batch holds texts of nearly one length.
+//! Padding and truncation settings in `tokenizer.json` are overridden: texts are truncated to [`TOKENS_MAX`] and padded only to the longest text
+//! in their batch, and each batch holds texts of similar length.
 //!
-//! Not here: other architectures and other poolings (refused, with what was found), downloads, and accelerators.
+//! Not handled here: other architectures and pooling methods (the error names what was found), downloads, and accelerators.
 
 mod bert;
 mod config;
@@ -21,11 +21,11 @@ use std::path::Path;
 use tokenizers::{Encoding, Tokenizer, TruncationParams};
 use xxhash_rust::xxh3::Xxh3;
 
-/// Tokens of a text that are read, marks of begin and end included. All but a few patterns are shorter, and time grows with the length.
+/// Maximum tokens per text, including the start and end markers. Almost all patterns are shorter, and inference time grows with the length.
 pub const TOKENS_MAX: usize = 64;
 
-/// Tokens of a batch, padding included: enough that matrices are well used, few enough that what lies between layers stays in the cache of a core
-/// (1,024 tokens × 1,536 numbers × 4 bytes = 6 MiB for the widest layer of the usual small models).
+/// Maximum tokens per batch, including padding. Large enough for efficient matrix products, and small enough that activations stay in cache
+/// (1,024 tokens × 1,536 numbers × 4 bytes = 6 MiB for the widest layer of common small models).
 const BATCH_TOKENS_MAX: usize = 1_024;
 
 /// The files of a model.
@@ -46,17 +46,17 @@ pub struct Transformer {
 }
 
 impl Transformer {
-    /// Loads a model from a folder, as [`Transformer::from_files`] does.
+    /// Loads a model from a directory. See [`Transformer::from_files`].
     ///
     /// # Errors
-    /// [`EmbedError::Model`] also where a file cannot be read.
+    /// Also returns [`EmbedError::Model`] if a file cannot be read.
     pub fn open(name: &str, folder: &Path) -> Result<Self, EmbedError> {
         let read = |file: &str| {
             let path = folder.join(file);
             std::fs::read(&path).map_err(|error| EmbedError::Model {
                 name: name.to_owned(),
                 detail: format!(
-                    "{} cannot be read ({error}): a model's folder has config.json, tokenizer.json and model.safetensors",
+                    "cannot read {} ({error}): a model directory must contain config.json, tokenizer.json and model.safetensors",
                     path.display()
                 ),
             })
@@ -65,24 +65,25 @@ impl Transformer {
         Self::from_files(name, &TransformerFiles { config: &config, tokenizer: &tokenizer, weights: &weights })
     }
 
-    /// Loads a model. Its id is `NAME-DIGEST+pRULE`, where the digest is of the files: vectors of two models never meet, whatever their names.
+    /// Loads a model. Its id is `NAME-DIGEST+pRULE`, with a digest of the files, so vectors of different models are never mixed, whatever their
+    /// names.
     ///
     /// # Errors
-    /// [`EmbedError::Model`], naming the file and what is wrong with it: damaged, cut off, of another architecture, with weights that are missing,
-    /// not finite or of another shape than the configuration says, or with a tokenizer that knows more tokens than the weights.
+    /// [`EmbedError::Model`], naming the file and the problem: corrupt or truncated data, an unsupported architecture, weights that are missing,
+    /// not finite or shaped differently than the configuration specifies, or a tokenizer with more tokens than the weights.
     pub fn from_files(name: &str, files: &TransformerFiles<'_>) -> Result<Self, EmbedError> {
         let broken = |file: &str, detail: String| EmbedError::Model { name: name.to_owned(), detail: format!("{file}: {detail}") };
         let config = Config::parse(files.config).map_err(|error| broken("config.json", error.to_string()))?;
         let mut tokenizer = read_tokenizer(files.tokenizer).map_err(|error| broken("tokenizer.json", error))?;
         let tokens = tokenizer.get_vocab(true).values().max().map_or(0, |last| *last as usize + 1);
         if tokens == 0 || tokens > config.vocab_size {
-            let detail = format!("it has {tokens} tokens and the model {}: they do not belong together", config.vocab_size);
+            let detail = format!("vocabulary mismatch: the tokenizer has {tokens} tokens, the model has {}", config.vocab_size);
             return Err(broken("tokenizer.json", detail));
         }
         tokenizer.with_padding(None);
         let truncation = TruncationParams { max_length: TOKENS_MAX.min(config.max_position_embeddings), ..TruncationParams::default() };
         tokenizer.with_truncation(Some(truncation)).map_err(|error| broken("tokenizer.json", error.to_string()))?;
-        // Some damage shows only when a text is encoded.
+        // Some corruption is only detected when a text is encoded.
         encode(&tokenizer, &["a text"]).map_err(|error| broken("tokenizer.json", error))?;
         let bert = Bert::load(&config, files.weights).map_err(|error| broken("model.safetensors", error.to_string()))?;
 
@@ -107,7 +108,7 @@ impl Transformer {
         while !rest.is_empty() {
             let (batch, later) = rest.split_at(batch_length(rest, &tokens));
             rest = later;
-            // A text of no tokens at all keeps the zero vector.
+            // A text with no tokens keeps the zero vector.
             let batch: Vec<usize> = batch.iter().copied().filter(|text| !tokens[*text].is_empty()).collect();
             if batch.is_empty() {
                 continue;
@@ -121,21 +122,21 @@ impl Transformer {
     }
 }
 
-/// What a panic of the tokenizer means: the library panics on some damaged files, when it reads them or when it encodes.
-const TOKENIZER_PANIC: &str = "it is damaged, or of a kind that the library cannot use";
+/// The error for a tokenizer panic. The library panics on some corrupt files, while loading or encoding.
+const TOKENIZER_PANIC: &str = "the tokenizer is corrupt or of an unsupported kind";
 
-/// Texts as tokens.
+/// Tokenizes texts.
 fn encode(tokenizer: &Tokenizer, texts: &[&str]) -> Result<Vec<Encoding>, String> {
-    // A tokenizer is only read here, so a panic leaves nothing half done.
+    // The tokenizer is not mutated, so a panic cannot leave it inconsistent.
     match std::panic::catch_unwind(AssertUnwindSafe(|| tokenizer.encode_batch_fast(texts.to_vec(), true))) {
         Ok(encoded) => encoded.map_err(|error| error.to_string()),
         Err(_) => Err(TOKENIZER_PANIC.to_owned()),
     }
 }
 
-/// Reads a tokenizer: the JSON is checked before, and a panic is an error.
+/// Loads a tokenizer. Validates the JSON first, and converts a panic into an error.
 fn read_tokenizer(bytes: &[u8]) -> Result<Tokenizer, String> {
-    serde_json::from_slice::<IgnoredAny>(bytes).map_err(|error| format!("it is no JSON: {error}"))?;
+    serde_json::from_slice::<IgnoredAny>(bytes).map_err(|error| format!("invalid JSON: {error}"))?;
     match std::panic::catch_unwind(|| Tokenizer::from_bytes(bytes)) {
         Ok(Ok(tokenizer)) => Ok(tokenizer),
         Ok(Err(error)) => Err(error.to_string()),
@@ -143,7 +144,7 @@ fn read_tokenizer(bytes: &[u8]) -> Result<Tokenizer, String> {
     }
 }
 
-/// How many of the texts `order`, by rising length, make the next batch: as many as its tokens allow, padding included, and at least one.
+/// Returns how many texts of `order` (sorted by length) form the next batch: as many as fit the token limit with padding, and at least one.
 fn batch_length(order: &[usize], tokens: &[&[u32]]) -> usize {
     let fitting = order.iter().enumerate().take_while(|(index, text)| (index + 1) * tokens[**text].len() <= BATCH_TOKENS_MAX);
     fitting.count().max(1)

@@ -34,7 +34,7 @@ impl Files {
     }
 }
 
-/// Real lines that are embedded.
+/// The number of real lines to embed.
 const LINES: usize = 48;
 
 fn cosine(a: &[f32], b: &[f32]) -> f32 {
@@ -104,13 +104,13 @@ fn cut_and_damaged_files_are_errors_that_name_the_file() {
 
 #[test]
 fn flipped_bits_are_errors_or_another_sound_model_and_nothing_panics() {
-    // What the numbers of the weights should be, only whoever made them knows: their head alone is swept.
+    // Corrupt weight values cannot be detected, so only the header is swept.
     let whole = tiny();
     let head = u64::from_le_bytes(whole.weights[..8].try_into().unwrap()) as usize + 8;
     let (mut refused, mut loaded) = (0, 0);
     let mut check = |files: Files| match files.load() {
         Ok(model) => {
-            // An error is well; a panic is not.
+            // An error is acceptable; a panic is not.
             let _ = model.embed(&["the database", "refuses connections, again"]);
             loaded += 1;
         }
@@ -139,22 +139,22 @@ fn foreign_models_are_refused_with_what_was_found() {
     assert!(Files::with_config(|config| config["model_type"] = json!("roberta")).error().contains("\"roberta\""));
     assert!(Files::with_config(|config| config["hidden_act"] = json!("silu")).error().contains("\"silu\""));
     assert!(Files::with_config(|config| config["position_embedding_type"] = json!("relative_key")).error().contains("\"relative_key\""));
-    assert!(Files::with_config(|config| config["hidden_size"] = json!(16)).error().contains("where config.json says"));
+    assert!(Files::with_config(|config| config["hidden_size"] = json!(16)).error().contains("but config.json specifies"));
     assert!(Files::with_config(|config| config["hidden_size"] = json!(1_u64 << 40)).error().contains("hidden_size"));
     assert!(Files::with_config(|config| config["num_attention_heads"] = json!(3)).error().contains("num_attention_heads"));
     assert!(Files::with_config(|config| config["num_hidden_layers"] = json!(3)).error().contains("encoder.layer.2"));
-    assert!(Files::with_config(|config| config["vocab_size"] = json!(7)).error().contains("do not belong together"));
-    assert!(Files { weights: b"PK\x03\x04 a zip".to_vec(), ..tiny() }.error().contains("no safetensors file"));
+    assert!(Files::with_config(|config| config["vocab_size"] = json!(7)).error().contains("vocabulary mismatch"));
+    assert!(Files { weights: b"PK\x03\x04 a zip".to_vec(), ..tiny() }.error().contains("not a safetensors file"));
     assert!(Files { tokenizer: b"{}".to_vec(), ..tiny() }.error().contains("tokenizer.json"));
     let mut files = tiny();
     let last = files.weights.len();
     files.weights[last - 4..].copy_from_slice(&f32::NAN.to_le_bytes());
     assert!(files.error().contains("not finite"));
     let error = Transformer::open("gone", Path::new("tests/data/no-such-model")).err().unwrap().to_string();
-    assert!(error.contains("config.json") && error.contains("cannot be read"), "{error}");
+    assert!(error.contains("config.json") && error.contains("cannot read"), "{error}");
 }
 
-/// The folder of all-MiniLM-L6-v2: what `SILTSTONE_TEST_MODEL` names, or where `xtask/scripts/test-tools.sh` puts it.
+/// The directory of all-MiniLM-L6-v2: `SILTSTONE_TEST_MODEL`, or where `xtask/scripts/test-tools.sh` installs it.
 fn real_model() -> Option<PathBuf> {
     let tools = || std::env::var_os("SILTSTONE_TOOLS").map_or_else(|| PathBuf::from("../target/tools"), PathBuf::from);
     match std::env::var_os("SILTSTONE_TEST_MODEL") {
@@ -179,7 +179,7 @@ fn the_real_model_gives_the_reference_vectors_of_real_lines() {
     let found = model.embed(&bodies).unwrap();
     let mut cosines: Vec<f32> = found.chunks_exact(384).zip(&reference).map(|(a, b)| cosine(a, b)).collect();
     cosines.sort_by(f32::total_cmp);
-    // Addresses in some of the lines were replaced after their vectors were made: those differ.
+    // Addresses in some lines were replaced after the reference vectors were computed, so those vectors differ.
     println!("cosine to the reference: least {}, quarter {}, median {}", cosines[0], cosines[LINES / 4], cosines[LINES / 2]);
     assert!(cosines[LINES / 4] > 0.9999, "{cosines:?}");
 }

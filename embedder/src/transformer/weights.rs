@@ -1,22 +1,22 @@
-//! A model's `model.safetensors`: tensors by name, of the shape that the configuration says, all numbers finite.
+//! Reads tensors from a model's `model.safetensors`, checking that their shapes match the configuration and that all values are finite.
 
 use candle_core::{Device, Tensor};
 use safetensors::tensor::{Dtype, SafeTensorError, SafeTensors};
 
-/// What is wrong with them.
+/// A problem with the weights.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum WeightsError {
-    #[error("it is damaged, cut off, or no safetensors file: {0}")]
+    #[error("corrupt, truncated, or not a safetensors file: {0}")]
     File(#[from] SafeTensorError),
-    #[error("the weights {name} are missing: it is another model's file")]
+    #[error("tensor {name} is missing: the file belongs to a different model")]
     Missing { name: String },
-    #[error("the weights {name} have the shape {found:?} where config.json says {wanted:?}")]
+    #[error("tensor {name} has shape {found:?}, but config.json specifies {wanted:?}")]
     Shape { name: String, found: Vec<usize>, wanted: Vec<usize> },
-    #[error("the weights {name} are of type {found}, and only F32, F16 and BF16 are supported")]
+    #[error("tensor {name} has unsupported type {found}: only F32, F16 and BF16 are supported")]
     Type { name: String, found: String },
-    #[error("the weights {name} have a number that is not finite: the file is damaged")]
+    #[error("tensor {name} has a value that is not finite: the file is corrupt")]
     NotFinite { name: String },
-    #[error("the weights {name} cannot be used: {error}")]
+    #[error("invalid tensor {name}: {error}")]
     Tensor { name: String, error: candle_core::Error },
 }
 
@@ -30,7 +30,7 @@ impl<'a> Weights<'a> {
         Ok(Self { file: SafeTensors::deserialize(bytes)? })
     }
 
-    /// The tensor `name`, which some files have under `bert.NAME`.
+    /// Returns the tensor `name`, which some files store as `bert.NAME`.
     pub(super) fn tensor(&self, name: &str, shape: &[usize]) -> Result<Tensor, WeightsError> {
         let view = self.file.tensor(name).or_else(|_| self.file.tensor(&format!("bert.{name}")));
         let view = view.map_err(|_| WeightsError::Missing { name: name.to_owned() })?;

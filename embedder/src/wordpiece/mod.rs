@@ -1,7 +1,7 @@
-//! WordPiece, as BERT's uncased models cut text: clean, lower-case, strip accents, cut at spaces and punctuation, then the longest known pieces
-//! (Devlin et al., "BERT", 2018; Schuster and Nakajima, "Japanese and Korean voice search", 2012).
+//! WordPiece tokenization as in BERT's uncased models: clean, lowercase, strip accents, split at spaces and punctuation, then match the longest
+//! known pieces (Devlin et al., "BERT", 2018; Schuster and Nakajima, "Japanese and Korean voice search", 2012).
 //!
-//! Not here: the special tokens that a transformer wants around a text, and names such as `[SEP]` written out in a text, which are text here.
+//! Not handled here: the special tokens that a transformer needs around a text. A literal `[SEP]` in the input is ordinary text.
 
 mod normal;
 
@@ -10,29 +10,29 @@ use normal::Normal;
 use rustc_hash::FxHasher;
 use std::hash::Hasher;
 
-/// A word with more characters than this is unknown as a whole.
+/// A word with more characters than this is treated as unknown.
 const WORD_CHARS_MAX: usize = 100;
 
-/// What stands before a piece that goes on within a word.
+/// The prefix of a piece that continues a word.
 const CONTINUES: &str = "##";
 
-/// The place of a word that has no pieces.
+/// The id for a word that cannot be split into known pieces.
 pub(crate) const UNKNOWN: u32 = u32::MAX;
 
-/// A vocabulary, ready to cut.
+/// A WordPiece tokenizer for one vocabulary.
 pub(crate) struct WordPiece {
-    /// All pieces, one behind the other, without the marks of those that continue.
+    /// All pieces concatenated, without continuation prefixes.
     text: Box<str>,
     /// Where each piece begins in `text`, and the end of the last.
     starts: Box<[u32]>,
     /// Pieces that begin a word, by hash.
     first: HashTable<u32>,
-    /// Pieces that continue one.
+    /// Pieces that continue a word, by hash.
     later: HashTable<u32>,
     piece_bytes_max: usize,
 }
 
-/// Buffers that are used again and again.
+/// Reusable buffers.
 #[derive(Default)]
 pub(crate) struct Scratch {
     word: String,
@@ -46,14 +46,14 @@ fn hash(piece: &str) -> u64 {
 }
 
 impl WordPiece {
-    /// Takes a vocabulary: pieces in the order of their ids.
+    /// Builds a tokenizer from pieces in id order.
     pub(crate) fn new<'a>(pieces: impl IntoIterator<Item = &'a str>) -> Self {
         let mut text = String::new();
         let mut starts = vec![0_u32];
         let mut continues = Vec::new();
         let mut piece_bytes_max = 0;
         for piece in pieces {
-            // "##" alone is itself.
+            // A bare "##" is a literal piece.
             let tail = piece.strip_prefix(CONTINUES).filter(|tail| !tail.is_empty());
             let piece = tail.unwrap_or(piece);
             continues.push(tail.is_some());
@@ -71,7 +71,7 @@ impl WordPiece {
         Self { text, starts, first, later, piece_bytes_max }
     }
 
-    /// Appends the ids of the pieces of `text` to `out`, [`UNKNOWN`] for a word that cannot be cut into pieces; stops when `out` holds `limit`.
+    /// Appends the piece ids of `text` to `out`, with [`UNKNOWN`] for a word that cannot be split. Stops when `out` has `limit` ids.
     pub(crate) fn cut(&self, text: &str, limit: usize, scratch: &mut Scratch, out: &mut Vec<u32>) {
         scratch.clear();
         let mut normal = Normal::new(text);
@@ -93,7 +93,7 @@ impl WordPiece {
         out.truncate(limit);
     }
 
-    /// Cuts the word that was gathered.
+    /// Splits the buffered word into pieces.
     fn word(&self, scratch: &mut Scratch, out: &mut Vec<u32>) {
         if scratch.word.is_empty() {
             return;
@@ -122,7 +122,7 @@ impl WordPiece {
         scratch.clear();
     }
 
-    /// The longest piece of `table` that `rest` begins with, and its bytes.
+    /// Returns the id and byte length of the longest piece in `table` that is a prefix of `rest`.
     fn longest(&self, table: &HashTable<u32>, rest: &str) -> Option<(u32, usize)> {
         let mut end = rest.len().min(self.piece_bytes_max);
         while end > 0 {

@@ -1,25 +1,25 @@
-//! Text as BERT's uncased models see it, character by character.
+//! Streaming text normalization for BERT's uncased models.
 
 use std::collections::VecDeque;
 use std::str::Chars;
 use unicode_normalization::char::decompose_canonical;
 use unicode_properties::{GeneralCategory, GeneralCategoryGroup, UnicodeGeneralCategory};
 
-/// What a character does to the word before it.
+/// The effect of a character on the current word.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Unit {
-    /// It goes on with the word.
+    /// Continues the word.
     Part(char),
-    /// It ends the word.
+    /// Ends the word.
     Break,
-    /// It ends the word and is one itself.
+    /// Ends the word and forms a word by itself.
     Alone(char),
 }
 
-/// The units of a text.
+/// An iterator over the normalized units of a text.
 pub(super) struct Normal<'a> {
     chars: Chars<'a>,
-    /// What the last character beyond ASCII became.
+    /// Pending units from the last non-ASCII character.
     waiting: VecDeque<Unit>,
 }
 
@@ -30,7 +30,7 @@ impl<'a> Normal<'a> {
 
     #[cold]
     fn beyond_ascii(&mut self, char: char) {
-        // What no version of Unicode has assigned yet is no control character.
+        // Unassigned code points do not count as control characters.
         let is_control = matches!(
             char.general_category(),
             GeneralCategory::Control | GeneralCategory::Format | GeneralCategory::PrivateUse | GeneralCategory::Surrogate
@@ -81,12 +81,12 @@ impl Iterator for Normal<'_> {
             } else if matches!(char, ' ' | '\t' | '\n' | '\r') {
                 return Some(Unit::Break);
             }
-            // Other control characters vanish: the word goes on after them.
+            // Other control characters are dropped without ending the word.
         }
     }
 }
 
-/// The blocks that BERT calls Chinese characters: each is a word.
+/// The blocks that BERT treats as Chinese characters. Each character is a word.
 fn is_ideograph(char: char) -> bool {
     matches!(char,
         '\u{4e00}'..='\u{9fff}' | '\u{3400}'..='\u{4dbf}' | '\u{20000}'..='\u{2a6df}' | '\u{2a700}'..='\u{2b73f}'

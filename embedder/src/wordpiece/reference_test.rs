@@ -1,4 +1,4 @@
-//! Our WordPiece against the `tokenizers` crate's, with the built-in model's vocabulary: on lines of logs, and on text made to be hard.
+//! Compares this WordPiece with the `tokenizers` crate's, using the built-in model's vocabulary, on log lines and on difficult text.
 
 use super::*;
 use crate::static_model::built_in_pieces;
@@ -70,7 +70,7 @@ fn pieces_are_those_of_the_reference_on_hard_text() {
         &long,
     ];
     hard.iter().for_each(|text| both.check(text));
-    // Every character of scripts that are old enough: the reference's tables are of an earlier Unicode, and call later marks letters.
+    // Test only older scripts: the reference uses an earlier Unicode version and classifies newer marks as letters.
     for char in (0..0x590).chain(0x1e00..0x20c0).chain(0x2100..0x2e00).filter_map(char::from_u32) {
         both.check(&format!("ab{char}cd {char}"));
     }

@@ -1,4 +1,4 @@
-//! A node in this process, called without a network.
+//! An in-process node, called without a network.
 
 use crate::ledger::{Acknowledged, Request};
 use crate::look::{Answer, Look, LookRequest, SeenRow};
@@ -12,7 +12,7 @@ use siltstone_query::{ParseOptions, TimeRange};
 use siltstone_search::query::{self, Order};
 use siltstone_search::view::NamespaceView;
 
-/// Searches that find more are counted only: fetching their rows once is enough.
+/// Queries with more matches are only counted, because their rows are already fetched by the full scan.
 const ROWS_FETCHED_MAX: u64 = 64;
 
 /// The engine of a running node.
@@ -48,17 +48,17 @@ impl Target for Engine {
 
     async fn look(&self, request: LookRequest) -> Result<Look, String> {
         let view = self.view(&request.namespace, request.min_commit).await?;
-        tokio::task::spawn_blocking(move || look_at(&view, request)).await.map_err(|error| format!("look: {error}"))?
+        tokio::task::spawn_blocking(move || look_at(&view, request)).await.map_err(|error| format!("read failed: {error}"))?
     }
 
     async fn count(&self, namespace: &str, min_commit: Option<CommitToken>) -> Result<u64, String> {
         let view = self.view(namespace, min_commit).await?;
-        tokio::task::spawn_blocking(move || count(&view, &Question::All)).await.map_err(|error| format!("count: {error}"))?
+        tokio::task::spawn_blocking(move || count(&view, &Question::All)).await.map_err(|error| format!("count failed: {error}"))?
     }
 
     async fn figures(&self) -> Result<Figures, String> {
         let manifest = self.indexer.views().metadata().manifest();
-        // An object carries the epoch of the job that made it.
+        // An object records the epoch of the job that wrote it.
         let made_by = |job: &str| match manifest.jobs.get(job) {
             Some(epoch) => manifest.objects.values().filter(|object| object.record.epoch == *epoch).count() as u64,
             None => 0,

@@ -1,41 +1,41 @@
-//! How a life ends.
+//! The ways in which a node's lifetime ends.
 
 use crate::rng::Rng;
 
-/// How a life ends.
+/// How a node's lifetime ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fate {
-    /// The power fails at this change of the disk after the node was started and looked at.
+    /// Power loss at the given disk operation, counted from after startup and the first read.
     PowerLoss {
         /// Counted from 1.
         after: u64,
     },
-    /// The power fails at this change of the disk, counted from before the start.
+    /// Power loss at the given disk operation, counted from before startup.
     PowerLossAtStart {
         /// Counted from 1.
         after: u64,
     },
-    /// This sync of a file fails: of the log, which ends the process, or of an object, which the node must live with.
+    /// The given sync fails. A failed log sync ends the process; a failed object sync must be tolerated.
     SyncError {
         /// Counted from 1.
         nth: u64,
     },
-    /// The disk is full after so many bytes.
+    /// The disk fills up after the given number of bytes.
     NoSpace {
-        /// Bytes that files may still grow by.
+        /// The remaining free space.
         bytes: u64,
     },
-    /// The process ends without a word; what it wrote stays.
+    /// The process is killed. Its writes remain in the page cache.
     Kill,
-    /// The process is stopped in order.
+    /// The process shuts down gracefully.
     Stop,
 }
 
 impl Fate {
-    /// A fate. `requests` is how many requests a life that is not cut short has.
+    /// Draws a random ending. `requests` is the number of requests in an uninterrupted lifetime.
     #[must_use]
     pub const fn draw(rng: &mut Rng, requests: u64) -> Self {
-        // A request costs some ten changes of the disk, what follows from it included.
+        // A request causes about ten disk operations, including background work.
         let changes = match rng.below(3) {
             0 => 10,
             1 => 3 * requests,
@@ -51,12 +51,12 @@ impl Fate {
         }
     }
 
-    /// In one word or two.
+    /// A short label for summaries.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {
-            Self::PowerLoss { .. } => "losses of power",
-            Self::PowerLossAtStart { .. } => "losses of power at the start",
+            Self::PowerLoss { .. } => "power losses",
+            Self::PowerLossAtStart { .. } => "power losses during startup",
             Self::SyncError { .. } => "failed syncs",
             Self::NoSpace { .. } => "full disks",
             Self::Kill => "kills",
@@ -64,7 +64,7 @@ impl Fate {
         }
     }
 
-    /// Whether failures are to be expected though the power stays.
+    /// Whether errors are expected even without a power loss.
     #[must_use]
     pub const fn breaks_the_disk(&self) -> bool {
         matches!(self, Self::SyncError { .. } | Self::NoSpace { .. })

@@ -1,7 +1,7 @@
-//! Indexers over a metadata group and an object store that fail, answer late or not at all, while clients write and readers look.
+//! Runs indexers on a metadata group and an object store that fail, respond late or never respond, while clients write and read.
 //!
-//! What [`crate::power`] does to the medium, this does to the calls: commands of earlier lives arrive after their epoch was fenced (EP-1), puts that
-//! were reported as failed have happened, outcomes stay unknown past all patience. Everything is in memory.
+//! [`crate::power`] injects faults into the disk; this module injects them into calls: commands arrive after their epoch was fenced (EP-1), puts
+//! that were reported as failed took effect, and outcomes remain unknown beyond the retry timeout. Everything is in memory.
 
 use crate::group::TroubledGroup;
 use crate::harness::{judged, runtime, wait_until_gone, within};
@@ -21,16 +21,16 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::runtime::Handle;
 
-/// How much is done.
+/// The size of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct FaultsConfig {
-    /// The seed of the first campaign; each later one has the next.
+    /// The seed of the first campaign. It is incremented for each later one.
     pub seed: u64,
-    /// Lives in all.
+    /// The total number of indexer lifetimes.
     pub lives: u64,
-    /// Lives of one campaign.
+    /// Lifetimes per campaign.
     pub lives_per_campaign: u64,
-    /// Requests of one life at most.
+    /// Maximum requests per lifetime.
     pub requests: u64,
 }
 
@@ -40,13 +40,10 @@ impl Default for FaultsConfig {
     }
 }
 
-/// The clock begins here.
+/// The initial time of the simulated clock.
 const BEGIN_NS: i64 = 1_700_000_000_000_000_000;
 
-/// Runs campaigns until there were so many lives.
-///
-/// # Errors
-/// The first failure.
+/// Runs campaigns until the configured number of lifetimes is reached. Returns the first failure.
 pub fn run(config: &FaultsConfig) -> Result<Summary, Failure> {
     panics::watch();
     let runtime = runtime(config.seed)?;
@@ -74,7 +71,7 @@ struct Campaign {
 struct Life {
     visitor: Visitor,
     store: Arc<FaultyStore>,
-    /// Gone once every part of the indexer is.
+    /// Dangles once every part of the indexer has been dropped.
     handle: Weak<FaultyStore>,
 }
 
@@ -96,13 +93,13 @@ impl Campaign {
 
     async fn run(mut self, summary: &mut Summary) -> Result<(), Failure> {
         for life in 0..self.lives {
-            let outcome = within("a life", self.live(summary)).await;
+            let outcome = within("a lifetime", self.live(summary)).await;
             self.judge(outcome, life)?;
-            summary.ended("ends in trouble");
+            summary.ended("stops under faults");
         }
-        let outcome = within("the last life", self.live_to_the_end(summary)).await;
+        let outcome = within("the last lifetime", self.live_to_the_end(summary)).await;
         self.judge(outcome, self.lives)?;
-        summary.ended("to the end");
+        summary.ended("final checks");
         summary.add(&self.ledger.lock().totals());
         Ok(())
     }
@@ -124,12 +121,12 @@ impl Campaign {
             () = tokio::time::sleep(time) => {}
         }
         let ended = end(life).await;
-        // Not before every client's task is gone with the indexer that it held.
+        // Only after every client task, and with it its reference to the indexer, is gone.
         self.ledger.lock().server_gone();
         ended
     }
 
-    /// Faults of the store, each at some operation of its kind.
+    /// Injects store faults, each at a random operation of its kind.
     fn inject(&mut self, store: &FaultyStore) {
         for _ in 0..self.rng.below(6) {
             let fault = Fault::Other { detail: "injected".to_owned() };
@@ -146,7 +143,7 @@ impl Campaign {
     async fn live_to_the_end(&mut self, summary: &mut Summary) -> Result<(), Violation> {
         self.group.set_troubles(0);
         self.group.wait_for_late().await;
-        let broken = |failure: String| Violation::new("AK-1", format!("start, though nothing is broken any more: {failure}"));
+        let broken = |failure: String| Violation::new("AK-1", format!("failed to start with no faults injected: {failure}"));
         let life = self.start().await.map_err(broken)?;
         life.visitor.settle_everything(summary).await?;
         end(life).await?;
@@ -157,7 +154,7 @@ impl Campaign {
 
     async fn start(&mut self) -> Result<Life, String> {
         if self.rng.once_in(4) {
-            // A machine's clock may be set back while a process is down.
+            // A machine's clock may step back while a process is down.
             self.clock.advance_ns(-i64::try_from(self.rng.below(8_000_000_000)).expect("eight seconds"));
         }
         let store = Arc::new(FaultyStore::new(self.objects.clone()));
@@ -170,7 +167,7 @@ impl Campaign {
     }
 }
 
-/// Ends an indexer. Nothing of it may live on.
+/// Stops an indexer and checks that no part of it keeps running.
 async fn end(life: Life) -> Result<(), Violation> {
     let Life { visitor, store, handle } = life;
     drop((visitor, store));

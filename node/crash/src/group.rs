@@ -1,4 +1,4 @@
-//! A metadata group whose commands are refused, lost, or late, as chance has it.
+//! A metadata group that randomly rejects, loses or delays commands.
 
 use crate::rng::Rng;
 use async_trait::async_trait;
@@ -14,20 +14,20 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
-/// How late a command may be: long enough for a new life to have begun.
+/// The maximum delay of a late command, long enough for a new epoch to have begun.
 const LATE_MS_MAX: u64 = 60;
 
-/// How long a command that is merely slow may take.
+/// The maximum delay of a command that is only slow.
 const SLOW_MS_MAX: u64 = 15;
 
-/// A group in trouble.
+/// A metadata group with fault injection.
 pub(crate) struct TroubledGroup {
     inner: Arc<LocalMetadata>,
     rng: Mutex<Rng>,
-    /// Of a thousand commands.
+    /// The fault rate per thousand commands.
     troubles: AtomicU64,
     late: Arc<AtomicU64>,
-    /// Where late commands are: whoever sent them may be gone, and its runtime with it.
+    /// The runtime for late commands, because the sender and its runtime may be gone.
     runtime: Handle,
 }
 
@@ -46,7 +46,7 @@ impl TroubledGroup {
         Self { inner: Arc::new(inner), rng, troubles, late: Arc::default(), runtime }
     }
 
-    /// So many of a thousand commands meet trouble from now on.
+    /// Sets the fault rate per thousand commands.
     pub(crate) fn set_troubles(&self, of_thousand: u64) {
         self.troubles.store(of_thousand, Ordering::SeqCst);
     }
@@ -79,10 +79,10 @@ impl MetadataClient for TroubledGroup {
         let unknown = |what: &str| Err(ClientError::UnknownOutcome { reason: format!("injected: {what}") });
         match self.draw() {
             Trouble::None => self.inner.propose(body).await,
-            Trouble::Refused => Err(ClientError::Unavailable { reason: "injected: the command is refused".to_owned() }),
+            Trouble::Refused => Err(ClientError::Unavailable { reason: "injected: the command is rejected".to_owned() }),
             Trouble::RequestLost => unknown("the command is lost"),
             Trouble::ReplyLost => {
-                // Whatever the reply says is lost.
+                // The reply is discarded.
                 let _ = self.inner.propose(body).await;
                 unknown("the reply is lost")
             }

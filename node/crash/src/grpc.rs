@@ -1,4 +1,4 @@
-//! A server in another process, called as clients call it.
+//! A server in another process, called through the gRPC client.
 
 use crate::ledger::{Acknowledged, Request};
 use crate::look::{Answer, Look, LookRequest, SeenRow};
@@ -13,13 +13,13 @@ use siltstone_proto::v1::{Attribute, CountRequest, LogEntry, QuerySpec, Row, Sea
 use std::time::Duration;
 use tonic::Status;
 
-/// The largest limit that the server takes. Books of one directory stay below it.
+/// The largest limit that the server accepts. A campaign's ledger stays below it.
 const LIMIT_MAX: u32 = 10_000;
 
-/// Searches that find more are counted only.
+/// Queries with more matches are only counted.
 const ROWS_FETCHED_MAX: u64 = 64;
 
-/// A server that takes longer hangs.
+/// A call that takes longer is considered hung.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A connection to a server.
@@ -28,7 +28,7 @@ pub(crate) struct Grpc {
     seen: Mutex<Seen>,
 }
 
-/// What the last look at the server's status showed, and what was told from the differences.
+/// The last observed server status, and the counts derived from its changes.
 #[derive(Default)]
 struct Seen {
     chunks_sealed: u64,
@@ -39,9 +39,6 @@ struct Seen {
 
 impl Grpc {
     /// Connects to `HOST:PORT`.
-    ///
-    /// # Errors
-    /// What the network says.
     pub(crate) async fn connect(addr: &str) -> Result<Self, String> {
         let config = ClientConfig { call_timeout: Some(CALL_TIMEOUT), ..ClientConfig::new(addr) };
         let client = Client::connect(&config).await.map_err(|error| error.to_string())?;
@@ -49,9 +46,6 @@ impl Grpc {
     }
 
     /// Flushes, seals and merges everything.
-    ///
-    /// # Errors
-    /// What the server says.
     pub(crate) async fn settle(&self) -> Result<(), String> {
         self.client.admin().settle(SettleRequest {}).await.map(|_| ()).map_err(words)
     }

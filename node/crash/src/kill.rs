@@ -1,6 +1,6 @@
-//! Server processes that are killed again and again, while clients write over gRPC and readers count.
+//! Repeatedly kills server processes while clients write over gRPC and readers count.
 //!
-//! A killed process leaves what it wrote with the system; power is [`crate::power`]'s affair.
+//! A killed process's writes remain in the page cache. Power loss is covered by [`crate::power`].
 
 use crate::grpc::Grpc;
 use crate::harness::{judged, runtime, wait_until_gone};
@@ -16,45 +16,42 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How much is done.
+/// The size of a run.
 #[derive(Clone, Debug)]
 pub struct KillConfig {
     /// The `siltstone` binary.
     pub binary: PathBuf,
-    /// The seed of the first campaign; each later one has the next.
+    /// The seed of the first campaign. It is incremented for each later one.
     pub seed: u64,
-    /// Lives of processes in all.
+    /// The total number of process lifetimes.
     pub lives: u64,
-    /// Lives on one directory.
+    /// Lifetimes per data directory.
     pub lives_per_campaign: u64,
-    /// A process is killed so long after it was ready, at most.
+    /// The maximum time between a process becoming ready and being killed.
     pub delay_ms_max: u64,
 }
 
 /// How a process ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum End {
-    /// Killed so long after it was started, ready or not.
+    /// Killed this long after it was started, whether or not it is ready.
     KillAtStart { micros: u64 },
-    /// Killed so long after it was ready and looked at.
+    /// Killed this long after it became ready and was first read.
     Kill { micros: u64 },
-    /// Asked to stop while clients write.
+    /// Sent SIGTERM while clients write.
     Stop { micros: u64 },
 }
 
-/// Pauses between two glances of a reader.
+/// The pause between two reads.
 const GLANCE_PAUSE: Duration = Duration::from_millis(15);
 
-/// Runs campaigns until there were so many lives.
-///
-/// # Errors
-/// The first failure.
+/// Runs campaigns until the configured number of lifetimes is reached. Returns the first failure.
 pub fn run(config: &KillConfig) -> Result<Summary, Failure> {
     let broken = |error: std::io::Error| Failure {
         seed: config.seed,
         life: 0,
         ends: Vec::new(),
-        violations: vec![Violation::new("AK-1", format!("make a directory: {error}"))],
+        violations: vec![Violation::new("AK-1", format!("failed to create a directory: {error}"))],
     };
     let runtime = runtime(config.seed)?;
     let mut summary = Summary::default();
@@ -83,7 +80,7 @@ struct Campaign<'a> {
     rng: Rng,
     dir: PathBuf,
     ledger: SharedLedger,
-    /// How each life ended.
+    /// How each lifetime ended.
     ends: Vec<String>,
 }
 
@@ -95,7 +92,7 @@ impl Campaign<'_> {
             self.ends.push(format!("{end:?}"));
             self.judge(outcome, life)?;
             summary.ended(match end {
-                End::KillAtStart { .. } => "kills at the start",
+                End::KillAtStart { .. } => "kills during startup",
                 End::Kill { .. } => "kills",
                 End::Stop { .. } => "stops",
             });
@@ -108,7 +105,7 @@ impl Campaign<'_> {
 
     fn draw(&mut self) -> End {
         let delay_micros = 1_000 * self.config.delay_ms_max;
-        // Short lives are the likelier ones: seals and merges follow writes within milliseconds.
+        // Favour short lifetimes: seals and merges follow writes within milliseconds.
         let micros = self.rng.below(self.rng.clone().below(delay_micros) + 1);
         match self.rng.below(10) {
             0 | 1 => End::KillAtStart { micros: self.rng.below(250_000) },
@@ -137,10 +134,10 @@ impl Campaign<'_> {
         let (End::Kill { micros } | End::Stop { micros } | End::KillAtStart { micros }) = end;
         let outcome = self.busy(&server, Duration::from_micros(micros), summary).await;
         if let Err(failure) = outcome {
-            return Err(format!("nothing was broken, but: {failure}\n{}", process.complaints()));
+            return Err(format!("failed with no faults injected: {failure}\n{}", process.complaints()));
         }
         if matches!(end, End::Stop { .. }) {
-            // Clients still write: their connections end while the server does.
+            // Clients are still writing, so their connections close during shutdown.
             let clients = 1 + self.rng.below(4);
             let (server, ledger) = (server.clone(), self.ledger.clone());
             let writing = tokio::spawn(async move { write_some(&server, &ledger, usize::try_from(clients).unwrap_or(1), 50).await });
@@ -149,7 +146,7 @@ impl Campaign<'_> {
             let _ = writing.await;
         }
         finish(process, false)?;
-        // Not before every client's task is gone with the connection that it held.
+        // Only after every client task, and with it its reference to the connection, is gone.
         let handle = Arc::downgrade(&server);
         drop(server);
         let gone = wait_until_gone(|| handle.strong_count()).await;
@@ -157,7 +154,7 @@ impl Campaign<'_> {
         gone.map_err(|violation| violation.to_string())
     }
 
-    /// Clients write and readers count, until the time is over. Nothing may fail before.
+    /// Runs writers and readers for `time`. Nothing may fail during that time.
     async fn busy(&mut self, server: &Arc<Grpc>, time: Duration, summary: &mut Summary) -> Result<(), String> {
         let clients = 1 + usize::try_from(self.rng.below(12)).expect("below 12");
         let mut rng = Rng::new(self.rng.next());
@@ -187,13 +184,13 @@ impl Campaign<'_> {
         }
     }
 
-    /// The last process: everything is acknowledged, sealed and merged, and another one finds the same.
+    /// The final check: everything is acknowledged, sealed and merged, and a restarted process finds the same data.
     async fn live_to_the_end(&self, summary: &mut Summary) -> Result<(), String> {
         for life in 0..2 {
             let (mut process, addr) = ready(Process::start(&self.config.binary, &self.dir)?).await?;
             let server = Arc::new(connect(&process, &addr).await?);
             if let Some(failure) = write_all_unknown(&server, &self.ledger).await.into_iter().next() {
-                return Err(format!("the last requests: {failure}\n{}", process.complaints()));
+                return Err(format!("the final requests failed: {failure}\n{}", process.complaints()));
             }
             look_at_all(server.as_ref(), &self.ledger).await?;
             server.settle().await?;
@@ -201,7 +198,7 @@ impl Campaign<'_> {
             summary.looks += 6;
             let problems = server.figures().await?.problems;
             if !problems.is_empty() {
-                return Err(format!("problems in the background, though nothing was broken: {problems:?}"));
+                return Err(format!("background errors with no faults injected: {problems:?}"));
             }
             if life == 0 {
                 finish(process, false)?;
@@ -214,13 +211,13 @@ impl Campaign<'_> {
     }
 }
 
-/// Kills what still runs. A process that ended by itself before, or panicked, is a failure.
+/// Kills the process if it is still running. Fails if it had already exited with an error, or panicked.
 fn finish(mut process: Process, may_have_ended: bool) -> Result<(), String> {
     let ended = process.ended().filter(|status| !status.success());
     process.kill();
     let complaints = process.complaints();
     match ended {
-        Some(status) => Err(format!("the server ended by itself with {status}{}:\n{complaints}", if may_have_ended { " at its start" } else { "" })),
+        Some(status) => Err(format!("the server exited with {status}{}:\n{complaints}", if may_have_ended { " during startup" } else { "" })),
         None if complaints.contains("panicked") => Err(format!("the server panicked:\n{complaints}")),
         None => Ok(()),
     }

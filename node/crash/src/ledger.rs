@@ -1,7 +1,8 @@
-//! What clients sent, what they were told, and what readers have seen: the books that a database must agree with.
+//! The reference model: what clients sent, which responses they got, and what readers saw. The database must agree with it.
 //!
-//! The ledger keeps the contract of a client with a key: sequences ascend from 1, none is sent that lies 64 or more above the oldest that is not
-//! acknowledged, and a request whose outcome is unknown is sent again, the same, until it is acknowledged. Pure: it never waits and calls nobody.
+//! The ledger follows the contract for clients that use request keys: sequences ascend from 1, no sequence is sent that is 64 or more above the
+//! oldest unacknowledged one, and a request with an unknown outcome is resent unchanged until it is acknowledged. Pure: it never waits and does
+//! no I/O.
 
 use crate::look::{Look, Violation};
 use crate::question::Question;
@@ -13,15 +14,15 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Sequences of one producer that may be on their way: the server's window.
+/// The server's window: the maximum number of in-flight sequences per producer.
 pub const WINDOW: u64 = 64;
 
-/// How much is written.
+/// The size of the workload.
 #[derive(Clone, Copy, Debug)]
 pub struct LedgerConfig {
-    /// Clients, each with sequences of its own.
+    /// The number of clients, each with its own sequences.
     pub producers: usize,
-    /// No new batches are begun once so many entries were sent.
+    /// No new batches are started once this many entries have been sent.
     pub entries_max: usize,
 }
 
@@ -34,60 +35,60 @@ impl Default for LedgerConfig {
 /// One request to be sent.
 #[derive(Clone, Debug)]
 pub struct Request {
-    /// Its place in the ledger.
+    /// The batch's index in the ledger.
     pub batch: usize,
-    /// Who sends it.
+    /// The sender.
     pub producer: String,
-    /// Its number among the producer's.
+    /// The sequence number within the producer.
     pub sequence: u64,
-    /// What it carries.
+    /// The entries.
     pub entries: Arc<[Entry]>,
-    /// A client that waits no longer than this hangs up; the server may go on with the request all the same.
+    /// The client's timeout. The server may still process the request after it expires.
     pub patience: Option<Duration>,
 }
 
-/// What an acknowledgement says.
+/// The contents of an acknowledgement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Acknowledged {
-    /// Entries that exist now.
+    /// Entries that were newly stored.
     pub accepted: u64,
-    /// Entries that an earlier copy had brought.
+    /// Entries that an earlier copy had already stored.
     pub duplicates: u64,
-    /// Entries that were not taken.
+    /// Entries that were rejected.
     pub refused: u64,
-    /// Covers them.
+    /// The commit token that covers the entries.
     pub token: Option<CommitToken>,
 }
 
 struct Batch {
     producer: usize,
     sequence: u64,
-    /// Numbers of its entries.
+    /// The numbers of its entries.
     numbers: Range<usize>,
     entries: Arc<[Entry]>,
     copies_sent: u32,
     copies_under_way: u32,
-    /// The event at which a client heard of it.
+    /// The event number of the first acknowledgement.
     acknowledged_at: Option<u64>,
-    /// What the acknowledgement carried.
+    /// The token from the acknowledgement.
     token: Option<CommitToken>,
 }
 
 #[derive(Default)]
 struct Producer {
-    /// Batches in the order of their sequences, from 1.
+    /// Batches in sequence order, starting at 1.
     batches: Vec<usize>,
-    /// Sequences up to this one are acknowledged without a gap.
+    /// All sequences up to this one are acknowledged.
     settled: u64,
 }
 
-/// The books.
+/// The record of all writes, acknowledgements and reads.
 pub struct Ledger {
     rng: Rng,
     config: LedgerConfig,
     producers: Vec<Producer>,
     batches: Vec<Batch>,
-    /// By number: the batch, and where readers saw the entry.
+    /// By entry number: the batch, and the row address at which readers saw the entry.
     entries: Vec<(usize, Option<u64>)>,
     by_body: FxHashMap<Vec<u8>, usize>,
     by_address: FxHashMap<u64, usize>,
@@ -96,29 +97,29 @@ pub struct Ledger {
     violations: Vec<Violation>,
 }
 
-/// The moment at which a reader began to look.
+/// The moment at which a read began.
 #[derive(Clone, Copy, Debug)]
 pub struct LookBegin {
     event: u64,
-    /// What was acknowledged last: the look asks for a view that covers it.
+    /// The latest acknowledged token. The read requests a view that covers it.
     pub min_commit: Option<CommitToken>,
 }
 
-/// How far the books are.
+/// The ledger's counters.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Totals {
     /// Client batches that were sent.
     pub batches: u64,
-    /// Of those, the acknowledged.
+    /// Batches that were acknowledged.
     pub acknowledged: u64,
-    /// Copies that were sent of them.
+    /// Requests sent, including retries and duplicates.
     pub copies: u64,
-    /// Entries in them.
+    /// Entries in all batches.
     pub entries: u64,
 }
 
 impl Ledger {
-    /// An empty ledger; what will be written follows from the seed.
+    /// Creates an empty ledger. The seed determines the workload.
     #[must_use]
     pub fn new(seed: u64, config: LedgerConfig) -> Self {
         Self {
@@ -135,8 +136,8 @@ impl Ledger {
         }
     }
 
-    /// What to send next: a new batch, one again whose outcome is unknown, or sometimes a second copy of one that is under way. `None` when the
-    /// contract or the plan allows nothing.
+    /// Returns the next request: a new batch, a retry of one with an unknown outcome, or occasionally a second copy of one in flight. Returns
+    /// `None` if the contract or the configuration allows nothing.
     pub fn next_request(&mut self) -> Option<Request> {
         let unknown: Vec<usize> = self.unacknowledged().filter(|at| self.batches[*at].copies_under_way == 0).collect();
         let single: Vec<usize> = self.unacknowledged().filter(|at| self.batches[*at].copies_under_way == 1).collect();
@@ -150,7 +151,7 @@ impl Ledger {
         Some(self.send(batch))
     }
 
-    /// A batch whose outcome is unknown, to be sent again. `None` when all is acknowledged.
+    /// Returns a retry of a batch with an unknown outcome, or `None` if there is none.
     pub fn next_retry(&mut self) -> Option<Request> {
         let batch = self.unacknowledged().find(|at| self.batches[*at].copies_under_way == 0)?;
         Some(self.send(batch))
@@ -174,7 +175,7 @@ impl Ledger {
         let entries = entries_of(&mut self.rng, batch, first);
         for entry in &entries {
             let earlier = self.by_body.insert(entry.body.clone(), self.entries.len());
-            assert_eq!(earlier, None, "every body has a word of its own");
+            assert_eq!(earlier, None, "every body is unique");
             self.entries.push((batch, None));
         }
         self.producers[producer].batches.push(batch);
@@ -201,7 +202,7 @@ impl Ledger {
         Request { batch: at, producer, sequence, entries: batch.entries.clone(), patience }
     }
 
-    /// A copy was acknowledged.
+    /// Records that a copy was acknowledged.
     pub fn acknowledged(&mut self, at: usize, answer: &Acknowledged) {
         self.events += 1;
         let batch = &mut self.batches[at];
@@ -211,13 +212,13 @@ impl Ledger {
         let sent = batch.entries.len() as u64;
         let (copies, what) = (batch.copies_sent, format!("batch {at} of {sent} entries: {answer:?}"));
         if answer.refused != 0 || answer.accepted + answer.duplicates != sent {
-            self.violations.push(Violation::new("AK-1", format!("{what}: not all entries were taken")));
+            self.violations.push(Violation::new("AK-1", format!("{what}: not all entries were accepted")));
         }
         if copies == 1 && answer.duplicates != 0 {
-            self.violations.push(Violation::new("AK-2", format!("{what}: the only copy is called a duplicate")));
+            self.violations.push(Violation::new("AK-2", format!("{what}: the only copy was reported as a duplicate")));
         }
         if answer.token.is_none_or(|token| self.newest.is_some_and(|newest| newest.incarnation != token.incarnation)) {
-            self.violations.push(Violation::new("AK-1", format!("{what}: no commit token, or one of another life of the group")));
+            self.violations.push(Violation::new("AK-1", format!("{what}: no commit token, or one from another incarnation")));
         }
         if answer.token.map(|token| token.index) > self.newest.map(|token| token.index) {
             self.newest = answer.token;
@@ -230,29 +231,29 @@ impl Ledger {
         }
     }
 
-    /// A copy failed, or its answer was lost: the outcome is unknown.
+    /// Records that a copy failed or its response was lost, so that its outcome is unknown.
     pub fn unanswered(&mut self, at: usize) {
         let batch = &mut self.batches[at];
         batch.copies_under_way = batch.copies_under_way.saturating_sub(1);
     }
 
-    /// The server is gone, and with it every copy that was under way.
+    /// Records that the server is gone, along with every copy in flight.
     pub fn server_gone(&mut self) {
         self.batches.iter_mut().for_each(|batch| batch.copies_under_way = 0);
     }
 
-    /// A reader begins to look: what is acknowledged by now it must see.
+    /// Starts a read, which must see everything acknowledged so far.
     #[must_use]
     pub fn begin_look(&self) -> LookBegin {
         LookBegin { event: self.events, min_commit: self.newest }
     }
 
-    /// Questions about what was sent so far.
+    /// Returns random queries about the entries sent so far.
     pub fn questions(&mut self) -> Vec<Question> {
         Question::some(&mut self.rng, self.entries.len(), self.batches.len())
     }
 
-    /// Checks what a reader saw of one namespace, and remembers where.
+    /// Checks a read of one namespace, and records the row addresses that it saw.
     pub fn check(&mut self, begin: LookBegin, look: &Look) {
         let name = &look.namespace;
         let mut seen: FxHashMap<usize, u64> = FxHashMap::default();
@@ -263,7 +264,7 @@ impl Ledger {
                 continue;
             };
             if let Some(other) = seen.insert(number, row.address) {
-                self.violation("AK-2", format!("{at} is entry {number}, which is at {other:016x} as well"));
+                self.violation("AK-2", format!("{at} is entry {number}, which is also at {other:016x}"));
             }
             self.check_row(number, &at, row);
         }
@@ -288,7 +289,7 @@ impl Ledger {
         self.entries[number].1 = Some(row.address);
     }
 
-    /// Batches are there whole or not at all; those that were acknowledged, or seen before, are there.
+    /// Checks that batches are atomic, and that those that were acknowledged or seen before are present.
     fn check_batches(&mut self, begin: LookBegin, name: &str, seen: &FxHashMap<usize, u64>) {
         let mut violations = Vec::new();
         for (at, batch) in self.batches.iter().enumerate() {
@@ -300,11 +301,11 @@ impl Ledger {
             let is_acknowledged = batch.acknowledged_at.is_some_and(|event| event <= begin.event);
             if is_acknowledged && found < sent {
                 let token = batch.token.map_or_else(|| "nothing".to_owned(), |token| token.to_string());
-                violations.push(Violation::new("AK-1", format!("{} are there, and it was acknowledged with {token}", what())));
+                violations.push(Violation::new("AK-1", format!("{} found, but it was acknowledged with {token}", what())));
             } else if found != 0 && found != sent {
-                violations.push(Violation::new("AK-2", format!("{} are there: part of a batch", what())));
+                violations.push(Violation::new("AK-2", format!("{} found: partial batch", what())));
             } else if let Some(number) = here().find(|number| self.entries[*number].1.is_some() && !seen.contains_key(number)) {
-                violations.push(Violation::new("AK-1", format!("{} are there, and entry {number} was seen before", what())));
+                violations.push(Violation::new("AK-1", format!("{} found, but entry {number} was seen before", what())));
             }
         }
         self.violations.extend(violations);
@@ -314,17 +315,17 @@ impl Ledger {
         self.violations.push(Violation::new(invariant, what));
     }
 
-    /// Adds what somebody else found.
+    /// Records a violation that was found elsewhere.
     pub fn report(&mut self, violation: Violation) {
         self.violations.push(violation);
     }
 
-    /// What is wrong so far, and forgets it.
+    /// Returns and clears the violations found so far.
     pub fn take_violations(&mut self) -> Vec<Violation> {
         std::mem::take(&mut self.violations)
     }
 
-    /// Entries of a namespace in batches that were acknowledged, and in all batches.
+    /// Returns the number of a namespace's entries in acknowledged batches, and in all batches.
     #[must_use]
     pub fn bounds(&self, name: &str) -> (usize, usize) {
         let entries = |batch: &Batch| batch.entries.iter().filter(|entry| entry.namespace == name).count();
@@ -338,7 +339,7 @@ impl Ledger {
         self.unacknowledged().next().is_none()
     }
 
-    /// How far the books are.
+    /// Returns the ledger's counters.
     #[must_use]
     pub fn totals(&self) -> Totals {
         Totals {
@@ -356,7 +357,7 @@ impl Ledger {
     }
 }
 
-/// Attributes are a set of names.
+/// Compares entries, ignoring the order of attributes.
 fn same_entry(sent: &Entry, seen: &Entry) -> bool {
     let sorted = |entry: &Entry| {
         let mut entry = entry.clone();

@@ -21,7 +21,7 @@ fn filled(count: u64) -> Ledger {
     ledger
 }
 
-/// What a database that keeps its promises shows.
+/// Returns what a correct database would show.
 fn honest_look(ledger: &Ledger, namespace: &str) -> Look {
     let entries = ledger.batches.iter().flat_map(|batch| batch.numbers.clone().zip(batch.entries.iter()));
     let of_namespace = entries.filter(|(_, entry)| entry.namespace == namespace);

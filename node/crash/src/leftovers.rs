@@ -1,4 +1,4 @@
-//! What stands on a store though nothing names it.
+//! Finds unreferenced objects and files in a store.
 
 use siltstone_disk::Disk;
 use siltstone_format::manifest::Manifest;
@@ -6,7 +6,7 @@ use siltstone_store::paths::ObjectPath;
 use siltstone_store::{ObjectStore, list_all};
 use std::path::{Path, PathBuf};
 
-/// Objects that a manifest does not name.
+/// Returns the objects that a manifest does not reference.
 pub(crate) async fn objects(store: &dyn ObjectStore, manifest: &Manifest) -> Result<Vec<String>, String> {
     let objects = list_all(store, "v1/").await.map_err(|error| error.to_string())?;
     let is_named = |path: ObjectPath| match path {
@@ -18,7 +18,7 @@ pub(crate) async fn objects(store: &dyn ObjectStore, manifest: &Manifest) -> Res
     Ok(objects.iter().filter(|object| !ObjectPath::parse(&object.key).is_ok_and(is_named)).map(|object| object.key.to_string()).collect())
 }
 
-/// Files of a directory store that are no objects.
+/// Returns the files in a directory store that are not objects.
 pub(crate) fn files(disk: &dyn Disk, root: &Path) -> Result<Vec<String>, String> {
     let (mut found, mut directories) = (Vec::new(), vec![PathBuf::from(root)]);
     while let Some(directory) = directories.pop() {

@@ -1,8 +1,8 @@
-//! Test support: clients that keep books, readers that check them, and nodes and processes that die meanwhile.
+//! Crash testing: clients that record their writes, readers that verify them, and nodes and processes that fail concurrently.
 //!
-//! The proof of AK-1 (what was acknowledged is there), AK-2 (once), CT-1 (COUNT is right) and RA-1 (addresses stay) under loss of power ([`power`]),
-//! under kills ([`kill`]) and under calls that fail or come late ([`faults`]). [`ledger`] is what both share. What is deliberately not here: the
-//! faults themselves (`siltstone_disk::LossyDisk`, signals).
+//! Tests AK-1 (acknowledged entries are present), AK-2 (exactly once), CT-1 (COUNT is correct) and RA-1 (row addresses are stable) under power
+//! loss ([`power`]), kills ([`kill`]), and calls that fail or arrive late ([`faults`]). All share the [`ledger`]. Not handled here: the fault
+//! mechanisms themselves (`siltstone_disk::LossyDisk`, signals).
 
 mod engine;
 mod fate;

@@ -1,21 +1,21 @@
-//! What a reader saw of one namespace, and where it contradicts itself (CT-1).
+//! A reader's observation of one namespace, and its internal consistency checks (CT-1).
 
 use crate::question::Question;
 use rustc_hash::FxHashSet;
 use siltstone_core::{CommitToken, Entry};
 use std::fmt;
 
-/// A broken invariant.
+/// An invariant violation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Violation {
-    /// Its id.
+    /// The invariant's id.
     pub invariant: &'static str,
-    /// What was seen.
+    /// A description of the observed behaviour.
     pub what: String,
 }
 
 impl Violation {
-    /// A violation.
+    /// Creates a violation.
     #[must_use]
     pub const fn new(invariant: &'static str, what: String) -> Self {
         Self { invariant, what }
@@ -28,79 +28,79 @@ impl fmt::Display for Violation {
     }
 }
 
-/// A row of an answer.
+/// A row of a search result.
 #[derive(Clone, PartialEq, Debug)]
 pub struct SeenRow {
-    /// Where it lives.
+    /// The row address.
     pub address: u64,
-    /// What it is.
+    /// The entry.
     pub entry: Entry,
 }
 
-/// An answered question.
+/// A query and its results.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Answer {
-    /// What was asked.
+    /// The query.
     pub question: Question,
     /// COUNT.
     pub count: u64,
-    /// The addresses that a search without a limit found, where that was asked too.
+    /// The addresses returned by an unlimited search, if one was run.
     pub addresses: Option<Vec<u64>>,
 }
 
-/// What a reader saw of one namespace at one view, or while nobody wrote.
+/// An observation of one namespace, taken on a single view or while no client was writing.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Look {
     /// The namespace's name.
     pub namespace: String,
-    /// What a search for everything found.
+    /// The result of a search for everything.
     pub rows: Vec<SeenRow>,
-    /// What COUNT of everything said.
+    /// The result of a COUNT of everything.
     pub count: u64,
-    /// Other questions of the same view.
+    /// Other queries on the same view.
     pub answers: Vec<Answer>,
 }
 
 impl Look {
-    /// Where counts, searches and rows do not agree.
+    /// Returns the inconsistencies between counts, searches and rows.
     #[must_use]
     pub fn contradictions(&self) -> Vec<Violation> {
         let mut violations = Vec::new();
         let mut found = |what: String| violations.push(Violation::new("CT-1", format!("namespace {}: {what}", self.namespace)));
         if self.count != self.rows.len() as u64 {
-            found(format!("COUNT says {}, a search finds {} rows", self.count, self.rows.len()));
+            found(format!("COUNT returned {}, but a search found {} rows", self.count, self.rows.len()));
         }
         let mut addresses = FxHashSet::default();
         for row in &self.rows {
             if !addresses.insert(row.address) {
-                found(format!("the row at {:016x} is found twice", row.address));
+                found(format!("the row at {:016x} was returned twice", row.address));
             }
             if row.entry.namespace != self.namespace {
-                found(format!("the row at {:016x} is of namespace {}", row.address, row.entry.namespace));
+                found(format!("the row at {:016x} belongs to namespace {}", row.address, row.entry.namespace));
             }
         }
         for Answer { question, count, addresses } in &self.answers {
             let matching: FxHashSet<u64> = self.rows.iter().filter(|row| question.matches(&row.entry)).map(|row| row.address).collect();
             if *count != matching.len() as u64 {
-                found(format!("COUNT of {:?} says {count}, {} rows match", question.text(), matching.len()));
+                found(format!("COUNT of {:?} returned {count}, but {} rows match", question.text(), matching.len()));
             }
             if let Some(addresses) = addresses
                 && (addresses.len() != matching.len() || !addresses.iter().all(|address| matching.contains(address)))
             {
-                found(format!("a search for {:?} finds {} rows, {} match", question.text(), addresses.len(), matching.len()));
+                found(format!("a search for {:?} found {} rows, but {} match", question.text(), addresses.len(), matching.len()));
             }
         }
         violations
     }
 }
 
-/// What to look at.
+/// A request for an observation.
 #[derive(Clone, Debug)]
 pub struct LookRequest {
-    /// Where.
+    /// The namespace.
     pub namespace: String,
-    /// What else to ask.
+    /// Additional queries to run.
     pub questions: Vec<Question>,
-    /// What the view must cover.
+    /// The commit token that the view must cover.
     pub min_commit: Option<CommitToken>,
 }

@@ -1,11 +1,11 @@
-//! A disk that says of objects that they are synced, and has done nothing. A run over it must fail: that is the test of the tests.
+//! A disk that reports objects as synced without syncing them. A run on it must fail, which shows that the tests can detect data loss.
 
 use siltstone_disk::{DirEntry, Disk, DiskFile, LossyDisk};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-/// The lying disk.
+/// A disk on which object syncs do nothing.
 pub(crate) struct LyingDisk(pub(crate) LossyDisk);
 
 struct LyingFile(Arc<dyn DiskFile>);
@@ -64,7 +64,7 @@ impl DiskFile for LyingFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        // The power may be gone by now: that much is not hidden.
+        // Still fail if the power is off.
         self.0.len().map(|_| ())
     }
 

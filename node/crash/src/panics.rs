@@ -1,4 +1,4 @@
-//! Panics of any thread of this process: an assertion that fails in a background task must not stay there.
+//! Records panics from all threads, so that a failed assertion in a background task is not missed.
 
 use parking_lot::Mutex;
 use std::sync::Once;
@@ -6,7 +6,7 @@ use std::sync::Once;
 static SEEN: Mutex<Vec<String>> = Mutex::new(Vec::new());
 static INSTALL: Once = Once::new();
 
-/// Begins to note panics.
+/// Starts recording panics.
 pub(crate) fn watch() {
     INSTALL.call_once(|| {
         let before = std::panic::take_hook();

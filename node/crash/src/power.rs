@@ -1,7 +1,8 @@
-//! Nodes on a simulated disk that lose their power, their disk's syncs or their room, again and again, while clients write and readers look.
+//! Runs nodes on a simulated disk with repeated power losses, failed syncs and full disks, while clients write and read.
 //!
-//! A campaign is one directory and its books: some lives, each ended by a fate of its own, and a last one in which everything is acknowledged,
-//! sealed, merged and collected, and nothing may be left over. Threads run as they like: a seed repeats the script, not the timing.
+//! A campaign is one data directory and its ledger. It has several node lifetimes, each with its own ending, and a final one in which everything
+//! is acknowledged, sealed, merged and collected, and nothing may be left over. Thread scheduling is not controlled: a seed reproduces the
+//! script, but not the timing.
 
 use crate::fate::Fate;
 use crate::harness::{judged, runtime, wait_until_gone, within};
@@ -23,18 +24,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-/// How much is done.
+/// The size of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct PowerConfig {
-    /// The seed of the first campaign; each later one has the next.
+    /// The seed of the first campaign. It is incremented for each later one.
     pub seed: u64,
-    /// Lives in all.
+    /// The total number of node lifetimes.
     pub lives: u64,
-    /// Lives of one campaign.
+    /// Lifetimes per campaign.
     pub lives_per_campaign: u64,
-    /// Requests of one life at most.
+    /// Maximum requests per lifetime.
     pub requests: u64,
-    /// Syncs of objects do nothing: then a run must fail.
+    /// Makes object syncs do nothing, in which case the run must fail.
     pub is_disk_lying: bool,
 }
 
@@ -47,13 +48,10 @@ impl Default for PowerConfig {
 /// The node's directory on the simulated disk.
 const DATA: &str = "/data";
 
-/// The clock begins here.
+/// The initial time of the simulated clock.
 const BEGIN_NS: i64 = 1_700_000_000_000_000_000;
 
-/// Runs campaigns until there were so many lives.
-///
-/// # Errors
-/// The first failure.
+/// Runs campaigns until the configured number of lifetimes is reached. Returns the first failure.
 pub fn run(config: &PowerConfig) -> Result<Summary, Failure> {
     panics::watch();
     let runtime = runtime(config.seed)?;
@@ -76,15 +74,15 @@ struct Campaign {
     disk: LossyDisk,
     clock: Arc<ManualClock>,
     ledger: SharedLedger,
-    /// What became of each life.
+    /// How each lifetime ended.
     ends: Vec<String>,
 }
 
-/// A node that lives, and what says that it is dying.
+/// A running node, and the signals that show that it is failing.
 struct Life {
     node: Node,
     visitor: Visitor,
-    /// The disk as the node has it: gone once every part of the node is.
+    /// The node's disk handle. Dangles once every part of the node has been dropped.
     handle: Weak<dyn Disk>,
     is_fatal: Arc<AtomicBool>,
 }
@@ -107,13 +105,13 @@ impl Campaign {
     async fn run(mut self, summary: &mut Summary) -> Result<(), Failure> {
         for life in 0..self.lives {
             let fate = Fate::draw(&mut self.rng, self.requests);
-            let outcome = within("a life", self.live(fate, summary)).await;
+            let outcome = within("a lifetime", self.live(fate, summary)).await;
             self.judge(outcome, life)?;
             summary.ended(fate.name());
         }
-        let outcome = within("the last life", self.live_to_the_end(summary)).await;
+        let outcome = within("the last lifetime", self.live_to_the_end(summary)).await;
         self.judge(outcome, self.lives)?;
-        summary.ended("to the end");
+        summary.ended("final checks");
         summary.add(&self.ledger.lock().totals());
         Ok(())
     }
@@ -123,7 +121,7 @@ impl Campaign {
         if violations.is_empty() { Ok(()) } else { Err(Failure { seed: self.seed, life, ends: self.ends.clone(), violations }) }
     }
 
-    /// One life: start, look, write until fate strikes, end; what comes after finds whatever the disk kept.
+    /// Runs one lifetime: start, read, write until the fault occurs, stop. The next one sees whatever the disk retained.
     async fn live(&mut self, fate: Fate, summary: &mut Summary) -> Result<(), Violation> {
         match fate {
             Fate::PowerLossAtStart { after } => self.disk.arm_crash_after(after),
@@ -144,27 +142,27 @@ impl Campaign {
             }
             Err(failure) => vec![failure],
         };
-        // Not before every client's task is gone with the node that it held.
+        // Only after every client task, and with it its reference to the node, is gone.
         self.ledger.lock().server_gone();
         let is_disturbed = self.disk.is_powered_off() || fate.breaks_the_disk();
         if let Some(failure) = failures.first().filter(|_| !is_disturbed) {
-            return Err(Violation::new("AK-1", format!("nothing was broken, but: {failure}")));
+            return Err(Violation::new("AK-1", format!("failed with no faults injected: {failure}")));
         }
-        // A process that ends leaves what it wrote with the system, unless the power goes as well.
+        // A stopped process's writes remain in the page cache, unless the power is also lost.
         let is_crash = self.disk.is_powered_off() || (fate.breaks_the_disk() && self.rng.once_in(2));
         let totals = self.ledger.lock().totals();
         self.ends.push(format!("{fate:?}, crash {is_crash}, {} of {} batches acknowledged, {failures:?}", totals.acknowledged, totals.batches));
         if is_crash {
             self.disk = self.disk.crash(self.rng.next());
         }
-        // A fate that did not strike in this life must not strike in the next.
+        // Disarm faults that did not trigger, so that they do not affect the next lifetime.
         self.disk.set_space_left(None);
         self.disk.fail_sync(u64::MAX);
         self.disk.arm_crash_after(u64::MAX);
         Ok(())
     }
 
-    /// Clients write, a reader looks, the clock moves, until all is sent or the node dies. Gives what failed.
+    /// Runs writers, a reader and the clock until all requests are sent or the node dies. Returns the failures.
     async fn busy(&mut self, life: &Life, fate: Fate, summary: &mut Summary) -> Vec<String> {
         let clients = 1 + usize::try_from(self.rng.below(8)).expect("below 8");
         let (disk, is_fatal, rng) = (self.disk.clone(), life.is_fatal.clone(), Rng::new(self.rng.next()));
@@ -172,10 +170,10 @@ impl Campaign {
             while !disk.is_powered_off() && !is_fatal.load(Ordering::SeqCst) {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
-            // Whatever a dying node still says is said: it must be true as well.
+            // Let a dying node finish its responses, which must be correct too.
             tokio::time::sleep(Duration::from_millis(2)).await;
         };
-        // A killed process is in the middle of something.
+        // Kill the process in the middle of its work.
         let kill_after = Duration::from_micros(if fate == Fate::Kill { self.rng.below(60_000) } else { u64::MAX / 2_000 });
         let visits = life.visitor.visit(rng, false, summary);
         tokio::select! {
@@ -186,9 +184,9 @@ impl Campaign {
         }
     }
 
-    /// The last life, undisturbed, and one more after it.
+    /// Runs a final lifetime without faults, and restarts once more to verify it.
     async fn live_to_the_end(&mut self, summary: &mut Summary) -> Result<(), Violation> {
-        let broken = |failure: String| Violation::new("AK-1", format!("start, though nothing is broken any more: {failure}"));
+        let broken = |failure: String| Violation::new("AK-1", format!("failed to start with no faults injected: {failure}"));
         let life = self.start().await.map_err(broken)?;
         life.visitor.settle_everything(summary).await?;
         self.end(life).await?;
@@ -196,14 +194,14 @@ impl Campaign {
         life.visitor.find_it_again(life.node.store().as_ref(), summary).await?;
         let left_over = files(&self.disk, Path::new(DATA).join("objects").as_path()).map_err(broken)?;
         if !left_over.is_empty() {
-            return Err(Violation::new("MF-1", format!("files of no object are still there: {}", left_over.join(", "))));
+            return Err(Violation::new("MF-1", format!("leftover files that are not objects: {}", left_over.join(", "))));
         }
         self.end(life).await
     }
 
     async fn start(&mut self) -> Result<Life, String> {
         if self.rng.once_in(4) {
-            // A machine's clock may be set back while a process is down.
+            // A machine's clock may step back while a process is down.
             self.clock.advance_ns(-i64::try_from(self.rng.below(8_000_000_000)).expect("eight seconds"));
         }
         let disk: Arc<dyn Disk> = if self.is_disk_lying { Arc::new(LyingDisk(self.disk.clone())) } else { Arc::new(self.disk.clone()) };
@@ -222,7 +220,7 @@ impl Campaign {
         Ok(Life { node, visitor, handle, is_fatal })
     }
 
-    /// Ends a node. Nothing of it may live on.
+    /// Stops a node and checks that no part of it keeps running.
     async fn end(&self, life: Life) -> Result<(), Violation> {
         let Life { node, visitor, handle, .. } = life;
         drop(visitor);
@@ -231,8 +229,8 @@ impl Campaign {
     }
 }
 
-/// Settings under which a few dozen batches see flushes, chunks that close by age, seals, merges, collections, snapshots and new log files;
-/// sometimes with caches that are far too small, which is slow.
+/// Returns settings under which a few dozen batches trigger flushes, age-based chunk closes, seals, merges, garbage collection, snapshots and log
+/// rotation. Optionally uses undersized caches, which is slow.
 fn eager(has_small_caches: bool) -> NodeConfig {
     let mut config = NodeConfig::dev(DATA.into());
     let indexer = &mut config.indexer;

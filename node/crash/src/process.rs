@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
-/// Settings under which everything happens within moments.
+/// Settings that make background work happen almost immediately.
 const EAGER: [&str; 16] = [
     "--flush-interval-ms",
     "2",
@@ -26,7 +26,7 @@ const EAGER: [&str; 16] = [
     "100",
 ];
 
-/// A process that takes longer to become ready, or to end, hangs.
+/// A process that takes longer to become ready or to exit is considered hung.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A running server. It is killed when this is dropped.
@@ -37,54 +37,54 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Starts a server on a directory. What it complains about goes to a file beside it.
+    /// Starts a server on a directory. Its stderr goes to a file next to the data.
     pub(crate) fn start(binary: &Path, dir: &Path) -> Result<Self, String> {
         let stderr = dir.join("stderr.txt");
-        let file = File::create(&stderr).map_err(|error| format!("create {}: {error}", stderr.display()))?;
+        let file = File::create(&stderr).map_err(|error| format!("failed to create {}: {error}", stderr.display()))?;
         let mut command = Command::new(binary);
         command.arg("dev").arg("--data").arg(dir.join("data")).args(["--listen", "127.0.0.1:0"]).args(EAGER);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(file);
-        let mut child = command.spawn().map_err(|error| format!("start {}: {error}", binary.display()))?;
+        let mut child = command.spawn().map_err(|error| format!("failed to start {}: {error}", binary.display()))?;
         let stdout = child.stdout.take().map(BufReader::new);
         Ok(Self { child, stderr, stdout })
     }
 
-    /// Waits for the line that says where it listens. Blocks. `None` when the process ends before.
+    /// Blocks until the server prints its gRPC address. Returns `None` if the process exits first.
     pub(crate) fn ready(&mut self) -> Option<String> {
         let mut line = String::new();
         self.stdout.as_mut()?.read_line(&mut line).ok()?;
         line.split_whitespace().find_map(|word| word.strip_prefix("grpc=")).map(str::to_owned)
     }
 
-    /// Whether it has ended by itself.
+    /// Returns the exit status if the process has exited.
     pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
-    /// Kills it, as it stands.
+    /// Kills the process.
     pub(crate) fn kill(&mut self) {
-        // An error means that it has ended already.
+        // An error means that it has already exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 
-    /// Asks it to stop, and waits until it has. Blocks.
+    /// Sends SIGTERM and blocks until the process exits.
     pub(crate) fn stop(&mut self) -> Result<(), String> {
         let asked = Command::new("kill").arg("-TERM").arg(self.child.id().to_string()).status();
-        asked.map_err(|error| format!("ask the server to stop: {error}"))?;
+        asked.map_err(|error| format!("failed to send SIGTERM: {error}"))?;
         let begun = Instant::now();
         while begun.elapsed() < PATIENCE {
             match self.child.try_wait() {
                 Ok(Some(status)) if status.success() => return Ok(()),
-                Ok(Some(status)) => return Err(format!("the server was asked to stop and ended with {status}")),
+                Ok(Some(status)) => return Err(format!("the server exited with {status} after SIGTERM")),
                 Ok(None) => std::thread::sleep(Duration::from_millis(2)),
-                Err(error) => return Err(format!("wait for the server: {error}")),
+                Err(error) => return Err(format!("failed to wait for the server: {error}")),
             }
         }
-        Err(format!("the server was asked to stop and still runs after {} s", PATIENCE.as_secs()))
+        Err(format!("the server is still running {} s after SIGTERM", PATIENCE.as_secs()))
     }
 
-    /// What it complained about.
+    /// Returns the process's stderr output.
     pub(crate) fn complaints(&self) -> String {
         std::fs::read(&self.stderr).map_or_else(|error| error.to_string(), |bytes| String::from_utf8_lossy(&bytes).into_owned())
     }

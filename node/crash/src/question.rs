@@ -1,36 +1,36 @@
-//! Queries whose answers can be told from the rows alone.
+//! Queries whose expected results can be computed from the rows alone.
 
 use crate::rng::Rng;
 use crate::workload::{ABSENT_WORD, PHRASE, SHARED_WORD, batch_word, own_word};
 use siltstone_core::{Entry, Value};
 
-/// A query, and what it should find.
+/// A query with a known expected result.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Question {
     /// Every row.
     All,
-    /// The one entry of this number.
+    /// The single entry with this number.
     Own(usize),
     /// The entries of a client batch.
     Batch(usize),
-    /// All but those.
+    /// All entries except those of a client batch.
     NotBatch(usize),
-    /// A word of all bodies.
+    /// A word that occurs in every body.
     Shared,
-    /// A word of none.
+    /// A word that occurs in no body.
     Absent,
-    /// Two words next to each other.
+    /// Two adjacent words.
     Phrase,
     /// By severity.
     Errors,
     /// By attribute.
     AttributeAbove(i64),
-    /// By tag, and a word of the batch or the phrase.
+    /// By tag, combined with either the batch's word or the phrase.
     Mixed(usize),
 }
 
 impl Question {
-    /// Some of all kinds about these numbers of entries and batches.
+    /// Returns a mix of queries, given the number of entries and batches sent.
     #[must_use]
     pub fn some(rng: &mut Rng, entries: usize, batches: usize) -> Vec<Self> {
         let mut below = |bound: usize| usize::try_from(rng.below(bound as u64)).expect("below a length");
@@ -60,7 +60,7 @@ impl Question {
         }
     }
 
-    /// Whether an entry is among the answers.
+    /// Whether an entry matches.
     #[must_use]
     pub fn matches(&self, entry: &Entry) -> bool {
         match self {
@@ -80,7 +80,7 @@ impl Question {
     }
 }
 
-/// The words that are asked for stand between ASCII characters that are neither letters nor digits.
+/// The queried words are always delimited by non-alphanumeric ASCII characters.
 fn has_word(entry: &Entry, word: &str) -> bool {
     entry.body.split(|byte| !byte.is_ascii_alphanumeric()).any(|run| run == word.as_bytes())
 }

@@ -1,13 +1,13 @@
-//! The only source of chance: SplitMix64 (Steele, Lea, Flood: Fast splittable pseudorandom number generators, 2014).
+//! The only source of randomness: SplitMix64 (Steele, Lea, Flood: Fast splittable pseudorandom number generators, 2014).
 //!
-//! Written out, so that a seed that found something means the same for ever.
+//! Implemented here so that a failing seed stays reproducible across dependency updates.
 
-/// Random numbers from a seed.
+/// A seeded random number generator.
 #[derive(Clone, Debug)]
 pub struct Rng(u64);
 
 impl Rng {
-    /// The numbers of a seed.
+    /// Creates a generator from a seed.
     #[must_use]
     pub const fn new(seed: u64) -> Self {
         Self(seed)
@@ -33,10 +33,10 @@ impl Rng {
         self.below(times) == 0
     }
 
-    /// One of some things.
+    /// Returns a random element.
     ///
     /// # Panics
-    /// When there are none.
+    /// If the slice is empty.
     pub fn choose<'a, T>(&mut self, things: &'a [T]) -> &'a T {
         &things[usize::try_from(self.below(things.len() as u64)).expect("below a length")]
     }

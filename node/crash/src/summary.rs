@@ -1,4 +1,4 @@
-//! What a run did, and why one failed.
+//! Run summaries and failure reports.
 
 use crate::ledger::Totals;
 use crate::look::Violation;
@@ -7,20 +7,20 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{Duration, Instant};
 
-/// What a run did.
+/// The statistics of a run.
 #[derive(Clone, Debug)]
 pub struct Summary {
     begun: Instant,
     told: Duration,
-    /// Lives of nodes or processes, by the way they ended.
+    /// The number of node or process lifetimes, by how they ended.
     pub ends: BTreeMap<&'static str, u64>,
-    /// Directories that were begun with nothing.
+    /// The number of campaigns, each on a fresh directory.
     pub campaigns: u64,
-    /// What clients did.
+    /// Client totals.
     pub totals: Totals,
-    /// Looks at a namespace.
+    /// The number of namespace reads.
     pub looks: u64,
-    /// Lives of writers and jobs that the groups gave, where that can be seen: those of a start, and those after a failure.
+    /// Writer and job epochs granted by the groups, where observable: at startup and after failures.
     pub epochs: u64,
     /// Seals that were seen.
     pub seals: u64,
@@ -36,12 +36,12 @@ impl Default for Summary {
 }
 
 impl Summary {
-    /// Notes how a life ended.
+    /// Records how a lifetime ended.
     pub fn ended(&mut self, how: &'static str) {
         *self.ends.entry(how).or_default() += 1;
     }
 
-    /// Notes what a campaign's clients did.
+    /// Adds a campaign's client totals.
     pub const fn add(&mut self, totals: &Totals) {
         self.campaigns += 1;
         self.totals.batches += totals.batches;
@@ -50,13 +50,13 @@ impl Summary {
         self.totals.entries += totals.entries;
     }
 
-    /// Notes what changed between two looks at a database.
+    /// Adds the difference between two readings of a database's counters.
     pub const fn moved(&mut self, before: &Figures, after: &Figures) {
         self.seals += after.seals.saturating_sub(before.seals);
         self.merges += after.merges.saturating_sub(before.merges);
     }
 
-    /// Tells how far a long run is, now and then.
+    /// Periodically prints the progress of a long run.
     pub(crate) fn tell(&mut self, next_seed: u64) {
         const EVERY: Duration = Duration::from_secs(10);
         if self.elapsed() > self.told + EVERY {
@@ -65,13 +65,13 @@ impl Summary {
         }
     }
 
-    /// Lives in all.
+    /// Returns the total number of lifetimes.
     #[must_use]
     pub fn lives(&self) -> u64 {
         self.ends.values().sum()
     }
 
-    /// How long it took so far.
+    /// Returns the elapsed time.
     #[must_use]
     pub fn elapsed(&self) -> Duration {
         self.begun.elapsed()
@@ -85,8 +85,8 @@ impl fmt::Display for Summary {
         let ends: Vec<String> = self.ends.iter().map(|(how, count)| format!("{count} {how}")).collect();
         write!(
             f,
-            "{} lives in {} directories ({}); {batches} batches in {copies} copies, {entries} entries; {} looks, {} epochs, \
-             {} seals and {} merges seen; {seconds:.1} s, {:.0} ms a life",
+            "{} lifetimes in {} directories ({}); {batches} batches in {copies} copies, {entries} entries; {} reads, {} epochs, \
+             {} seals and {} merges seen; {seconds:.1} s, {:.0} ms per lifetime",
             self.lives(),
             self.campaigns,
             ends.join(", "),
@@ -102,22 +102,22 @@ impl fmt::Display for Summary {
 /// Why a run failed.
 #[derive(Clone, Debug)]
 pub struct Failure {
-    /// The seed of the campaign: one run with it repeats the script, though not the timing of threads.
+    /// The campaign's seed. Running with it reproduces the script, but not the thread timing.
     pub seed: u64,
-    /// Which life of it, from 0.
+    /// The index of the failed lifetime, from 0.
     pub life: u64,
-    /// How the life was to end, after all those before it.
+    /// How each lifetime ended, up to the failed one.
     pub ends: Vec<String>,
-    /// What was broken.
+    /// The violated invariants.
     pub violations: Vec<Violation>,
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const SHOWN: usize = 10;
-        writeln!(f, "seed {}, life {}: {} violations", self.seed, self.life, self.violations.len())?;
+        writeln!(f, "seed {}, lifetime {}: {} violations", self.seed, self.life, self.violations.len())?;
         for (life, end) in self.ends.iter().enumerate() {
-            writeln!(f, "  life {life}: {end}")?;
+            writeln!(f, "  lifetime {life}: {end}")?;
         }
         for violation in self.violations.iter().take(SHOWN) {
             writeln!(f, "  {violation}")?;

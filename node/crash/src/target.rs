@@ -1,36 +1,36 @@
-//! A database as clients and readers see it.
+//! The interface of the database under test.
 
 use crate::ledger::{Acknowledged, Request};
 use crate::look::{Look, LookRequest};
 use async_trait::async_trait;
 use siltstone_core::CommitToken;
 
-/// What a database says of itself.
+/// Counters and errors that the database reports.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Figures {
-    /// Seals of this life, as far as one can see.
+    /// Seals observed in this lifetime.
     pub seals: u64,
-    /// Merges of this life, as far as one can see.
+    /// Merges observed in this lifetime.
     pub merges: u64,
-    /// What went wrong in the background.
+    /// Background errors.
     pub problems: Vec<String>,
 }
 
-/// A database. Failures are words: what they mean is for whoever knows what was done to it.
+/// A database under test. Errors are plain strings, because only the caller knows which faults it injected.
 #[async_trait]
 pub trait Target: Send + Sync + 'static {
     /// Sends one request, once.
     async fn write(&self, request: &Request) -> Result<Acknowledged, String>;
 
-    /// Looks at one namespace: at one view where [`Target::is_one_view`] says so, else while nobody writes.
+    /// Reads one namespace: on a single view if [`Target::is_one_view`] is true, and otherwise only while no client is writing.
     async fn look(&self, request: LookRequest) -> Result<Look, String>;
 
     /// COUNT of everything in a namespace.
     async fn count(&self, namespace: &str, min_commit: Option<CommitToken>) -> Result<u64, String>;
 
-    /// What the database says of itself.
+    /// Returns the database's counters and errors.
     async fn figures(&self) -> Result<Figures, String>;
 
-    /// Whether a look is right while others write.
+    /// Whether a read is consistent during concurrent writes.
     fn is_one_view(&self) -> bool;
 }

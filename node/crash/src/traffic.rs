@@ -1,4 +1,4 @@
-//! Clients that write side by side, and readers that look meanwhile.
+//! Concurrent writers and readers.
 
 use crate::ledger::Ledger;
 use crate::look::{LookRequest, Violation};
@@ -9,13 +9,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-/// The books, shared by clients and readers.
+/// The ledger, shared by writers and readers.
 pub(crate) type SharedLedger = Arc<Mutex<Ledger>>;
 
 /// The pause of a client whose request failed.
 const RETRY_PAUSE: Duration = Duration::from_millis(3);
 
-/// Sends requests from some clients at once, until so many were sent or nothing may be sent. Gives what failed, in words.
+/// Sends up to `requests` requests from concurrent clients, stopping early if the ledger allows no more. Returns the errors.
 pub(crate) async fn write_some<T>(target: &Arc<T>, ledger: &SharedLedger, clients: usize, requests: u64) -> Vec<String>
 where
     T: Target,
@@ -37,7 +37,7 @@ where
     running.join_all().await.into_iter().flatten().collect()
 }
 
-/// Sends again what is not acknowledged, until all is. Gives what failed on the way, in words.
+/// Resends unacknowledged batches until all are acknowledged. Returns the errors along the way.
 pub(crate) async fn write_all_unknown<T>(target: &Arc<T>, ledger: &SharedLedger) -> Vec<String>
 where
     T: Target,
@@ -84,10 +84,7 @@ where
     }
 }
 
-/// Looks once at a namespace, while others may write.
-///
-/// # Errors
-/// What the database said instead of an answer.
+/// Checks a namespace once. Safe during concurrent writes.
 pub(crate) async fn glance<T>(target: &T, ledger: &SharedLedger, namespace: &str) -> Result<(), String>
 where
     T: Target,
@@ -102,16 +99,13 @@ where
     let count = target.count(namespace, begin.min_commit).await?;
     let sent = ledger.lock().bounds(namespace).1 as u64;
     if count < acknowledged || count > sent {
-        let what = format!("namespace {namespace}: COUNT says {count}, {acknowledged} entries were acknowledged and {sent} sent");
+        let what = format!("namespace {namespace}: COUNT returned {count}, but {acknowledged} entries were acknowledged and {sent} sent");
         ledger.lock().report(Violation::new("CT-1", what));
     }
     Ok(())
 }
 
-/// Looks once at a namespace, with questions of all kinds.
-///
-/// # Errors
-/// What the database said instead of an answer.
+/// Checks a namespace once, with all kinds of queries.
 pub(crate) async fn look<T>(target: &T, ledger: &SharedLedger, namespace: &str) -> Result<(), String>
 where
     T: Target,
@@ -125,10 +119,7 @@ where
     Ok(())
 }
 
-/// Looks at every namespace.
-///
-/// # Errors
-/// What the database said instead of an answer.
+/// Checks every namespace.
 pub(crate) async fn look_at_all<T>(target: &T, ledger: &SharedLedger) -> Result<(), String>
 where
     T: Target,

@@ -1,4 +1,4 @@
-//! Who looks at a node in this process, moves its clock and closes its chunks, while others write and at the end.
+//! Reads from an in-process node, advances its clock and closes its chunks, during writes and at the end of a campaign.
 
 use crate::engine::Engine;
 use crate::leftovers;
@@ -13,7 +13,7 @@ use siltstone_store::ObjectStore;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What was retired is kept for so long by the simulated clock; readers that are slower than this have no right to it.
+/// How long retired objects are retained, in simulated time. Slower readers cannot rely on them.
 pub(crate) const GC_KEEP_MS: i64 = 10_000;
 
 /// A node under test.
@@ -31,8 +31,8 @@ impl Visitor {
         Self { indexer: indexer.clone(), engine, ledger: ledger.clone(), clock: clock.clone() }
     }
 
-    /// Looks and moves the clock, one after the other: what a look has the right to read is never collected meanwhile. Ends with the first failure,
-    /// never where failures are tolerated.
+    /// Alternates between reading and advancing the clock, so that nothing is collected during a read. Returns the first failure, or runs forever
+    /// if failures are tolerated.
     pub(crate) async fn visit(&self, mut rng: Rng, tolerates_failures: bool, summary: &mut Summary) -> String {
         let mut before = Figures::default();
         loop {
@@ -72,23 +72,23 @@ impl Visitor {
         self.clock.advance_ns(by_ms * 1_000_000);
     }
 
-    /// Looks at every namespace.
+    /// Checks every namespace.
     pub(crate) async fn look(&self, summary: &mut Summary) -> Result<(), String> {
         summary.looks += self.ledger.lock().namespaces().len() as u64;
         look_at_all(self.engine.as_ref(), &self.ledger).await
     }
 
-    /// Nothing is broken any more: all is acknowledged, sealed, merged and collected, and each time all of it is found.
+    /// With no faults injected, acknowledges, seals, merges and collects everything, and checks all data after each step.
     pub(crate) async fn settle_everything(&self, summary: &mut Summary) -> Result<(), Violation> {
         let broken = |what: &str, failure: String| Violation::new("AK-1", format!("{what}: {failure}"));
         if let Some(failure) = write_all_unknown(&self.engine, &self.ledger).await.into_iter().next() {
-            return Err(broken("the last requests", failure));
+            return Err(broken("the final requests failed", failure));
         }
         for step in ["all is sent", "all is sealed and merged", "all is collected"] {
             self.look(summary).await.map_err(|failure| broken(step, failure))?;
             self.indexer.settle().await.map_err(|error| broken("settle", error.to_string()))?;
             if let Some(problem) = self.indexer.problems().latest().first() {
-                return Err(broken("a problem in the background, though nothing was broken", problem.clone()));
+                return Err(broken("background error with no faults injected", problem.clone()));
             }
             self.move_clock(2 * GC_KEEP_MS);
             for _ in 0..2 {
@@ -99,26 +99,26 @@ impl Visitor {
     }
 
     async fn collect(&self) -> Result<(), Violation> {
-        let broken = |failure: String| Violation::new("AK-1", format!("collect: {failure}"));
+        let broken = |failure: String| Violation::new("AK-1", format!("garbage collection failed: {failure}"));
         let collector = self.indexer.collector().map_err(|error| broken(error.to_string()))?;
         collector.collect(true).await.map(|_| ()).map_err(|error| broken(error.to_string()))
     }
 
-    /// A new life after [`Visitor::settle_everything`] finds the same, and nothing else: every earlier epoch is fenced, so what nothing names is
-    /// garbage.
+    /// Checks that a node restarted after [`Visitor::settle_everything`] finds the same data and nothing else. Every earlier epoch is fenced, so
+    /// unreferenced objects are garbage.
     pub(crate) async fn find_it_again(&self, store: &dyn ObjectStore, summary: &mut Summary) -> Result<(), Violation> {
         let broken = |what: &str, failure: String| Violation::new("AK-1", format!("{what}: {failure}"));
         self.move_clock(2 * GC_KEEP_MS);
         self.collect().await?;
-        self.look(summary).await.map_err(|failure| broken("look once more", failure))?;
+        self.look(summary).await.map_err(|failure| broken("read after restart", failure))?;
         let manifest = self.indexer.views().metadata().manifest();
         summary.epochs += manifest.counters.epoch;
-        let left_over = leftovers::objects(store, &manifest).await.map_err(|failure| broken("list the store", failure))?;
+        let left_over = leftovers::objects(store, &manifest).await.map_err(|failure| broken("failed to list the store", failure))?;
         if !left_over.is_empty() {
-            return Err(Violation::new("MF-1", format!("nothing names these, and they are still there: {}", left_over.join(", "))));
+            return Err(Violation::new("MF-1", format!("unreferenced objects were not deleted: {}", left_over.join(", "))));
         }
         if !self.ledger.lock().is_settled() {
-            return Err(broken("the last requests", "not all are acknowledged".to_owned()));
+            return Err(broken("the final requests", "not all are acknowledged".to_owned()));
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
-//! What clients write: entries that can be told apart by a word of their own, in client batches of one or two namespaces.
+//! The write workload: entries that each contain a unique word, in client batches that span one or two namespaces.
 //!
-//! Pure. Bodies are of several kinds, so that patterns, variables, other scripts and bytes that are no UTF-8 are all among them.
+//! Pure. Bodies vary to cover patterns, variables, non-Latin scripts and invalid UTF-8.
 
 use crate::rng::Rng;
 use siltstone_core::{Entry, Severity, Value};
@@ -11,25 +11,25 @@ pub(crate) const NAMESPACES: [&str; 3] = ["shop", "bank", "blue/shop"];
 /// A word that every body has.
 pub(crate) const SHARED_WORD: &str = "everywhere";
 
-/// Two words that one kind of body has next to each other.
+/// Two words that are adjacent in one kind of body.
 pub(crate) const PHRASE: &str = "connection refused";
 
 /// A word that no body has.
 pub(crate) const ABSENT_WORD: &str = "nowhere";
 
-/// The first entry's time: in the past of every clock that the tests use. Each later entry lies a millisecond later.
+/// The first entry's timestamp, in the past for every test clock. Each following entry is one millisecond later.
 const FIRST_NS: i64 = 1_600_000_000_000_000_000;
 
-/// A time in the future of every clock that the tests use: entries from there on live in chunks of their own.
+/// A timestamp in the future for every test clock. Entries from then on go into separate chunks.
 const FUTURE_NS: i64 = 4_102_444_800_000_000_000;
 
-/// The word that only this entry has. Its digits make it a variable.
+/// Returns the entry's unique word. Its digits make it a variable.
 #[must_use]
 pub(crate) fn own_word(entry: usize) -> String {
     format!("e{entry}")
 }
 
-/// The word that all entries of a client batch share. Without digits it belongs to the pattern.
+/// Returns the word shared by all entries of a client batch. It has no digits, so it is part of the pattern.
 #[must_use]
 pub(crate) fn batch_word(batch: usize) -> String {
     let mut word = "zq".to_owned();
@@ -43,11 +43,11 @@ pub(crate) fn batch_word(batch: usize) -> String {
     }
 }
 
-/// The entries of a client batch. Entries are numbered from `first` on.
+/// Returns the entries of a client batch, numbered from `first`.
 #[must_use]
 pub(crate) fn entries_of(rng: &mut Rng, batch: usize, first: usize) -> Vec<Entry> {
     let count = match rng.below(1_000) {
-        // More than a chunk holds, rarely.
+        // Rarely, more than a chunk holds.
         0 => 2_000 + rng.below(200),
         1..=5 => 100 + rng.below(200),
         _ => 1 + rng.below(8),

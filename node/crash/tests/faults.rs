@@ -1,5 +1,5 @@
-//! AK-1, AK-2, CT-1, RA-1, MF-1, EP-1 of indexers whose metadata group and object store fail, answer late or not at all. `SILTSTONE_FAULTS_LIVES` and
-//! `SILTSTONE_CRASH_SEED` make it longer or another one; `cargo xtask soak faults` is the long one.
+//! Tests AK-1, AK-2, CT-1, RA-1, MF-1 and EP-1 for indexers whose metadata group and object store fail, respond late or never respond.
+//! `SILTSTONE_FAULTS_LIVES` sets the length and `SILTSTONE_CRASH_SEED` the seed. `cargo xtask soak faults` runs the long version.
 
 use siltstone_crash::faults::{FaultsConfig, run};
 

@@ -1,10 +1,10 @@
-//! What the system lets this process have: the limit of its control group, or the machine's memory.
+//! Detects the memory available to this process: its cgroup limit, or the machine's memory.
 //!
 //! Source: the kernel's `Documentation/admin-guide/cgroup-v2.rst` ("memory.max") and `cgroup-v1/memory.rst` ("memory.limit_in_bytes").
 
 use std::path::Path;
 
-/// Bytes that this process may take; `None` where nothing tells.
+/// Returns the memory limit in bytes, or `None` if it cannot be determined.
 #[must_use]
 pub fn memory_limit() -> Option<u64> {
     limit_in(&|path| std::fs::read_to_string(path).ok())
@@ -13,7 +13,7 @@ pub fn memory_limit() -> Option<u64> {
 fn limit_in(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
     let groups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
     let limits = groups.lines().flat_map(|line| {
-        // hierarchy:controllers:path, and version 2 is the hierarchy without controllers.
+        // The format is hierarchy:controllers:path. Version 2 has no controllers.
         let mut parts = line.splitn(3, ':').skip(1);
         let (root, file) = match parts.next() {
             Some("") => ("/sys/fs/cgroup", "memory.max"),
@@ -22,7 +22,7 @@ fn limit_in(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
             }
             _ => return Vec::new(),
         };
-        // A group has its parents' limits, too. Inside a container the path may be the host's, and the root is the container's group.
+        // Ancestors' limits also apply. Inside a container, the path may be the host's while the root is the container's cgroup.
         let below = Path::new(parts.next().unwrap_or_default().trim_start_matches('/')).ancestors();
         below.filter_map(|below| read(&Path::new(root).join(below).join(file))?.trim().parse::<u64>().ok()).collect()
     });
@@ -35,7 +35,7 @@ fn machine(meminfo: &str) -> Option<u64> {
     Some(line.trim().strip_suffix(" kB")?.trim().parse::<u64>().ok()? << 10)
 }
 
-/// Units of [`parse_bytes`]. Those without a B are Kubernetes'.
+/// The units of [`parse_bytes`]. Those without a B are Kubernetes quantity suffixes.
 const UNITS: [(&str, u64); 13] = [
     ("KiB", 1 << 10),
     ("MiB", 1 << 20),
@@ -52,17 +52,14 @@ const UNITS: [(&str, u64); 13] = [
     ("", 1),
 ];
 
-/// A number of bytes as people and Kubernetes write it: `2GiB`, `1.5Gi`, `512MiB`, `2000000000`.
-///
-/// # Errors
-/// What is accepted.
+/// Parses a byte size such as `2GiB`, `1.5Gi`, `512MiB` or `2000000000`. The error describes the expected format.
 pub fn parse_bytes(text: &str) -> Result<u64, String> {
     let (number, unit) = text.split_at(text.find(|char: char| !char.is_ascii_digit() && char != '.').unwrap_or(text.len()));
     let unit = UNITS.iter().find(|(name, _)| *name == unit.trim()).map(|(_, unit)| *unit);
     let bytes = number.parse::<f64>().ok().zip(unit).map(|(number, unit)| number * unit as f64);
     match bytes {
         Some(bytes) if bytes < u64::MAX as f64 => Ok(bytes as u64),
-        _ => Err("write it as 2GiB or 512MiB".to_owned()),
+        _ => Err("expected a size such as 2GiB or 512MiB".to_owned()),
     }
 }
 

@@ -1,7 +1,7 @@
-//! How much memory a process may take, and what it takes it for.
+//! The memory limit of a process, and how it is divided.
 //!
-//! A process that passes the limit of its container is killed, so everything that grows has a bound of its own, and the bounds together stay below.
-//! What is deliberately not here: keeping the bounds (each part keeps its own: senders wait, queries are refused).
+//! A process that exceeds its container's limit is killed, so everything that grows has its own limit, and their sum stays below the container's.
+//! Not handled here: enforcement. Each component enforces its own limit, by blocking senders or rejecting queries.
 
 mod huge_pages;
 mod limit;

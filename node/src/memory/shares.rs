@@ -1,42 +1,42 @@
-//! What memory is taken for, as parts of all there is. Pure.
+//! Divides the memory limit between components. Pure.
 
 use siltstone_indexer::{CacheConfig, IndexerConfig, Role, Roles};
 
-/// The program itself, its threads and connections, what is known of the metadata group, and the built-in model.
+/// Reserved for the binary, its threads and connections, the manifest, and the built-in model.
 const RESERVED_BYTES: u64 = 80 << 20;
 
-/// With less a process does not work, and may be killed.
+/// With less memory, a process does not work and may be killed.
 const LIMIT_BYTES_MIN: u64 = 128 << 20;
 
-/// One part in so many is the allocator's: holes between what is used, and what it has not given back yet.
+/// One part in this many is reserved for the allocator: fragmentation, and memory not yet returned to the system.
 const SLACK: u64 = 8;
 
-/// What memory is taken for.
+/// A consumer of memory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Use {
-    /// Bodies of requests until they are answered.
+    /// Request bodies, until the response is sent.
     Requests,
-    /// Entries that wait for their flush, as rows and as batches.
+    /// Entries waiting to be flushed, as rows and as batches.
     Rows,
     /// Rows that are not sealed yet.
     Live,
     /// Decoded chunks of packs, their patterns, timestamps and vectors.
     Chunks,
-    /// Opened segments that are kept.
+    /// Cached open segments.
     Segments,
-    /// Opened indexes over vectors of entries that are kept.
+    /// Cached open indexes over entry vectors.
     Indexes,
-    /// Opened vectors of patterns that are kept.
+    /// Cached open pattern vectors.
     VectorSets,
-    /// What jobs build: packs, segments and indexes.
+    /// Packs, segments and indexes under construction.
     Building,
-    /// What queries hold beside all that is kept.
+    /// Working memory of queries, in addition to the caches.
     Queries,
-    /// Blocks on their way to the disk cache, and its index.
+    /// Blocks being written to the disk cache, and its index.
     DiskCache,
 }
 
-/// Each use, its share, and the roles that have it.
+/// Each consumer, its share, and the roles that need it.
 const SHARES: [(Use, u64, &[Role]); 10] = [
     (Use::Requests, 14, &[Role::Ingest]),
     (Use::Rows, 10, &[Role::Ingest]),
@@ -50,7 +50,7 @@ const SHARES: [(Use, u64, &[Role]); 10] = [
     (Use::DiskCache, 6, &[Role::Build, Role::Search, Role::Embed]),
 ];
 
-/// Shares of a process with some roles.
+/// The memory shares for a set of roles.
 struct Shares {
     roles: Roles,
     bytes: u64,
@@ -75,29 +75,29 @@ impl Shares {
     }
 }
 
-/// Lowers the bounds of all that grows, so that a process with these roles stays within so many bytes. None is raised: with much memory all stays as
-/// it is, and queries may have the rest.
+/// Lowers the limits of everything that grows, so that a process with these roles stays within `limit_bytes`. With ample memory the limits are
+/// unchanged, and queries may use the remainder.
 pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     let shares = Shares::new(roles, limit_bytes.max(LIMIT_BYTES_MIN));
     let IndexerConfig { requests, ingest, seal, merge, index, embed, view, live, cache, .. } = config;
 
-    // Questions are requests, too, but small ones.
+    // Queries are also requests, but small ones.
     let room = shares.of(Use::Requests).max(MESSAGE_BYTES_MIN);
     lower(&mut requests.bytes_max, room);
-    // Three times its size while it is read, and others are to come in beside the largest.
+    // A request takes three times its size while it is parsed, and others must still fit alongside the largest.
     lower(&mut requests.message_bytes_max, (room / 4).max(MESSAGE_BYTES_MIN));
 
-    // Rows that wait stand in memory twice: as columns, and in the batch that is being put.
+    // Pending rows are in memory twice: as columns, and in the batch being uploaded.
     let rows = shares.of(Use::Rows);
     lower(&mut ingest.memory_bytes_max, (rows / 2).max(MESSAGE_BYTES_MIN));
     lower(&mut ingest.writer.flush_bytes, rows / 16);
 
     lower(&mut live.bytes_max, shares.of(Use::Live));
-    // Rows, and beside them vectors as much again, patterns and timestamps a quarter each.
+    // One part for rows, one for vectors, and a quarter each for patterns and timestamps.
     lower(&mut view.chunk_bytes_max, shares.of(Use::Chunks) * 2 / 5);
     lower(&mut view.segment_bytes_max, shares.of(Use::Segments));
     if roles.has(Role::Gpu) {
-        // The one bound that is raised: a worker is there to hold indexes. The rest is for those that are being read.
+        // The only limit that is raised, because a worker's purpose is to hold indexes. The remainder is for indexes being loaded.
         view.index_bytes_max = shares.of(Use::Indexes) / 5 * 4;
     }
     lower(&mut view.index_bytes_max, shares.of(Use::Indexes));
@@ -106,13 +106,13 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     lower(&mut cache.transfer_bytes_max, shares.of(Use::DiskCache) * 4 / 5);
     lower(&mut cache.files_max, shares.of(Use::DiskCache) / 5 / CACHE_FILE_BYTES);
 
-    // Sealing, merging and indexing go on at once.
+    // Sealing, merging and indexing run concurrently.
     let building = shares.of(Use::Building) / 3;
     if building < BUILDING_BYTES_MAX {
-        // Rows, and the pack, the segment and the object made of them.
+        // The rows, plus the pack, segment and object built from them.
         lower(&mut seal.body_bytes_max, building / 3);
         lower(&mut seal.body_bytes_min, building / 6);
-        // As many as are joined at once, each with what becomes of it: its part of the new one, and that once more in the object.
+        // Each merge input is held together with its part of the output, and with another copy of that in the object.
         let joined = building / merge.fan_in.max(2) as u64;
         lower(&mut merge.pack_bytes_max, joined / 3);
         lower(&mut merge.segment_bytes_max, joined / 4);
@@ -124,29 +124,29 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
         [live.bytes_max, view.chunk_bytes_max * 5 / 2, view.segment_bytes_max, view.index_bytes_max, view.vector_set_bytes_max, cache_bytes(cache)];
     let taken = kept.iter().sum::<u64>() + requests.bytes_max as u64 + 2 * ingest.memory_bytes_max as u64 + 3 * building.min(BUILDING_BYTES_MAX);
     let queries = shares.of(Use::Queries).max(shares.bytes.saturating_sub(taken));
-    // An answer stands in memory as entries, as a message and as bytes, and some are made at once.
+    // A response is in memory as entries, as a message and as bytes, and several are built concurrently.
     lower(&mut view.answer_bytes_max, queries / 5);
     lower(&mut view.query_bytes_max, queries);
 }
 
-/// The memory that the disk cache may take.
+/// The memory that the disk cache may use.
 const fn cache_bytes(cache: &CacheConfig) -> u64 {
     cache.transfer_bytes_max + cache.files_max as u64 * CACHE_FILE_BYTES
 }
 
-/// What is known of a file of the disk cache: its object's key, its checksums and its place in the index.
+/// Memory per disk cache file: its object key, checksums and index entry.
 const CACHE_FILE_BYTES: u64 = 384;
 
-/// Requests of this size are taken in however little memory there is: collectors send such.
+/// Requests of this size are always accepted, however little memory there is, because collectors send them.
 const MESSAGE_BYTES_MIN: u64 = 8 << 20;
 
-/// A vector of 768 numbers, and its place in a graph.
+/// A 768-dimensional vector and its graph node.
 const VECTOR_BYTES: u64 = 4 << 10;
 
-/// A job that has so much needs no lower bounds than it has.
+/// With this much memory, a job's default limits need no lowering.
 const BUILDING_BYTES_MAX: u64 = 512 << 20;
 
-/// Never to nothing: each part must still do its work.
+/// Lowers a setting, but never to zero, so that every component can still make progress.
 fn lower<T>(setting: &mut T, to: u64)
 where
     T: Copy + Ord + TryFrom<u64> + From<u8>,
@@ -167,7 +167,7 @@ mod tests {
         config
     }
 
-    /// All that may be taken at once by what is kept and what is on its way.
+    /// Returns the peak memory of all caches and in-flight data.
     fn sum(config: &IndexerConfig) -> u64 {
         let IndexerConfig { requests, ingest, seal, view, live, .. } = config;
         let kept = view.chunk_bytes_max * 5 / 2 + view.segment_bytes_max + view.index_bytes_max + view.vector_set_bytes_max + live.bytes_max;

@@ -1,6 +1,6 @@
 //! Runs members as processes, each behind a proxy that can simulate a partition.
 
-#![allow(unreachable_pub, reason = "a test program has no outside, so `pub` is the short form of `pub(crate)`")]
+#![allow(unreachable_pub, reason = "a test binary exports nothing, so `pub` is equivalent to `pub(crate)`")]
 
 pub mod load;
 pub mod namespaces;
