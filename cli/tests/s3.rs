@@ -1,4 +1,4 @@
-//! A node on a real S3 server whose network comes and goes: what was acknowledged stays, what waits goes on, and what fails says which store it was.
+//! A node on a real S3 server with an unreliable network: acknowledged writes survive, pending writes resume, and errors name the store.
 
 use crate::support::{SILTSTONE, Server, cli_with, wait_until};
 use serde_json::Value;
@@ -9,7 +9,7 @@ use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::process::Output;
 use std::sync::{Arc, Mutex};
 
-/// A way to the server that can be cut.
+/// A proxy to the server whose connections can be cut.
 struct Gate {
     addr: SocketAddr,
     state: Arc<Mutex<State>>,
@@ -113,7 +113,7 @@ async fn a_node_on_s3_outlives_cuts_of_its_network_and_its_own_death() {
     assert_eq!(accepted(&import(server.grpc, &lines("order", 30_000))), 30_000);
     assert_eq!(count(&server, "order"), 30_000);
 
-    // Cut: an import waits, and is not acknowledged.
+    // While the connection is cut, an import waits and is not acknowledged.
     gate.cut();
     let addr = server.grpc;
     let waiting = std::thread::spawn(move || import(addr, &lines("refund", 5_000)));
@@ -124,7 +124,7 @@ async fn a_node_on_s3_outlives_cuts_of_its_network_and_its_own_death() {
     assert_eq!(accepted(&waiting.join().unwrap()), 5_000);
     assert_eq!((count(&server, "refund"), count(&server, "order")), (5_000, 30_000));
 
-    // Death in the middle of an import, then a start without a way to the store, then one with it.
+    // Kill the server during an import, then start it without access to the store, then with access.
     let mut child = std::process::Command::new(SILTSTONE)
         .args(["import", "-", "--format", "ndjson", "--source-id", "late", "--server", &server.grpc.to_string()])
         .stdin(std::process::Stdio::piped())
@@ -133,7 +133,7 @@ async fn a_node_on_s3_outlives_cuts_of_its_network_and_its_own_death() {
         .spawn()
         .unwrap();
     let mut stdin = child.stdin.take().unwrap();
-    // The half of a file: the rest never comes.
+    // Send half of the file. The rest never arrives.
     let input = lines("late", 20_000);
     stdin.write_all(&input[..input.len() / 2]).unwrap();
     wait_until("the import has begun", || count(&server, "late") > 0);
@@ -158,7 +158,7 @@ async fn a_node_on_s3_outlives_cuts_of_its_network_and_its_own_death() {
     let summary: Value = serde_json::from_slice(&again.stdout).unwrap();
     assert_eq!(summary["accepted"].as_u64().unwrap() + summary["duplicates"].as_u64().unwrap(), 20_000, "{summary}");
 
-    // Another's key.
+    // A wrong access key.
     drop(server);
     let wrong = std::process::Command::new(SILTSTONE)
         .args(["dev", "--listen", "127.0.0.1:0", "--store", &store, "--data"])

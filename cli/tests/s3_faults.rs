@@ -1,4 +1,4 @@
-//! A node with its disk cache on a real S3 server that is slow, fails requests, or is gone.
+//! A node with a disk cache on a real S3 server that is slow, fails requests, or is down.
 
 use crate::support::{PATIENCE, Server, get, rows, settle};
 use siltstone_proto::v1::ingest_client::IngestClient;
@@ -10,7 +10,7 @@ use tonic::{Code, Status};
 
 const NAMESPACES: [&str; 4] = ["shop", "bank", "mail", "auth"];
 
-/// Entries that one request has for each namespace.
+/// Entries per namespace in each request.
 const ENTRIES: u64 = 100;
 
 fn body(namespace: &str, number: u64) -> String {
@@ -29,7 +29,7 @@ async fn write(server: &Server, sequence: u64) -> Result<(), Status> {
     IngestClient::connect(format!("http://{}", server.grpc)).await.unwrap().write(request).await.map(drop)
 }
 
-/// Finds what so many requests wrote, each entry once.
+/// Checks that every entry of the first `requests` requests is found exactly once.
 async fn check(server: &Server, requests: u64) {
     let mut search = server.search().await;
     for namespace in NAMESPACES {
@@ -50,7 +50,7 @@ async fn a_slow_or_failing_store_fails_no_call_and_what_is_cached_is_read_while_
     let arguments = ["--store", &store, "--cache-bytes", "64MiB", "--merge-fan-in", "3", "--listen-metrics", "127.0.0.1:0"];
 
     proxy.set(Faults { delay: Duration::from_millis(60), failing_share: 0.05, outage: None });
-    // No call may fail, so a loaded machine must not be taken for an outage.
+    // No request may fail, so a busy machine must not be mistaken for an outage.
     let server = Server::start_with(data.path(), &[&arguments[..], &["--store-answer-ms-max", "20000"]].concat(), &variables);
     let (mut requests, mut failed) = (0, 0);
     while requests < 4 || failed < 4 {
@@ -63,7 +63,7 @@ async fn a_slow_or_failing_store_fails_no_call_and_what_is_cached_is_read_while_
     server.kill();
 
     proxy.set(Faults::default());
-    // A seal between the last search and an outage would bring a segment that is not cached.
+    // A seal between the last search and an outage would add a segment that is not cached.
     let server = Server::start_with(data.path(), &[&arguments[..], &["--seal-wait-ms-max", "3600000"]].concat(), &variables);
     let metrics = server.ready.split_whitespace().find_map(|word| word.strip_prefix("metrics=")).unwrap();
     let told = get(metrics, "/metrics");

@@ -1,5 +1,5 @@
-//! A real S3 server that freezes and dies under a node while senders write as the OpenTelemetry collector does: each gives an attempt 5 s, and
-//! repeats what was refused or not answered.
+//! A real S3 server freezes and crashes while senders write like the OpenTelemetry collector: each attempt times out after 5 s, and rejected or
+//! unanswered requests are retried.
 
 use crate::support::{Server, ready, rows};
 use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
@@ -17,15 +17,16 @@ use std::time::{Duration, Instant};
 use tonic::Code;
 use tonic::transport::Channel;
 
-/// What an attempt is given. Source: the collector's `exporterhelper`, `timeout`.
+/// The timeout per attempt. Source: the collector's `exporterhelper`, `timeout`.
 const ATTEMPT: Duration = Duration::from_secs(5);
 
 const SENDERS: u64 = 3;
 
-/// What hangs ends the test by then.
+/// The test fails if anything hangs for this long.
 const BOUND: Duration = Duration::from_secs(60);
 
-/// An outage is known, and over, within 2 or 3 s, and later on a loaded machine. What waits for the timeout of the store's client takes longer still.
+/// The start and end of an outage are detected within 2 or 3 s, or later on a busy machine. Waiting for the store client's timeout would take
+/// longer than this.
 const SOON: Duration = Duration::from_secs(10);
 
 fn request(body: String) -> ExportLogsServiceRequest {
@@ -37,7 +38,7 @@ fn request(body: String) -> ExportLogsServiceRequest {
     ExportLogsServiceRequest { resource_logs: vec![ResourceLogs { resource, scope_logs, ..ResourceLogs::default() }] }
 }
 
-/// What all senders have seen.
+/// Counters shared by all senders.
 #[derive(Default)]
 struct Seen {
     acknowledged: AtomicU64,
@@ -46,10 +47,10 @@ struct Seen {
 }
 
 impl Seen {
-    /// Waits until a write is acknowledged that came after now; how long that took.
+    /// Waits until a write sent after this call is acknowledged, and returns the time taken.
     async fn next_acknowledged(&self) -> Duration {
         let begun = Instant::now();
-        // Those under way may have come before.
+        // Writes in flight may have been sent earlier.
         let wanted = self.acknowledged.load(Ordering::SeqCst) + SENDERS + 1;
         while self.acknowledged.load(Ordering::SeqCst) < wanted {
             assert!(begun.elapsed() < BOUND, "writes go on");
@@ -59,7 +60,7 @@ impl Seen {
     }
 }
 
-/// Sends one record after the other, each until it is acknowledged. How many.
+/// Sends records one at a time, retrying each until it is acknowledged. Returns their number.
 async fn send(sender: u64, channel: Channel, seen: Arc<Seen>) -> u64 {
     let mut client = LogsServiceClient::new(channel);
     let mut number = 0;
@@ -111,7 +112,7 @@ async fn what_senders_repeat_while_the_store_is_frozen_and_killed_is_there_once(
     let known = until_ready_says(server.http, "HTTP/1.1 503 ").await;
     println!("the outage is known after {known:?}");
     assert!(ready(server.http).contains("the object store has not answered"), "{}", ready(server.http));
-    // Longer than a sender waits.
+    // Longer than a sender's timeout.
     tokio::time::sleep(ATTEMPT).await;
     seaweed.thaw().unwrap();
     let (back, is_ready) = tokio::join!(seen.next_acknowledged(), until_ready_says(server.http, "HTTP/1.1 200 "));
@@ -119,7 +120,7 @@ async fn what_senders_repeat_while_the_store_is_frozen_and_killed_is_there_once(
 
     seaweed.freeze().unwrap();
     seaweed.restart().await.unwrap();
-    // The parts of that server find each other bucket by bucket.
+    // The components of the S3 server reconnect one bucket at a time.
     let bucket = S3Store::open(&seaweed.config("logs")).await.unwrap();
     let restarted = Instant::now();
     while let Err(error) = bucket.put(&ObjectKey::parse("back").unwrap(), b"x".as_slice().into()).await {

@@ -1,4 +1,4 @@
-//! One search has one answer, whoever carries it: the service in this process, gRPC, and the command line.
+//! A search returns the same result through the in-process service, gRPC and the CLI.
 
 use crate::support::vectors::{npy, numbers, write_import};
 use crate::support::{cli_with, text};
@@ -30,7 +30,7 @@ const READER: &str = "reader-reader-reader";
 const TOKENS: &str = r#"[{"token": "writer-writer-writer", "principal": "agent", "read": ["*"], "write": ["*"], "administer": ["*"]},
     {"token": "reader-reader-reader", "principal": "alice", "read": ["shop"]}]"#;
 
-/// Longer than this, something hangs.
+/// Anything that takes longer than this is considered hung.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 const BODIES: [&str; 6] = [
@@ -42,7 +42,7 @@ const BODIES: [&str; 6] = [
     "GET /healthz 200 {}",
 ];
 
-/// A row as all three show it: the address, the namespace, the body, and what ranks it.
+/// The fields of a row that all three interfaces return: address, namespace, body and rank.
 #[derive(Clone, PartialEq, Debug)]
 struct Shown {
     address: String,
@@ -94,7 +94,7 @@ impl From<Value> for Shown {
     }
 }
 
-/// A node in this process, and the three ways to ask it.
+/// An in-process node, and the three interfaces to it.
 struct Asked {
     node: Node,
     answers: Answers,
@@ -136,7 +136,7 @@ impl Asked {
         SearchClient::new(self.channel.clone())
     }
 
-    /// Runs a command; the server lives in this process, so no thread of its runtime may wait for it.
+    /// Runs a command. The server runs in this process, so the command must not block a runtime thread.
     async fn cli(&self, token: &str, args: &[&str]) -> std::process::Output {
         let args: Vec<String> = args.iter().chain(&["--token", token]).map(|arg| (*arg).to_owned()).collect();
         let server = self.grpc;
@@ -150,7 +150,7 @@ impl Asked {
         text(&output.stdout).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
     }
 
-    /// Rows with bodies of six kinds, three of four in the shop, all with vectors.
+    /// Imports rows with six kinds of bodies, all with vectors. Three quarters go to the shop.
     async fn import(&self, folder: &Path, rows: std::ops::Range<usize>) {
         let mut lines = String::new();
         for row in rows.clone() {
@@ -255,7 +255,7 @@ async fn same_numbers(asked: &Asked) {
     }
 }
 
-/// A reader of the shop sees what the shop has and nothing else (NS-2), whichever way it asks; and it is told the same.
+/// A reader of the shop sees only the shop (NS-2) and gets the same errors through every interface.
 async fn same_walls(asked: &Asked) {
     let reader = asked.scope(READER).await;
     let all = SearchAsk { limit: 1_000, ..SearchAsk::from(ask(&["shop"], "*")) };
@@ -275,7 +275,7 @@ async fn same_walls(asked: &Asked) {
     assert!(output.status.code() == Some(1) && text(&output.stderr).contains("not allowed"), "{}", text(&output.stderr));
 }
 
-/// What is wrong with a request is said of its fields, and on the command line of its flags.
+/// Errors name request fields in the API, and flags in the CLI.
 async fn same_errors(asked: &Asked) {
     let request = SearchAsk { order: Order::Newest, ..SearchAsk::from(ask(&["shop"], "near:x")) };
     let error = asked.answers.search(&asked.scope(WRITER).await, request).await.unwrap_err();

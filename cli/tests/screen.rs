@@ -1,4 +1,4 @@
-//! What somebody at a terminal sees and types: messages, what stands around them, slips of the fingers, a server that restarts.
+//! Interactive CLI use: messages, context lines, typos and server restarts.
 
 use crate::support::{PATIENCE, Process, SILTSTONE, Server, cli_with, text};
 use std::io::{BufRead, BufReader, Read};
@@ -13,7 +13,7 @@ fn import(server: &Server, args: &[&str], lines: &str) {
     assert!(output.status.success(), "{}", text(&output.stderr));
 }
 
-/// Lines of one pod, three of which have the same second, and one of another pod among them.
+/// Starts a server with lines from one pod, three of them in the same second, and one interleaved line from another pod.
 fn filled() -> (tempfile::TempDir, Server) {
     let data = tempfile::tempdir().unwrap();
     let server = Server::start(data.path(), &[]);
@@ -36,7 +36,7 @@ fn filled() -> (tempfile::TempDir, Server) {
     (data, server)
 }
 
-/// The last words of each line: its message.
+/// Returns the last column of each line, which is the message.
 fn messages(table: &str) -> Vec<&str> {
     table.lines().map(|line| line.rsplit("  ").next().unwrap()).collect()
 }
@@ -83,7 +83,7 @@ fn slips_are_told_with_what_was_probably_meant() {
     assert_eq!(server.ok(&["count", "-n", "shop", "-refused"]), "5\n", "a query may begin with a dash");
 }
 
-/// A server on an address, to which it can come back.
+/// Starts a server on a fixed address, so that it can be restarted there.
 fn serve(data: &Path, address: &str) -> Server {
     let mut command = Command::new(SILTSTONE);
     command.args(["dev", "--listen", address, "--listen-http", "127.0.0.1:0", "--data"]).arg(data);

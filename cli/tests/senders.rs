@@ -1,4 +1,4 @@
-//! Senders that were set up for Loki, as their makers ship them. `xtask/scripts/test-tools.sh` installs them.
+//! Unmodified log shippers configured for Loki. `xtask/scripts/test-tools.sh` installs them.
 
 use crate::grafana::ask_with;
 use crate::support::{Process, Server, text, wait_until};
@@ -31,7 +31,7 @@ fn server(folder: &Path) -> Server {
     Server::start(&folder.join("data"), &["--tokens", tokens.to_str().unwrap()])
 }
 
-/// The lines of the last hour. What a sender repeats is here once.
+/// Returns the distinct lines of the last hour, ignoring sender retries.
 fn lines(server: &Server, query: &str) -> BTreeSet<String> {
     let (status, answer) = ask_with(server, "query_range", &format!("authorization: Bearer {TOKEN}\r\n"), &[("query", query), ("limit", "5000")]);
     assert_eq!(status, 200, "{query}: {answer}");
@@ -72,7 +72,7 @@ fn the_collector_sends_files_to_the_otlp_path_of_loki() {
     let receiver = |resource: Value| json!({"include": [log], "start_at": "beginning", "resource": resource});
     let headers = json!({"authorization": format!("Bearer {TOKEN}"), "X-Scope-OrgID": "bank"});
     let exporter = |encoding: &str| json!({"endpoint": format!("http://{}/otlp", server.http), "encoding": encoding, "headers": headers});
-    // JSON is YAML, too. Without metrics of its own the collector listens nowhere.
+    // JSON is valid YAML. With its own metrics disabled, the collector opens no port.
     let settings = json!({
         "receivers": {
             "file_log/pod": receiver(json!({"k8s.namespace.name": "shop", "k8s.deployment.name": "web"})),
@@ -89,7 +89,7 @@ fn the_collector_sends_files_to_the_otlp_path_of_loki() {
     });
     std::fs::write(&config, settings.to_string()).unwrap();
     let mut collector = Process(Command::new(program).arg("--config").arg(&config).stdin(Stdio::null()).spawn().unwrap());
-    // The tenant is the namespace of records that name none.
+    // The tenant is the default namespace for records that have none.
     for selector in [r#"{namespace="shop", deployment="web"}"#, r#"{namespace="bank", service_name="ledger"}"#] {
         wait_until(selector, || {
             assert_eq!(collector.0.try_wait().unwrap(), None, "the collector has ended");

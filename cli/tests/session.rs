@@ -1,4 +1,4 @@
-//! What a person and a program do with a server in one sitting: every command, OTLP over gRPC, health, reflection, tail, restart.
+//! A full session against one server: every command, OTLP over gRPC, health, reflection, tail and restart.
 
 use crate::support::{Server, cli_with, count, spec};
 use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
@@ -115,7 +115,7 @@ async fn health_and_reflection_say_what_is_served() {
     }
 }
 
-/// Rows that arrive are shown once, whether they are found in batches or, sealed between two looks, in packs.
+/// New rows are shown once, whether they are read from batches or, if sealed between two polls, from packs.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_tail_shows_each_row_once_while_chunks_are_sealed() {
     let data = tempfile::tempdir().unwrap();

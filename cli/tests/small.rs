@@ -1,4 +1,4 @@
-//! A server in a container with little memory: whoever asks too much of it waits or is refused, and nobody is killed.
+//! A server in a container with little memory: excess requests wait or are rejected, and the process is never OOM-killed.
 
 use crate::changes::import_day;
 use crate::support::{PATIENCE, SILTSTONE, Server, get, settle, spec};
@@ -14,17 +14,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tonic::Code;
 
-/// What the smallest pods of real clusters are given.
+/// The memory limit of the smallest pods in real clusters.
 const LIMIT_BYTES: u64 = 384 << 20;
 
-/// How long it is worked on; `cargo xtask soak small` takes a minute.
+/// The duration of the load. `cargo xtask soak small` runs for a minute.
 const SECONDS: u64 = 6;
 
-/// Entries of one request: some 300 KB.
+/// Entries per request, about 300 KB.
 const BATCH: usize = 1_000;
 
-/// A memory group below our own, as a container has one. Only the first version of groups has them below one with processes, and only where their
-/// files are writable.
+/// A child memory cgroup, like a container's. Only cgroup v1 allows one under a cgroup that has processes, and only if its files are writable.
 struct MemoryGroup(PathBuf);
 
 impl MemoryGroup {
@@ -45,7 +44,7 @@ impl Drop for MemoryGroup {
     }
 }
 
-/// Starts a server within the limit: by its group, which it must read itself, or else by its own word alone.
+/// Starts a server with the memory limit, which it reads from the cgroup if there is one and otherwise gets as a setting.
 fn start(data: &Path, group: Option<&MemoryGroup>) -> Server {
     let mut command = match group {
         Some(group) => {
@@ -88,7 +87,7 @@ fn entry_of(line: &Line) -> LogEntry {
     }
 }
 
-/// What clients have seen.
+/// Counters shared by the clients.
 #[derive(Default)]
 struct Seen {
     accepted: AtomicU64,
@@ -97,7 +96,7 @@ struct Seen {
     refused: AtomicU64,
 }
 
-/// Sends generated lines until time is up, each request until it is taken in; how many went to each namespace.
+/// Sends generated lines until the deadline, retrying each request until it is accepted. Returns the count per namespace.
 async fn write(server: Arc<Server>, number: u64, until: Instant, seen: Arc<Seen>) -> BTreeMap<&'static str, u64> {
     let mut ingest = IngestClient::connect(format!("http://{}", server.grpc)).await.unwrap();
     let mut lines = Generator::new(&Config::day(number, 50_000_000, 1_780_272_000_000));
@@ -130,7 +129,7 @@ async fn write(server: Arc<Server>, number: u64, until: Instant, seen: Arc<Seen>
     sent
 }
 
-/// Asks one thing after the other until time is up.
+/// Runs queries sequentially until the deadline.
 async fn ask(server: Arc<Server>, until: Instant, seen: Arc<Seen>) {
     let mut search = server.search().await;
     while Instant::now() < until {
@@ -161,7 +160,7 @@ fn status_number(process: u32, name: &str) -> u64 {
     line.trim_matches(|char: char| !char.is_ascii_digit()).parse().unwrap()
 }
 
-/// Without the pages of the program's own file: they can be given back at any time, and count where they were first read.
+/// Excludes the binary's file-backed pages, which can be reclaimed at any time and are charged to the cgroup that first read them.
 fn peak_bytes(server: &Server) -> u64 {
     (status_number(server.id(), "VmHWM:") - status_number(server.id(), "RssFile:")) << 10
 }

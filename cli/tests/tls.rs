@@ -1,4 +1,4 @@
-//! What somebody at a terminal is told about a server that speaks TLS.
+//! CLI error messages for a server that uses TLS.
 
 use crate::authority::Authority;
 use crate::support::{Server, cli_with, text};
@@ -8,7 +8,7 @@ use std::process::Output;
 
 async fn status(server: String, flags: &[&str]) -> Output {
     let flags: Vec<String> = ["status", "--server", &server].iter().chain(flags).map(|flag| (*flag).to_owned()).collect();
-    // The server lives in this process: no thread of its runtime may wait for the command.
+    // The server runs in this process, so the command must not block a runtime thread.
     let run = move || cli_with(&flags.iter().map(String::as_str).collect::<Vec<_>>(), None, None);
     tokio::task::spawn_blocking(run).await.unwrap()
 }

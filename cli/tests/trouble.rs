@@ -1,5 +1,4 @@
-//! What can go wrong at the door and below it: each gets a clear error, or the treatment that the design gives it. Nothing is lost, nothing panics,
-//! nothing is silently empty.
+//! Failures in the API and below it. Each produces a clear error or is handled as designed: no data loss, no panics and no silently empty results.
 
 use crate::support;
 use crate::support::{Server, cli_with, count, http, text, wait_until};
@@ -16,7 +15,7 @@ fn json(output: &Output) -> Value {
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-/// Imports standard input into namespace `shop`; the summary.
+/// Imports standard input into namespace `shop`, and returns the summary.
 fn import(server: &Server, extra: &[&str], input: &[u8]) -> Value {
     let args: Vec<&str> = ["import", "-", "--json"].iter().chain(extra).copied().collect();
     json(&cli_with(&args, Some(server.grpc), Some(input)))
@@ -134,7 +133,7 @@ async fn a_key_makes_a_repeated_request_harmless() {
         .map(|number| LogEntry { namespace: "shop".into(), body: format!("order {number}").into_bytes().into(), ..LogEntry::default() })
         .collect();
     let request = WriteRequest { producer: "till".into(), sequence: 1, entries, flush: false, in_order: false };
-    // Two copies at once: one is on its way while the other arrives.
+    // Two concurrent copies: one is in flight when the other arrives.
     let mut other = ingest.clone();
     let (one, two) = tokio::join!(ingest.write(request.clone()), other.write(request.clone()));
     let (one, two) = (one.unwrap().into_inner(), two.unwrap().into_inner());
@@ -247,7 +246,7 @@ fn a_data_directory_has_one_process_and_its_trouble_has_a_name() {
     assert!(text(&output.stderr).contains(&addr) && text(&output.stderr).contains("--listen"), "{}", text(&output.stderr));
 }
 
-/// Every byte of a sealed object that is flipped is noticed when it is read, and the message names the object.
+/// Any flipped byte in a sealed object is detected on read, and the error names the object.
 #[test]
 fn a_corrupt_object_is_an_error_that_names_it() {
     let data = tempfile::tempdir().unwrap();
@@ -267,7 +266,7 @@ fn a_corrupt_object_is_an_error_that_names_it() {
         let mut bytes = std::fs::read(&path).unwrap();
         let middle = bytes.len() / 2;
         bytes[middle] ^= 0x40;
-        // The last part of an object is its footer; the middle of pack or segment is what a query reads.
+        // An object ends with its footer. A query reads the middle of a pack or segment.
         for at in (16..bytes.len() - 64).step_by(97) {
             bytes[at] ^= 0x20;
         }

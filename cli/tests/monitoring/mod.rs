@@ -1,4 +1,4 @@
-//! What the chart brings for Prometheus and Grafana: alerting rules do what their page says, and dashboards ask for what servers really have.
+//! The chart's Prometheus and Grafana resources: alerting rules behave as documented, and dashboards query metrics that real servers expose.
 
 mod queries;
 
@@ -11,7 +11,7 @@ const RULES: &str = include_str!("../../../charts/siltstone/files/rules.yaml");
 const RULES_TEST: &str = include_str!("rules_test.yaml");
 const PAGE: &str = include_str!("../../../docs/monitoring.md");
 
-/// A program of Prometheus, where `xtask/scripts/test-tools.sh` puts it. Without it the test of this name is skipped.
+/// Finds a Prometheus binary installed by `xtask/scripts/test-tools.sh`. Without it, the named test is skipped.
 fn tool(name: &str, test: &str) -> Option<PathBuf> {
     let tools = match std::env::var_os("SILTSTONE_TOOLS") {
         Some(tools) => PathBuf::from(tools),

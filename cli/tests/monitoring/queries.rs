@@ -1,4 +1,4 @@
-//! Queries of dashboards and rules, asked of real servers.
+//! Runs the queries of dashboards and rules against real servers.
 
 use super::{RULES, tool};
 use crate::grafana::ask_with;
@@ -24,7 +24,7 @@ const DASHBOARDS: [&str; 4] = [
 /// The operator's metrics, which it serves only in Kubernetes.
 const OPERATOR: &str = include_str!("../../../operator/src/metrics.rs");
 
-/// What Grafana writes in place of variables, with all deployments and clusters chosen. Names that begin alike stand the longest first.
+/// Grafana's variable substitutions with all deployments and clusters selected. Among names with a common prefix, the longest comes first.
 const VARIABLES: [(&str, &str); 7] = [
     ("$__rate_interval", "5s"),
     ("$__range", "3600s"),
@@ -41,7 +41,7 @@ struct Asked {
     panel: String,
     query: String,
     is_instant: bool,
-    /// Lines are shown, no numbers.
+    /// The panel shows log lines rather than numbers.
     is_of_lines: bool,
 }
 
@@ -70,13 +70,13 @@ fn queries(source: &str) -> Vec<Asked> {
     all
 }
 
-/// Our metrics that a text names. What rules record begins otherwise.
+/// Returns the Siltstone metrics that a text mentions. Recording rules use a different prefix.
 fn metrics_in(text: &str) -> BTreeSet<&str> {
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_' && letter != ':');
     words.filter(|word| word.starts_with("siltstone_")).collect()
 }
 
-/// Every byte as a URL may have it.
+/// Percent-encodes every byte.
 fn encoded(text: &str) -> String {
     text.bytes().map(|byte| format!("%{byte:02X}")).collect()
 }
@@ -85,7 +85,7 @@ fn now_ns() -> i64 {
     SystemClock.now_ns()
 }
 
-/// A metadata group of one: the process, its address, and that of its metrics.
+/// Starts a single-member metadata group. Returns the process, its address and its metrics address.
 fn member(folder: &Path) -> (Process, String, String) {
     let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
     let mut command = Command::new(SILTSTONE);
@@ -100,7 +100,7 @@ fn member(folder: &Path) -> (Process, String, String) {
     (member, free, metrics)
 }
 
-/// An indexer of that group, and the address of its metrics.
+/// Starts an indexer for that group. Returns it with its metrics address.
 fn indexer(folder: &Path, group: &str) -> (Server, String) {
     let mut command = Command::new(SILTSTONE);
     command.args(["indexer", "--listen", "127.0.0.1:0", "--listen-metrics", "127.0.0.1:0", "--data"]).arg(folder.join("indexer"));
@@ -110,7 +110,7 @@ fn indexer(folder: &Path, group: &str) -> (Server, String) {
     (server, metrics)
 }
 
-/// Sends entries, asks for them, and asks what can't be answered.
+/// Sends entries, queries them, and sends invalid queries.
 fn use_it(server: &Server) {
     let import = cli_with(&["import", "-", "--namespace", "shop"], Some(server.grpc), Some(format!("order {} placed\n", now_ns()).as_bytes()));
     assert!(import.status.success(), "{}", text(&import.stderr));
@@ -118,11 +118,11 @@ fn use_it(server: &Server) {
     assert!(!server.cli(&["count", "-n", "shop", "order", "--min-commit", "nonsense"]).status.success());
 }
 
-/// A Prometheus that collects from these addresses each second, and where it answers.
+/// Starts a Prometheus that scrapes the targets every second. Returns it with its address.
 fn prometheus(program: &Path, folder: &Path, targets: &[&str]) -> (Process, SocketAddr) {
     let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let labels = serde_json::json!({ "namespace": "shop", "search_cluster": "logs" });
-    // YAML, too.
+    // JSON is valid YAML.
     let config = serde_json::json!({
         "global": { "scrape_interval": "1s" },
         "scrape_configs": [{ "job_name": "siltstone", "static_configs": [{ "targets": targets, "labels": labels }] }],
@@ -135,12 +135,12 @@ fn prometheus(program: &Path, folder: &Path, targets: &[&str]) -> (Process, Sock
     (Process(command.spawn().unwrap()), free)
 }
 
-/// Whether Prometheus has a number for a query at this moment.
+/// Whether a query currently returns a number.
 fn has_number(prometheus: SocketAddr, query: &str) -> bool {
-    // One number is a short answer, which comes in one piece. What is no number is not at least 0.
+    // A single number is a short response that arrives in one chunk. NaN fails the `>= 0` test.
     let answer = get(prometheus, &format!("/api/v1/query?query={}", encoded(&format!("count(({query}) >= 0)"))));
     let body = answer.split_once("\r\n\r\n").map_or("", |(_, body)| body);
-    // It says something else until it is ready.
+    // The response is not JSON until Prometheus is ready.
     let Ok(answer) = serde_json::from_str::<Value>(body) else { return false };
     assert_ne!(answer["status"], "error", "{query}: {answer}");
     answer["data"]["result"].as_array().is_some_and(|result| !result.is_empty())
@@ -157,7 +157,7 @@ fn panels_and_rules_ask_for_metrics_that_are_served() {
     let named: BTreeSet<&str> = DASHBOARDS.iter().chain([&RULES]).flat_map(|text| metrics_in(text)).collect();
     assert!(named.len() > 15, "{named:?}");
     for name in named {
-        // A namespace has a series only of what it has used; the sum of all is always there.
+        // A namespace has a series only for resources that it has used, but the total always exists.
         let name = &name.replace("_namespace_usage_", "_usage_");
         let is_there = if name.starts_with("siltstone_operator_") { OPERATOR.contains(&format!("\"{name}\"")) } else { is_served(name) };
         assert!(is_there, "{name} is asked for, and nobody has it:\n{told}");
@@ -187,7 +187,8 @@ fn panels_of_logs_are_logql() {
     }
 }
 
-/// Thirty log shards with a tag, a second apart in the last minute. The further apart their numbers are, the further their vectors.
+/// Imports thirty tagged log shards, one second apart within the last minute. The distance between their vectors grows with the difference of
+/// their numbers.
 fn import_shards(server: &Server) {
     let (folder, first_s) = (tempfile::tempdir().unwrap(), now_ns() / 1_000_000_000 - 60);
     let row = |number: i64| {

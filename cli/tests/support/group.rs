@@ -18,15 +18,15 @@ pub(crate) struct Group {
 }
 
 impl Group {
-    /// Three members, none of which runs yet.
+    /// Creates three members without starting them.
     pub(crate) fn new() -> Self {
-        // All at once, so that no port is given twice.
+        // Bind all ports together, so that none is assigned twice.
         let listeners: Vec<TcpListener> = (0..3).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
         let ports = (1..).zip(&listeners).map(|(id, listener)| (id, listener.local_addr().unwrap().port())).collect();
         Self { dir: TempDir::new().unwrap(), ports, running: BTreeMap::new() }
     }
 
-    /// Three members that run.
+    /// Starts three members.
     pub(crate) fn start() -> Self {
         let mut group = Self::new();
         group.spawn_all();
@@ -41,15 +41,15 @@ impl Group {
         }
     }
 
-    /// Starts a member, with what its directory holds.
+    /// Starts a member with the state in its directory.
     pub(crate) fn spawn(&mut self, id: u64) {
         let list = self.ports.iter().map(|(id, port)| format!("{id}=127.0.0.1:{port}")).collect::<Vec<_>>().join(",");
         let listen = format!("127.0.0.1:{}", self.ports[&id]);
         let mut command = Command::new(SILTSTONE);
         command.args(["metadata", "serve", "--id", &id.to_string(), "--listen", &listen, "--members", &list, "--data"]);
-        // Logs are short, so that states are taken and not only what followed.
+        // Keep logs short, so that followers also install snapshots.
         command.arg(self.data(id)).args(["--snapshot-entries", "200"]);
-        // Of members that are gone the others complain many times a second.
+        // Otherwise the members log errors about a stopped peer many times per second.
         command.env("RUST_LOG", "warn,openraft=off");
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
@@ -62,7 +62,7 @@ impl Group {
         self.dir.path().join(format!("member-{id}"))
     }
 
-    /// What `--group` is given.
+    /// Returns the value for `--group`.
     pub(crate) fn addresses(&self) -> String {
         self.ports.values().map(|port| format!("127.0.0.1:{port}")).collect::<Vec<_>>().join(",")
     }
@@ -80,7 +80,7 @@ impl Group {
         }
     }
 
-    /// The member that leads and is ready.
+    /// Waits for a ready leader, and returns its id.
     pub(crate) async fn leader(&self) -> u64 {
         let begun = Instant::now();
         loop {

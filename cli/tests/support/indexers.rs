@@ -6,7 +6,7 @@ use std::ops::Index;
 use std::process::Command;
 use tempfile::TempDir;
 
-/// Indexers by the number of their start, from 0: `indexers[0]` is a [`Server`]. All are killed when this goes out of scope.
+/// Indexers, numbered from 0 in start order: `indexers[0]` is a [`Server`]. All are killed on drop.
 pub(crate) struct Indexers {
     /// `None` for one that was killed.
     servers: Vec<Option<Server>>,
@@ -17,12 +17,12 @@ pub(crate) struct Indexers {
 }
 
 impl Indexers {
-    /// So many, all with these flags, on a directory.
+    /// Starts `count` indexers with these flags, on a directory store.
     pub(crate) fn start(count: usize, flags: &[&str]) -> Self {
         Self::start_on(None, &[], count, flags)
     }
 
-    /// As [`start`](Self::start), on the store with this URL and with variables of the environment, such as its credentials.
+    /// Like [`start`](Self::start), with a store URL and environment variables such as its credentials.
     pub(crate) fn start_on(store: Option<&str>, variables: &[(&str, &str)], count: usize, flags: &[&str]) -> Self {
         let dir = TempDir::new().unwrap();
         let store = store.map_or_else(|| dir.path().join("objects").display().to_string(), str::to_owned);
@@ -34,7 +34,7 @@ impl Indexers {
         indexers
     }
 
-    /// Starts one more, on an empty directory and with these flags alone. Returns its number once it is ready.
+    /// Starts another indexer on an empty directory, with only these flags. Returns its number once it is ready.
     pub(crate) fn add(&mut self, flags: &[&str]) -> usize {
         let number = self.servers.len();
         let mut command = Command::new(SILTSTONE);
@@ -54,19 +54,19 @@ impl Indexers {
         assert!(Command::new("kill").args(["-s", signal, &self[number].id().to_string()]).status().unwrap().success());
     }
 
-    /// The numbers of those that were not killed.
+    /// Returns the numbers of the indexers that were not killed.
     pub(crate) fn running(&self) -> impl Iterator<Item = usize> {
         (0..self.servers.len()).filter(|number| self.servers[*number].is_some())
     }
 
-    /// One sample of an indexer's metrics, named without their prefix: `store_requests_total{operation="put"}`.
+    /// Returns one sample of an indexer's metrics, named without the prefix: `store_requests_total{operation="put"}`.
     pub(crate) fn metric(&self, number: usize, sample: &str) -> f64 {
         let address = self[number].ready.split_whitespace().find_map(|word| word.strip_prefix("metrics=")).unwrap();
         let (page, name) = (get(address, "/metrics"), format!("siltstone_indexer_{sample} "));
         page.lines().find_map(|line| line.strip_prefix(&name)).unwrap_or_else(|| panic!("no {name}in\n{page}")).parse().unwrap()
     }
 
-    /// The sum of a sample over all that run.
+    /// Sums a sample over all running indexers.
     pub(crate) fn total(&self, sample: &str) -> f64 {
         self.running().map(|number| self.metric(number, sample)).sum()
     }

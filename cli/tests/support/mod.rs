@@ -16,10 +16,10 @@ use tonic::transport::Channel;
 
 pub(crate) const SILTSTONE: &str = env!("CARGO_BIN_EXE_siltstone");
 
-/// A loaded machine may take its time; nothing passes by waiting this long.
+/// A generous timeout for busy machines. No passing test waits this long.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Waits until something is so.
+/// Waits until a condition holds.
 pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !is_so() {
@@ -43,7 +43,7 @@ pub(crate) struct Server {
     child: Child,
     pub(crate) grpc: SocketAddr,
     pub(crate) http: SocketAddr,
-    /// The line that says that it is ready.
+    /// The ready line that the server printed.
     pub(crate) ready: String,
 }
 
@@ -53,14 +53,14 @@ impl Server {
         Self::start_with(data, extra, &[])
     }
 
-    /// As [`start`](Self::start), with variables of the environment.
+    /// Like [`start`](Self::start), with environment variables.
     pub(crate) fn start_with(data: &Path, extra: &[&str], variables: &[(&str, &str)]) -> Self {
         let mut command = Command::new(SILTSTONE);
         command.args(["dev", "--listen", "127.0.0.1:0", "--data"]).arg(data).args(extra).envs(variables.iter().copied());
         Self::spawn(&mut command)
     }
 
-    /// As [`start`](Self::start), with so many descriptors at most, and fewer than that until the process raises its own limit.
+    /// Like [`start`](Self::start), with soft and hard limits on file descriptors.
     pub(crate) fn start_with_descriptors(data: &Path, soft: u32, hard: u32) -> Self {
         let mut command = Command::new("sh");
         let script = format!("ulimit -Sn {soft} && ulimit -Hn {hard} && exec \"$0\" dev --listen 127.0.0.1:0 --data \"$1\"");
@@ -69,7 +69,7 @@ impl Server {
     }
 
     pub(crate) fn spawn(command: &mut Command) -> Self {
-        // No test asks the machine that it runs on for credentials.
+        // Tests must never query the instance metadata service for credentials.
         command.env("AWS_EC2_METADATA_DISABLED", "true");
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().expect("the binary is built");
         let mut line = String::new();
@@ -87,7 +87,7 @@ impl Server {
         self.child.id()
     }
 
-    /// Ends the process as a loss of power to it would.
+    /// Kills the process without giving it a chance to clean up.
     pub(crate) fn kill(mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
@@ -98,7 +98,7 @@ impl Server {
         cli_with(args, Some(self.grpc), None)
     }
 
-    /// As [`cli`](Self::cli), and its standard output, of a command that must succeed.
+    /// Like [`cli`](Self::cli), but the command must succeed. Returns its standard output.
     pub(crate) fn ok(&self, args: &[&str]) -> String {
         let output = self.cli(args);
         assert!(output.status.success(), "siltstone {args:?}: {}", String::from_utf8_lossy(&output.stderr));
@@ -128,7 +128,7 @@ pub(crate) fn cli_with(args: &[&str], server: Option<SocketAddr>, input: Option<
     let mut stdin = child.stdin.take().unwrap();
     let bytes = input.unwrap_or_default().to_vec();
     let writer = std::thread::spawn(move || {
-        // A command that refuses its input early closes the pipe.
+        // A command that rejects its input early closes the pipe.
         let _ = stdin.write_all(&bytes);
     });
     let output = child.wait_with_output().unwrap();
@@ -140,7 +140,7 @@ pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// Logs over OTLP's HTTP: status code and body.
+/// Posts logs over OTLP/HTTP. Returns the status code and body.
 pub(crate) fn http(addr: SocketAddr, head: &str, body: &[u8]) -> (u16, Vec<u8>) {
     post(addr, "/v1/logs", head, body)
 }
@@ -157,12 +157,12 @@ pub(crate) fn post(addr: SocketAddr, path: &str, head: &str, body: &[u8]) -> (u1
     (status, answer[end + 4..].to_vec())
 }
 
-/// What `/ready` answers, with its head. Empty where nobody listens.
+/// Returns the response of `/ready`, including headers, or an empty string if nothing is listening.
 pub(crate) fn ready(addr: SocketAddr) -> String {
     get(addr, "/ready")
 }
 
-/// As [`ready`], of any path.
+/// Like [`ready`], for any path.
 pub(crate) fn get(addr: impl ToSocketAddrs, path: &str) -> String {
     let Ok(mut stream) = TcpStream::connect(addr) else { return String::new() };
     write!(stream, "GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").unwrap();

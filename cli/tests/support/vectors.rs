@@ -1,4 +1,4 @@
-//! Vectors of entries in tests: made, written as NPY, imported, searched, and compared with brute force.
+//! Test helpers for entry vectors: generation, NPY files, import, search and brute-force comparison.
 
 use super::Server;
 use siltstone_proto::v1::admin_client::AdminClient;
@@ -7,7 +7,7 @@ use siltstone_proto::v1::{NamespaceStatus, QuerySpec, Row, SearchRequest, Search
 use std::path::Path;
 use tonic::transport::Channel;
 
-/// Numbers that look random, the same in every run.
+/// Deterministic pseudo-random numbers.
 pub(crate) fn numbers(seed: u64) -> impl Iterator<Item = f32> {
     let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
     std::iter::repeat_with(move || {
@@ -28,7 +28,7 @@ pub(crate) fn npy(rows: &[&[f32]]) -> Vec<u8> {
     bytes
 }
 
-/// Writes lines and their vectors into a folder; the arguments of `siltstone import` that take them in as the field `text`.
+/// Writes lines and their vectors to a directory. Returns the `siltstone import` arguments that import them as the field `text`.
 pub(crate) fn write_import(folder: &Path, lines: &str, vectors: &[&[f32]]) -> Vec<String> {
     let (lines_path, vectors_path) = (folder.join("lines.ndjson"), folder.join("vectors.npy"));
     std::fs::write(&lines_path, lines).unwrap();
@@ -38,13 +38,13 @@ pub(crate) fn write_import(folder: &Path, lines: &str, vectors: &[&[f32]]) -> Ve
         .into()
 }
 
-/// As [`write_import`], and imports.
+/// Like [`write_import`], and runs the import.
 pub(crate) fn import(server: &Server, folder: &Path, lines: &str, vectors: &[&[f32]]) {
     let args = write_import(folder, lines, vectors);
     server.ok(&args.iter().map(String::as_str).collect::<Vec<_>>());
 }
 
-/// A distance by its definition.
+/// The reference implementation of a distance metric.
 pub(crate) fn distance(metric: &str, left: &[f32], right: &[f32]) -> f64 {
     let dot = |left: &[f32], right: &[f32]| left.iter().zip(right).map(|(left, right)| f64::from(*left) * f64::from(*right)).sum::<f64>();
     match metric {
@@ -54,13 +54,13 @@ pub(crate) fn distance(metric: &str, left: &[f32], right: &[f32]) -> f64 {
     }
 }
 
-/// What the server says of a namespace.
+/// Returns the server's status for a namespace.
 pub(crate) async fn status_of(admin: &mut AdminClient<Channel>, name: &str) -> Result<NamespaceStatus, tonic::Status> {
     let namespaces = admin.status(StatusRequest {}).await?.into_inner().namespaces;
     Ok(namespaces.into_iter().find(|namespace| namespace.name == name).unwrap_or_default())
 }
 
-/// A question by a vector.
+/// Builds a vector query.
 pub(crate) fn spec(namespaces: &[&str], filter: &str, query: &[f32], way: SearchWay) -> QuerySpec {
     QuerySpec {
         namespaces: namespaces.iter().map(|name| (*name).to_owned()).collect(),

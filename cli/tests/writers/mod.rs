@@ -1,7 +1,7 @@
-//! Three indexers take entries and share the jobs, while some are killed and paused.
+//! Three indexers ingest entries and share background jobs while some are killed or paused.
 //!
-//! On a loaded machine indexers may miss each other for a moment, and then place work otherwise. What is only true of placement is tried again until
-//! it holds; what is true of entries must hold at once.
+//! On a busy machine, indexers may briefly lose contact and place work differently. Checks of placement are therefore retried until they hold,
+//! but checks of entries must hold immediately.
 
 mod oracle;
 
@@ -55,7 +55,7 @@ async fn settle(server: &Server) -> String {
     admin(server).await.settle(SettleRequest {}).await.unwrap().into_inner().commit_token
 }
 
-/// Tries something, with the number of the try, until it holds.
+/// Retries a check, passing the attempt number, until it holds.
 async fn eventually(what: &str, mut holds: impl AsyncFnMut(u64) -> bool) {
     let begun = Instant::now();
     for round in 1.. {
@@ -73,7 +73,7 @@ async fn a_namespace_fills_one_chunk_wherever_it_is_written_all_share_the_jobs_a
     eventually("each namespace has one chunk, and each indexer has sealed some", async |round| {
         let namespaces = names(&format!("round{round}"), 12);
         for number in 0..3 {
-            // The same key at every indexer: one copy of the three is taken.
+            // The same key is sent to every indexer, and only one of the three copies is accepted.
             for key in [Some(("till", 1)), None] {
                 let Ok(written) = write(indexers[number].grpc, request(&namespaces, "order placed", key)).await else { return false };
                 assert_eq!(written.accepted + written.duplicates, 12);
@@ -130,7 +130,7 @@ async fn slices_reach_their_holders_without_the_store_and_leave_them_when_a_dead
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_entry_is_lost_or_doubled_when_one_indexer_is_paused_past_its_leases_and_another_is_killed() {
-    // Entries wait long for their flush, so that a fault meets some. Seals, merges and lists for garbage go on all the time.
+    // A long flush interval, so that faults hit unflushed entries. Seals, merges and garbage collection run continuously.
     let flags =
         ["--flush-interval-ms", "300", "--chunk-age-ms-max", "2000", "--seal-wait-ms-max", "20", "--merge-fan-in", "3", "--gc-round-ms", "1000"];
     let mut indexers = Indexers::start(3, &flags);
@@ -145,7 +145,7 @@ async fn no_entry_is_lost_or_doubled_when_one_indexer_is_paused_past_its_leases_
         }
     };
     progress(&[steady, paused, killed]).await;
-    // Past the clients' rest after an acknowledgement.
+    // Longer than the clients' pause after an acknowledgement.
     sleep(Duration::from_millis(120)).await;
     indexers.signal(paused, "STOP");
     let pause = sleep(PAST_EVERY_LEASE);

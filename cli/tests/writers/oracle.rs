@@ -1,4 +1,4 @@
-//! Clients that write through several indexers, and remember how often each request may be found.
+//! Clients that write through several indexers, and track how many copies of each request may be found.
 
 use super::{count_at, names, request, write};
 use crate::support::{PATIENCE, Server, rows, text};
@@ -13,10 +13,10 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-/// Every request has an entry for each of so many namespaces, so that it is split among all writers.
+/// Every request has an entry for each of this many namespaces, so that it is split across all writers.
 const NAMESPACES: usize = 12;
 
-/// Sends one request after the other to one indexer.
+/// Sends requests sequentially to one indexer.
 pub(super) struct Client {
     name: String,
     acknowledged: watch::Receiver<u64>,
@@ -24,17 +24,17 @@ pub(super) struct Client {
     task: JoinHandle<Copies>,
 }
 
-/// How often each body may be in each namespace.
+/// The allowed number of copies of each body in each namespace.
 type Copies = BTreeMap<String, RangeInclusive<usize>>;
 
-/// What a client was told.
+/// The responses that a client received.
 pub(super) struct Oracle {
     name: String,
     copies: Copies,
 }
 
 impl Client {
-    /// With `repeat_at` it has a key, and repeats there what fails. Without, it repeats nothing: a second copy would be the cluster's doing.
+    /// With `repeat_at`, requests have a key and failures are retried there. Without it nothing is retried, so any duplicate is the cluster's fault.
     pub(super) fn start(name: String, server: SocketAddr, repeat_at: Option<SocketAddr>) -> Self {
         let (sender, acknowledged) = watch::channel(0);
         let stop = Arc::new(AtomicBool::new(false));
@@ -55,7 +55,7 @@ impl Client {
                         assert_eq!(written.accepted + written.duplicates, NAMESPACES as u64);
                         1..=1
                     }
-                    // A refusal by an indexer that tells of no doubt is a promise.
+                    // A rejection that does not report an unknown outcome guarantees that nothing was written.
                     Err(status) if status.message().starts_with("write") && !tells_of_doubt(status.message()) => 0..=0,
                     Err(_) => 0..=1,
                 };
@@ -67,7 +67,7 @@ impl Client {
         Self { name, acknowledged, stop, task }
     }
 
-    /// Waits until its own indexer has acknowledged some more.
+    /// Waits until this client's indexer has acknowledged more writes.
     pub(super) async fn progress(&self) {
         let mut acknowledged = self.acknowledged.clone();
         let wanted = *acknowledged.borrow() + 2;
@@ -85,7 +85,7 @@ fn tells_of_doubt(message: &str) -> bool {
 }
 
 impl Oracle {
-    /// Nothing that was acknowledged is missing (AK-1), nothing is there twice (AK-2), and counts agree with rows (CT-1).
+    /// Checks that no acknowledged entry is missing (AK-1), none is duplicated (AK-2), and counts agree with rows (CT-1).
     pub(super) async fn check(&self, server: &Server, token: &str) {
         let mut search = server.search().await;
         for namespace in names("busy", NAMESPACES).chunks(1) {

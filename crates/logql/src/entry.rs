@@ -1,4 +1,4 @@
-//! What goes into a log query, and what comes out of it.
+//! The input and output types of a log query.
 
 use crate::labels::Labels;
 use crate::line::Line;
@@ -12,48 +12,48 @@ use std::sync::Arc;
 pub struct Entry {
     /// Nanoseconds since the Unix epoch.
     pub timestamp_ns: i64,
-    /// What selectors look at: the labels of its stream, shared by all entries of it.
+    /// The stream labels, which selectors match. Shared by all entries of the stream.
     pub labels: Arc<Labels>,
-    /// Structured metadata: further names with values, of this entry alone.
+    /// Structured metadata: additional key-value pairs of this entry.
     pub metadata: Labels,
     /// The text.
     pub line: String,
 }
 
 impl Entry {
-    /// Its labels and structured metadata as one set. Metadata under the name of a label gets `_extracted` behind its own.
+    /// Returns the labels and structured metadata as one set. A metadata name that collides with a label gets the suffix `_extracted`.
     #[must_use]
     pub fn all_labels(&self) -> Labels {
         Line::new(self).labels()
     }
 }
 
-/// Which lines an answer begins with.
+/// The order of lines in a result.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Direction {
-    /// The oldest.
+    /// Oldest first.
     Forward,
-    /// The newest.
+    /// Newest first.
     Backward,
 }
 
-/// A line of an answer, with its labels by where they come from.
+/// A result line, with its labels grouped by origin.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct LogLine {
     /// Nanoseconds since the Unix epoch.
     pub timestamp_ns: i64,
-    /// What is left of the entry's labels.
+    /// The remaining stream labels.
     pub stream: Arc<Labels>,
-    /// What is left of its structured metadata.
+    /// The remaining structured metadata.
     pub metadata: Labels,
-    /// What the query made: fields of the line, and labels that it formatted. `__error__` too.
+    /// Labels created by the query: parsed fields, formatted labels and `__error__`.
     pub parsed: Labels,
-    /// The text, as the query left it.
+    /// The text after the pipeline.
     pub line: String,
 }
 
 impl LogLine {
-    /// All labels as one set.
+    /// Returns all labels as one set.
     #[must_use]
     pub fn labels(&self) -> Labels {
         self.stream.iter().chain(self.metadata.iter()).chain(self.parsed.iter()).collect()
@@ -61,10 +61,10 @@ impl LogLine {
 }
 
 impl LogQuery {
-    /// The first lines of the answer, at most `limit`, for entries in the order of time.
+    /// Returns the first `limit` result lines for entries given in time order.
     ///
-    /// Backward, it looks at all entries and holds the last lines. Who can read entries backward is done sooner: with [`LogQuery::line`] up to the
-    /// limit.
+    /// A backward query scans all entries and retains the last lines. A caller that can read entries in reverse should instead call
+    /// [`LogQuery::line`] until it reaches the limit.
     #[must_use]
     pub fn lines<'e>(&self, entries: impl IntoIterator<Item = &'e Entry>, limit: usize, direction: Direction) -> Vec<LogLine> {
         let lines = entries.into_iter().filter_map(|entry| self.line(entry));
@@ -83,9 +83,9 @@ impl LogQuery {
 /// Lines with the same labels.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Stream {
-    /// What all of its lines have.
+    /// The labels shared by all lines.
     pub labels: Arc<Labels>,
-    /// The lines, in the order in which they were given.
+    /// The lines, in input order.
     pub lines: Vec<StreamLine>,
 }
 
@@ -96,22 +96,22 @@ pub struct StreamLine {
     pub timestamp_ns: i64,
     /// The text.
     pub line: String,
-    /// Its structured metadata; empty where the stream's labels have it.
+    /// The structured metadata. Empty if it was merged into the stream labels.
     pub metadata: Labels,
-    /// Its parsed labels; empty where the stream's labels have them.
+    /// The parsed labels. Empty if they were merged into the stream labels.
     pub parsed: Labels,
 }
 
-/// Where the labels of an answer's lines stand.
+/// How the labels of result lines are grouped.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StreamForm {
-    /// All of them are the stream's: lines of one stream in the log may be in many here.
+    /// All labels become stream labels, so one stored stream may be split into many.
     Merged,
-    /// A stream has the indexed labels alone, and each line its own others (`categorize-labels`).
+    /// A stream has only the indexed labels, and each line carries the others (`categorize-labels`).
     Categorized,
 }
 
-/// Puts lines of the same labels together. Streams stand in the order of their first lines.
+/// Groups lines by their labels. Streams are ordered by their first line.
 #[must_use]
 pub fn streams(lines: impl IntoIterator<Item = LogLine>, form: StreamForm) -> Vec<Stream> {
     let mut streams: Vec<Stream> = Vec::new();

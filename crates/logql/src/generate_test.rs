@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use std::sync::Arc;
 
-/// Lines of few kinds, so that queries find some.
+/// Generates lines of a few kinds, so that queries have matches.
 fn line() -> impl Strategy<Value = String> {
     let json = (select(vec!["GET", "POST"]), 0..4_u32, select(vec!["error", "info"])).prop_map(|(method, status, level)| {
         format!(r#"{{"method":"{method}","status":{status},"level":"{level}","app":"c","took":"{status}ms","in":{{"a":"{method}"}}}}"#)
@@ -14,7 +14,7 @@ fn line() -> impl Strategy<Value = String> {
     prop_oneof![3 => json, 2 => logfmt, 1 => select(vec!["plain GET text", r#"{"method":"GET","sta"#, "", "10.0.0.1 said error 3"]).prop_map(str::to_owned)]
 }
 
-/// Entries in the order of time, some seconds apart.
+/// Generates entries in time order, a few seconds apart.
 pub(crate) fn entries() -> impl Strategy<Value = Vec<Entry>> {
     let entry = (0..20_i64, select(vec!["a", "b"]), select(vec!["x", "y"]), select(vec!["", "error", "info"]), line());
     prop::collection::vec(entry, 0..24).prop_map(|entries| {
@@ -68,7 +68,7 @@ fn stage() -> impl Strategy<Value = &'static str> {
     ])
 }
 
-/// A query for lines.
+/// Generates a log query.
 pub(crate) fn log_query() -> impl Strategy<Value = String> {
     let selector = select(vec![r#"{app="a"}"#, r#"{app=~".+", pod!="x"}"#, r#"{app=~"a|b"}"#]);
     (selector, prop::collection::vec(stage(), 0..5)).prop_map(|(selector, stages)| format!("{selector} {}", stages.join(" ")))
@@ -88,7 +88,7 @@ fn range() -> impl Strategy<Value = String> {
     prop_oneof![plain, numbers]
 }
 
-/// A query for numbers.
+/// Generates a metric query.
 pub(crate) fn metric_query() -> impl Strategy<Value = String> {
     let ops = select(vec!["sum", "max", "min", "count", "avg"]);
     let aggregation = (ops, range(), grouping()).prop_map(|(op, range, grouping)| format!("{op}({range}){grouping}"));

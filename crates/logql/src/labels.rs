@@ -1,29 +1,29 @@
-//! Names with values, sorted by name.
+//! Label sets, sorted by name.
 
 use compact_str::CompactString;
 use std::fmt;
 
-/// Labels: each name once, in the order of names. Most names and values are short enough to need no allocation of their own.
+/// A set of labels with unique names, sorted by name. Most names and values are short enough to be stored inline.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Labels(Vec<(CompactString, CompactString)>);
 
 impl Labels {
-    /// None at all.
+    /// Creates an empty set.
     #[must_use]
     pub const fn new() -> Self {
         Self(Vec::new())
     }
 
-    /// The value under a name.
+    /// Returns the value of a label.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.place(name).ok().map(|place| self.0[place].1.as_str())
     }
 
-    /// Sets a value, in place of what stood under the name.
+    /// Sets a label, replacing any previous value.
     pub fn set(&mut self, name: impl Into<CompactString>, value: impl Into<CompactString>) {
         let name = name.into();
-        // Names mostly come in their order.
+        // Names usually arrive in sorted order.
         if self.0.last().is_none_or(|(last, _)| *last < name) {
             return self.0.push((name, value.into()));
         }
@@ -33,41 +33,41 @@ impl Labels {
         }
     }
 
-    /// Removes a name, and gives its value.
+    /// Removes a label and returns its value.
     pub fn remove(&mut self, name: &str) -> Option<String> {
         self.place(name).ok().map(|place| self.0.remove(place).1.into())
     }
 
-    /// Names and values, in the order of names.
+    /// Iterates over names and values, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// How many there are.
+    /// Returns the number of labels.
     #[must_use]
     pub const fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there are none.
+    /// Whether the set is empty.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Those of these names.
+    /// Returns only the labels with these names.
     #[must_use]
     pub fn only(&self, names: &[String]) -> Self {
         Self(self.0.iter().filter(|(name, _)| names.iter().any(|other| other == name.as_str())).cloned().collect())
     }
 
-    /// Those of all other names.
+    /// Returns all labels except those with these names.
     #[must_use]
     pub fn without(&self, names: &[String]) -> Self {
         Self(self.0.iter().filter(|(name, _)| names.iter().all(|other| other != name.as_str())).cloned().collect())
     }
 
-    /// Keeps those for which `is_kept` holds.
+    /// Retains the labels for which `is_kept` returns true.
     pub fn retain(&mut self, mut is_kept: impl FnMut(&str, &str) -> bool) {
         self.0.retain(|(name, value)| is_kept(name, value));
     }
@@ -77,7 +77,7 @@ impl Labels {
     }
 }
 
-/// Of values under the same name, the last one counts.
+/// If a name is repeated, the last value wins.
 impl<N: Into<CompactString>, V: Into<CompactString>> FromIterator<(N, V)> for Labels {
     fn from_iter<I: IntoIterator<Item = (N, V)>>(pairs: I) -> Self {
         let pairs = pairs.into_iter();

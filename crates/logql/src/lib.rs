@@ -1,13 +1,13 @@
-//! LogQL, Grafana's language for logs.
+//! LogQL, Grafana Loki's query language.
 //!
-//! [`parse()`] makes a [`Query`] of a text; its `Display` gives it back in one way of writing. A query is answered line by line, by looking at
-//! entries in the order of time: [`LogQuery::lines`] and [`streams`] for lines, [`MetricEvaluator`] for numbers over time. That is right for every
-//! query, and slow for most of them. So an engine asks a query first what it can take over: [`LogQuery::needs`] says what all lines of the answer
-//! have, [`RangeAggregation::as_count`] whether only a count is left, and a [`ColumnPlan`] what can be done with a few fields of each line.
+//! [`parse()`] turns text into a [`Query`], whose `Display` prints it in canonical form. The evaluator scans entries in time order:
+//! [`LogQuery::lines`] and [`streams`] for log queries, [`MetricEvaluator`] for metric queries. That is correct for every query but slow for
+//! most, so an engine first checks what it can push down. [`LogQuery::needs`] returns conditions that every result line satisfies,
+//! [`RangeAggregation::as_count`] detects a plain count, and a [`ColumnPlan`] covers what can be evaluated from a few fields of each line.
 //!
-//! Words are those of LogQL here: a line is the body of an entry, labels and structured metadata are what else it has, by name.
+//! This crate uses LogQL's terms: a line is the body of an entry, and labels and structured metadata are its other named values.
 //!
-//! What is deliberately not here: storage, indexes, a clock, HTTP. What `near="…"` means only an engine knows: the evaluator lets all lines through.
+//! Not handled here: storage, indexes, clocks and HTTP. Only an engine can evaluate `near="…"`; the evaluator passes all lines.
 
 mod engine;
 mod entry;

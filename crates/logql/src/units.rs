@@ -1,8 +1,8 @@
-//! Durations and sizes in bytes, as people and Go programs write them.
+//! Parsing and formatting of durations and byte sizes, in the notation that Go uses.
 
 const NS_PER_S: i64 = 1_000_000_000;
 
-/// From the longest to the shortest.
+/// Duration units, longest first.
 const DURATIONS: [(&str, i64); 11] = [
     ("y", 365 * 24 * 3_600 * NS_PER_S),
     ("w", 7 * 24 * 3_600 * NS_PER_S),
@@ -17,10 +17,10 @@ const DURATIONS: [(&str, i64); 11] = [
     ("ns", 1),
 ];
 
-/// Powers of 1,000 and of 1,024, by the letter of their unit.
+/// The exponent of 1,000 or 1,024 for each unit letter.
 const SIZES: [(char, i32); 6] = [('k', 1), ('m', 2), ('g', 3), ('t', 4), ('p', 5), ('e', 6)];
 
-/// The nanoseconds of `1h30m`, `1.5s` or `-20ms`.
+/// Parses a duration such as `1h30m`, `1.5s` or `-20ms` into nanoseconds.
 #[must_use]
 pub fn parse_duration_ns(text: &str) -> Option<i64> {
     let (is_negative, mut rest) = match text.strip_prefix(['-', '+']) {
@@ -38,19 +38,19 @@ pub fn parse_duration_ns(text: &str) -> Option<i64> {
         total_ns += number.parse::<f64>().ok()? * *unit_ns as f64;
         rest = behind;
     }
-    // Whoever writes more than 292 years means for ever.
+    // Durations beyond 292 years saturate, and effectively mean forever.
     let is_duration = !text.is_empty() && text != "-" && text != "+";
     is_duration.then_some(if is_negative { -total_ns } else { total_ns }.round() as i64)
 }
 
-/// A duration as [`parse_duration_ns`] reads it.
+/// Formats a duration in a form that [`parse_duration_ns`] accepts.
 pub(crate) fn write_duration(ns: i64) -> String {
     if ns == 0 {
         return "0s".to_owned();
     }
     let mut text = if ns < 0 { "-".to_owned() } else { String::new() };
     let mut rest = ns.unsigned_abs();
-    // Days and more are hours: not every reader knows them.
+    // Days and longer units are written as hours, because not every parser supports them.
     for (unit, unit_ns) in DURATIONS.iter().filter(|(unit, _)| unit.is_ascii() && !matches!(*unit, "y" | "w" | "d")) {
         let count = rest / unit_ns.unsigned_abs();
         rest %= unit_ns.unsigned_abs();
@@ -61,7 +61,7 @@ pub(crate) fn write_duration(ns: i64) -> String {
     text
 }
 
-/// The bytes of `16KB`, `1.5 MiB` or `20`. Units with an `i` are powers of 1,024.
+/// Parses a size such as `16KB`, `1.5 MiB` or `20` into bytes. Units with an `i` are powers of 1,024.
 #[must_use]
 pub fn parse_bytes(text: &str) -> Option<u64> {
     let text = text.trim();
@@ -84,7 +84,7 @@ pub fn parse_bytes(text: &str) -> Option<u64> {
     (bytes < u64::MAX as f64).then_some(bytes as u64)
 }
 
-/// A size as [`parse_bytes`] reads it.
+/// Formats a size in a form that [`parse_bytes`] accepts.
 pub(crate) fn write_bytes(bytes: u64) -> String {
     let units = SIZES.iter().rev().flat_map(|(letter, power)| {
         let letter = letter.to_ascii_uppercase();

@@ -1,4 +1,4 @@
-//! Queries with the answers that a Loki server gave, where the test material has them.
+//! Compares results with those recorded from a Loki server, if the test data is available.
 
 use serde_json::{Map, Value};
 use siltstone_logql::{Answer, Direction, Entry, Labels, Limits, Query, Steps, StreamForm, evaluate, parse, streams, write_number};
@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 const NS_PER_S: i64 = 1_000_000_000;
 
-/// Queries whose answers differ, with the reason.
+/// Queries whose results are known to differ, with the reason.
 const DIFFERENT: [(&str, &str); 0] = [];
 
-/// Series or streams by their labels: times with numbers or lines.
+/// Series or streams keyed by their labels, as timestamps with values or lines.
 type Result = BTreeMap<Labels, Vec<(i64, String)>>;
 
 #[test]
@@ -45,7 +45,7 @@ fn answers_are_those_of_a_real_server() {
     assert!(same * 100 >= all * 95);
 }
 
-/// The input, with what a server adds by itself.
+/// Builds the input entries, including the labels that a server adds automatically.
 fn entries(input: &Value) -> Vec<Entry> {
     let mut entries = Vec::new();
     for stream in input.as_array().unwrap() {
@@ -101,7 +101,7 @@ fn expected(data: &Value) -> Result {
     series.map(|series| (labels(&series[names]), series["values"].as_array().unwrap().iter().map(pair).collect())).collect()
 }
 
-/// What is different, if anything is. Numbers may differ in their last digits.
+/// Describes the difference, if any. Numbers may differ in their last digits.
 fn compare(found: &Result, expected: &Result) -> Option<String> {
     if !found.keys().eq(expected.keys()) {
         let first = found.keys().find(|labels| !expected.contains_key(labels)).or_else(|| expected.keys().find(|labels| !found.contains_key(labels)));

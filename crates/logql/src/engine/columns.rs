@@ -1,6 +1,7 @@
-//! A pipeline that runs on the few labels that it names, without lines: on what is stored beside a line, and on its record.
+//! Columnar evaluation of a pipeline. It uses only the labels that the pipeline names, taken from stored labels and parsed records, without
+//! reading lines.
 //!
-//! It runs up to the first stage that makes a line or labels anew. Filters on texts are passed over: they are the engine's, or the evaluator's.
+//! It runs up to the first stage that rewrites the line or its labels. Line filters are skipped; the engine or the evaluator applies them.
 
 use super::records::{RecordId, Records};
 use super::slots::WantedLabels;
@@ -10,20 +11,20 @@ use crate::line::{ERROR_DETAILS_LABEL, ERROR_LABEL, LineError};
 use crate::query::{Conversion, Grouping, LabelFilter, LabelPick, LabelTest, LogQuery, Parser, RangeAggregation, RangeOp, Selector, Stage};
 use rustc_hash::FxHashMap;
 
-/// The place of `__error__` among the names.
+/// The index of `__error__` in the names.
 const ERROR: usize = 0;
 
-/// Each pattern and record has a cell for each name and parser. What a query has beyond these is left to the evaluator.
+/// Each pattern and record has one cell per name and parser. Anything beyond these limits is left to the evaluator.
 const NAMES_MAX: usize = 16;
 const PARSERS_MAX: usize = 3;
 
-/// What of a query runs on columns.
+/// The part of a query that runs on columns.
 #[derive(Clone, Debug)]
 pub struct ColumnPlan<'q> {
     selector: &'q Selector,
     wanted: WantedLabels,
     steps: Vec<Step<'q>>,
-    /// The labels of series, where the steps are all that a range aggregation does.
+    /// The series labels, if the steps cover the whole range aggregation.
     by: Option<Vec<usize>>,
 }
 
@@ -36,7 +37,7 @@ enum Step<'q> {
     Unwrap(usize, Conversion),
 }
 
-/// A [`LabelFilter`] with the places of its names.
+/// A [`LabelFilter`] with its names resolved to indexes.
 #[derive(Clone, Debug)]
 enum Filter<'q> {
     Test(usize, &'q LabelTest),
@@ -44,19 +45,19 @@ enum Filter<'q> {
     Or(Vec<Filter<'q>>),
 }
 
-/// What becomes of a line.
+/// The result of evaluating a line on columns.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Verdict {
-    /// The query holds it back.
+    /// The query filters it out.
     Skip,
-    /// The evaluator must look at it.
+    /// The evaluator must read it.
     Read,
-    /// It counts with a value, in the series at this place of [`ColumnRun::into_series`].
+    /// It contributes a value to the series at this index of [`ColumnRun::into_series`].
     Sample(u32, f64),
 }
 
 impl LogQuery {
-    /// What holds lines back by their fields before they are read; `None` where nothing does.
+    /// Returns a plan that filters lines by their fields before they are read, or `None` if the query has no such filter.
     #[must_use]
     pub fn column_plan(&self) -> Option<ColumnPlan<'_>> {
         let (plan, _) = ColumnPlan::of_pipeline(self);
@@ -66,7 +67,7 @@ impl LogQuery {
 }
 
 impl RangeAggregation {
-    /// What makes samples of lines that have passed all filters on texts; `None` where that takes the lines themselves.
+    /// Returns a plan that produces samples from lines that passed all line filters, or `None` if that requires the lines themselves.
     #[must_use]
     pub fn column_plan(&self) -> Option<ColumnPlan<'_>> {
         let (mut plan, is_whole) = ColumnPlan::of_pipeline(&self.log);
@@ -91,7 +92,7 @@ impl RangeAggregation {
 }
 
 impl<'q> ColumnPlan<'q> {
-    /// The plan, and whether it has all stages.
+    /// Returns the plan, and whether it covers all stages.
     fn of_pipeline(query: &'q LogQuery) -> (Self, bool) {
         let wanted = WantedLabels { parsers: String::new(), names: vec![ERROR_LABEL.to_owned()] };
         let mut plan = Self { selector: &query.selector, wanted, steps: Vec::new(), by: None };
@@ -124,7 +125,7 @@ impl<'q> ColumnPlan<'q> {
         })
     }
 
-    /// `None` for labels that depend on more than the values of their own name, and where there are too many.
+    /// Returns `None` for a label that depends on more than the values with its own name, or if there are too many names.
     fn place_of(&mut self, name: &str) -> Option<usize> {
         if name == ERROR_DETAILS_LABEL || name.ends_with("_extracted") {
             return None;
@@ -137,47 +138,47 @@ impl<'q> ColumnPlan<'q> {
         })
     }
 
-    /// Which streams it is about.
+    /// Returns the stream selector.
     #[must_use]
     pub const fn selector(&self) -> &'q Selector {
         self.selector
     }
 
-    /// Whether it does all that is done to a line, and not only holds some back.
+    /// Whether the plan produces samples, rather than only filtering lines.
     #[must_use]
     pub const fn makes_samples(&self) -> bool {
         self.by.is_some()
     }
 
-    /// What records must have.
+    /// Returns the labels that records must contain.
     #[must_use]
     pub const fn wanted(&self) -> &WantedLabels {
         &self.wanted
     }
 
-    /// The labels and structured metadata that it looks at.
+    /// Returns the names of the labels and structured metadata that the plan reads.
     pub fn stored_names(&self) -> impl Iterator<Item = &str> {
         self.selector.matchers.iter().map(|matcher| &matcher.name).chain(&self.wanted.names).map(String::as_str)
     }
 
-    /// What an entry has of the wanted labels beside its line; `None` where it is not selected.
+    /// Returns an entry's stored values for the wanted labels, or `None` if the selector does not match it.
     #[must_use]
     pub fn stored<'e>(&self, entry: &'e Entry) -> Option<Vec<Option<&'e str>>> {
         let value = |name: &String| entry.labels.get(name).or_else(|| entry.metadata.get(name)).filter(|_| name != ERROR_LABEL);
         self.selector.matches(&entry.labels).then(|| self.wanted.names.iter().map(value).collect())
     }
 
-    /// Begins to look at lines.
+    /// Starts an execution of the plan.
     #[must_use]
     pub fn run(&self) -> ColumnRun<'_> {
         ColumnRun { plan: self, values: Vec::new(), key: Vec::new(), places: FxHashMap::default(), series: Vec::new() }
     }
 }
 
-/// A plan at work.
+/// An execution of a plan.
 pub struct ColumnRun<'a> {
     plan: &'a ColumnPlan<'a>,
-    /// The labels of the line at hand, by their places.
+    /// The label values of the current line, by index.
     values: Vec<Option<&'a str>>,
     key: Vec<&'a str>,
     places: FxHashMap<Vec<&'a str>, u32>,
@@ -185,7 +186,7 @@ pub struct ColumnRun<'a> {
 }
 
 impl<'a> ColumnRun<'a> {
-    /// Looks at a line, by what [`ColumnPlan::stored`] gave for it and by its record.
+    /// Evaluates a line from its record and the values that [`ColumnPlan::stored`] returned for it.
     pub fn verdict(&mut self, stored: &[Option<&'a str>], records: &'a Records, record: RecordId) -> Verdict {
         let (plan, values) = (self.plan, &mut self.values);
         values.clear();
@@ -194,7 +195,7 @@ impl<'a> ColumnRun<'a> {
         for step in &plan.steps {
             match step {
                 Step::Parse => {
-                    // Of errors the last one counts, of values the first.
+                    // The last error wins, but the first value wins.
                     values[ERROR] = records.get(record, first_cell + ERROR).or(values[ERROR]);
                     for (place, value) in values.iter_mut().enumerate().skip(1) {
                         *value = value.or_else(|| records.get(record, first_cell + place));
@@ -205,7 +206,7 @@ impl<'a> ColumnRun<'a> {
                 Step::Filter(_) => return Verdict::Skip,
                 Step::Drop(picks) | Step::Keep(picks) => {
                     let keeps = matches!(step, Step::Keep(_));
-                    // `keep` keeps an error in any case.
+                    // `keep` always retains the error label.
                     for (value, name) in values.iter_mut().zip(&plan.wanted.names).skip(usize::from(keeps)) {
                         *value = value.filter(|value| picks.iter().any(|pick| pick.picks(name, value)) == keeps);
                     }
@@ -218,7 +219,7 @@ impl<'a> ColumnRun<'a> {
             }
         }
         match &plan.by {
-            // The evaluator tells what is wrong with a line.
+            // Lines with errors go to the evaluator, which reports the details.
             Some(by) if values[ERROR].is_none() => Verdict::Sample(self.series_of(by), sample),
             _ => Verdict::Read,
         }
@@ -237,7 +238,7 @@ impl<'a> ColumnRun<'a> {
         place
     }
 
-    /// The series that samples were of. No two are the same.
+    /// Returns the distinct series that samples were assigned to.
     #[must_use]
     pub fn into_series(self) -> Vec<Labels> {
         self.series
@@ -245,7 +246,7 @@ impl<'a> ColumnRun<'a> {
 }
 
 impl Filter<'_> {
-    /// As [`LabelFilter::passes`].
+    /// The equivalent of [`LabelFilter::passes`].
     fn passes(&self, values: &mut [Option<&str>]) -> bool {
         match self {
             Self::And(all) => all.iter().all(|filter| filter.passes(values)),

@@ -1,4 +1,4 @@
-//! What slots and columns tell is what the evaluator makes of whole lines.
+//! Evaluation on slots and columns must match the evaluator on whole lines.
 
 use crate::generate::{entries, metric_query};
 use crate::*;
@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use siltstone_core::pattern::{Split, split};
 
-/// The record of a line, of which no other slots can be read than those that its template names; and these slots.
+/// Builds the record of a line, allowing reads only of the slots that its template names. Also returns those slots.
 fn record_of(wanted: &WantedLabels, line: &[u8]) -> (Option<(Records, RecordId)>, Vec<u32>) {
     let (parser, mut parts, mut records) = (SlotParser::new(wanted).unwrap(), Split::default(), Records::default());
     split(line, &mut parts);
@@ -25,7 +25,7 @@ fn wanted(parsers: &str, names: &[&str]) -> WantedLabels {
     WantedLabels { parsers: parsers.to_owned(), names: names.iter().map(|name| (*name).to_owned()).collect() }
 }
 
-/// JSON and logfmt with all that a variable can do to them, now and then damaged.
+/// Generates JSON and logfmt lines with variables in every awkward position, occasionally corrupted.
 fn tricky_line() -> impl Strategy<Value = Vec<u8>> {
     let names = select(vec!["a", "b", "a.b", "a_b", "p99", "p50", " a", r"\u0061", "é", ""]);
     let values = r#"5 -0.50 007 1e5 1e-5 1x 1.2.3 5é true null x "" "5ms" "a1-b2" "é5" "\u0035" "\n5" "\\5" "\"5" "\x5" [1,2x] {"b":7} {"b":"v2"}"#;
@@ -103,7 +103,7 @@ proptest! {
             }
             evaluator.finish()
         };
-        // Which of several errors is met first depends on the order in which range aggregations are fed.
+        // Which of several errors occurs first depends on the order in which the range aggregations are fed.
         prop_assert_eq!(on_columns().ok(), evaluate(&metric, steps, Limits::default(), &entries).ok());
     }
 }

@@ -1,27 +1,27 @@
-//! Range aggregations that only count: an engine answers them without a look at any line.
+//! Range aggregations that only count, which an engine can compute without reading any line.
 
 use super::needs::Needs;
 use crate::line::{ERROR_DETAILS_LABEL, ERROR_LABEL};
 use crate::metric::Steps;
 use crate::query::{Grouping, LabelPick, RangeAggregation, RangeOp, Stage};
 
-/// How many entries there are, by labels and steps.
+/// A count of entries by labels and step.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Count<'q> {
-    /// Which entries count: all that meet these conditions, and no others.
+    /// Exactly the entries that meet these conditions are counted.
     pub needs: Needs<'q>,
-    /// Which of their labels and structured metadata make a series, by the names of [`Entry::all_labels`](crate::Entry::all_labels).
+    /// The labels and structured metadata that identify a series, named as in [`Entry::all_labels`](crate::Entry::all_labels).
     pub by: CountBy,
-    /// Whether the bytes of their texts count, rather than they themselves.
+    /// Whether to sum line bytes instead of counting entries.
     pub is_bytes: bool,
 }
 
-/// Names of labels.
+/// The labels to group a count by.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum CountBy {
-    /// These.
+    /// Only these labels.
     Only(Vec<String>),
-    /// All that an entry has, but these.
+    /// All labels of an entry except these.
     AllBut(Vec<String>),
 }
 
@@ -43,8 +43,8 @@ impl CountBy {
 }
 
 impl RangeAggregation {
-    /// The count that it is, if no line needs to be looked at for it. [`MetricEvaluator::give_counts`](crate::MetricEvaluator::give_counts) takes the
-    /// result.
+    /// Returns the equivalent count if no line has to be read. Pass the result to
+    /// [`MetricEvaluator::give_counts`](crate::MetricEvaluator::give_counts).
     #[must_use]
     pub fn as_count(&self) -> Option<Count<'_>> {
         let is_bytes = match self.op {
@@ -73,26 +73,26 @@ impl RangeAggregation {
             None => {}
         }
         let needs = self.log.needs();
-        // Each filter must be a need, and numbers may be none: then the query has no answer, which a count does not tell.
+        // Every filter must be pushed down, and none may pass errors: an unparsable number fails the query, which a count would not detect.
         let is_exact = needs.labels.len() == filters && !needs.labels.iter().any(|need| need.passes_errors);
         is_exact.then_some(Count { needs, by, is_bytes })
     }
 
-    /// The window that belongs to a time of the answer: behind the first of these times, up to the second one.
+    /// Returns the window for a step time, as an exclusive start and an inclusive end.
     #[must_use]
     pub const fn window_ns(&self, time_ns: i64) -> (i64, i64) {
         let end_ns = time_ns.saturating_sub(self.offset_ns);
         (end_ns.saturating_sub(self.range_ns), end_ns)
     }
 
-    /// What all windows of an answer have between them: behind the first of these times, up to the second one.
+    /// Returns the time range covered by all windows, as an exclusive start and an inclusive end.
     #[must_use]
     pub const fn span_ns(&self, steps: &Steps) -> (i64, i64) {
         (self.window_ns(steps.time_ns(0)).0, self.window_ns(steps.time_ns(steps.len() - 1)).1)
     }
 }
 
-/// The names of labels that are picked whatever their values. An entry as it is stored has no errors.
+/// Returns the picked names if none has a value test. The error labels are omitted, because stored entries have none.
 fn names(picks: &[LabelPick]) -> Option<Vec<String>> {
     let names: Option<Vec<String>> = picks.iter().map(|pick| pick.test.is_none().then(|| pick.name.clone())).collect();
     names.map(|names| names.into_iter().filter(|name| !matches!(name.as_str(), ERROR_LABEL | ERROR_DETAILS_LABEL)).collect())

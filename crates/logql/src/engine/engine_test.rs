@@ -90,7 +90,7 @@ fn passes(stages: Vec<Stage>, entry: &Entry) -> Option<LogLine> {
     LogQuery { selector: Selector::default(), pipeline: Pipeline { stages } }.line(entry)
 }
 
-/// Whether an entry meets a need, by a query of its own.
+/// Whether an entry meets a label condition, checked with a separate query.
 fn meets(query: &LogQuery, need: &LabelNeed<'_>, entry: &Entry) -> bool {
     let (json, logfmt) = (Parser::Json(Vec::new()), Parser::Logfmt(LogfmtOptions::default()));
     let parsers = match need.origin {
@@ -100,7 +100,7 @@ fn meets(query: &LogQuery, need: &LabelNeed<'_>, entry: &Entry) -> bool {
         LabelOrigin::JsonThenLogfmt => vec![json, logfmt],
         LabelOrigin::LogfmtThenJson => vec![logfmt, json],
     };
-    // Errors are dropped before the filter, so that those of the filter itself are left.
+    // Drop errors before the filter, so that only the filter's own errors remain.
     let drop = Stage::Drop(vec![LabelPick { name: ERROR_LABEL.to_owned(), test: None }]);
     let stages = parsers.into_iter().map(Stage::Parse).chain([drop, Stage::Labels(need.filter.clone())]).collect();
     let has_error = |line: &LogLine| line.parsed.get(ERROR_LABEL).is_some();
@@ -120,7 +120,7 @@ fn has_needs(query: &LogQuery, entry: &Entry) -> bool {
         && needs.labels.iter().all(|need| meets(query, need, entry))
 }
 
-/// What an engine does with a count.
+/// A reference implementation of an engine's count.
 fn counts(count: &Count<'_>, range: &RangeAggregation, steps: &Steps, entries: &[Entry]) -> Vec<(Labels, Vec<u64>)> {
     let mut counts: Vec<(Labels, Vec<u64>)> = Vec::new();
     for entry in entries.iter().filter(|entry| has_needs(&range.log, entry)) {

@@ -1,4 +1,4 @@
-//! What an engine with indexes can take over from the evaluator.
+//! Pushdown: the work that an engine with indexes can take over from the evaluator.
 
 mod columns;
 mod count;

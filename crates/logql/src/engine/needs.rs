@@ -1,52 +1,52 @@
-//! What holds for every line of an answer. An engine looks for such lines alone, and the evaluator does the rest.
+//! Conditions that hold for every result line. An engine fetches only such lines, and the evaluator does the rest.
 
 use crate::line::{ERROR_DETAILS_LABEL, ERROR_LABEL};
 use crate::query::{LabelFilter, LabelSource, LabelTest, LineFilter, LineTest, LogQuery, Matcher, Parser, Stage, TextTest};
 use crate::regex::{AnyText, NeededText};
 use std::collections::BTreeMap;
 
-/// Conditions that all entries meet of which a line is in the answer. Others may meet them too.
+/// Necessary conditions for an entry to appear in the result. They may not be sufficient.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Needs<'q> {
-    /// What the labels of the stream pass.
+    /// Matchers on the stream labels.
     pub matchers: &'q [Matcher],
-    /// What the text passes, as it is stored.
+    /// Filters on the stored text.
     pub lines: Vec<&'q LineFilter>,
-    /// What the text has, as it is stored: of each of these sets at least one. It follows from `lines`, for an index of words.
+    /// Substrings of the stored text: at least one from each set. Derived from `lines`, for use with a token index.
     pub texts: Vec<AnyText>,
-    /// What the labels pass that the entry and its text have.
+    /// Filters on stored and parsed labels.
     pub labels: Vec<LabelNeed<'q>>,
-    /// What the text means (`near="…"`). Nobody looks at it again.
+    /// Semantic search texts (`near="…"`). The evaluator does not recheck them.
     pub near: Vec<&'q str>,
-    /// The log shards that it is like (`shard_like="…"`). Nobody looks at that again either.
+    /// Log shards to be similar to (`shard_like="…"`). The evaluator does not recheck these either.
     pub shards_like: Vec<&'q str>,
 }
 
-/// A filter that labels pass.
+/// A label filter that can be pushed down.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct LabelNeed<'q> {
     /// The filter.
     pub filter: &'q LabelFilter,
     /// Where its labels come from.
     pub origin: LabelOrigin,
-    /// Whether it also lets lines through that a parser before it could not read (any of the query), and those with `abc` where a number is wanted:
-    /// they stay in an answer, with a label that says so. An engine finds these too, or leaves this filter to the evaluator.
+    /// Whether the filter also passes lines that any earlier parser failed on, and lines with `abc` where a number is expected. Such lines stay
+    /// in the result with an error label. An engine must find them too, or leave this filter to the evaluator.
     pub passes_errors: bool,
 }
 
-/// Where the labels of a filter come from. A label of the stream, or structured metadata, always goes before a field of the line.
+/// The source of a filter's labels. A stream label or structured metadata always takes precedence over a field of the line.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum LabelOrigin {
-    /// From nowhere else.
+    /// Only stream labels and structured metadata.
     #[default]
     Stored,
-    /// Also from the fields of the JSON object that the line is, all but lists: `a_b` is the field `b` of `a`, or a field `a.b`.
+    /// Also the fields of the line's JSON object, except arrays. `a_b` is the field `b` of `a`, or a field `a.b`.
     Json,
-    /// Also from the pairs of `key=value` in the line.
+    /// Also the `key=value` pairs of the line.
     Logfmt,
-    /// From both: JSON goes first.
+    /// Both, with JSON taking precedence.
     JsonThenLogfmt,
-    /// From both: pairs go first.
+    /// Both, with logfmt taking precedence.
     LogfmtThenJson,
 }
 
@@ -62,7 +62,7 @@ impl LabelOrigin {
 }
 
 impl LogQuery {
-    /// What every line of the answer has.
+    /// Returns the conditions that every result line satisfies.
     #[must_use]
     pub fn needs(&self) -> Needs<'_> {
         let mut walk = Walk { needs: Needs { matchers: &self.selector.matchers, ..Needs::default() }, ..Walk::default() };
@@ -71,19 +71,19 @@ impl LogQuery {
     }
 }
 
-/// What is known of a line at a stage.
+/// The analysis state at one stage of the pipeline.
 #[derive(Default)]
 struct Walk<'q> {
     needs: Needs<'q>,
-    /// Whether a stage made another text of it.
+    /// Whether a stage has rewritten the text.
     is_changed: bool,
-    /// Whether nothing can be told of labels any more.
+    /// Whether the labels can no longer be predicted.
     is_unknown: bool,
-    /// What all names may come from.
+    /// The default origin of a label.
     all: LabelOrigin,
-    /// What single names come from; `None` where the query makes the label.
+    /// The origin of specific labels. `None` if the query creates the label.
     single: BTreeMap<&'q str, Option<LabelOrigin>>,
-    /// From which of the label filters on an error may still be there.
+    /// The index of the first label filter whose errors may still be present.
     errors_from: usize,
 }
 
@@ -113,9 +113,9 @@ impl<'q> Walk<'q> {
                     self.errors_from = self.needs.labels.len();
                 }
             }
-            // Which labels are left depends on the line.
+            // The remaining labels depend on the line.
             Stage::Keep(_) => self.is_unknown = true,
-            // Labels come from a text that is not stored.
+            // The labels would be parsed from text that is not stored.
             Stage::Parse(_) if self.is_changed => self.is_unknown = true,
             Stage::Parse(parser) => self.parser(parser),
         }
@@ -137,7 +137,7 @@ impl<'q> Walk<'q> {
         }
     }
 
-    /// A field that is read by its name. Where several stages could give one of this name, it's not told which value counts.
+    /// Records a field that is extracted by name. If several stages could produce that name, its origin is unknown.
     fn field(&mut self, name: &'q str, origin: Option<LabelOrigin>) {
         let is_first = self.all == LabelOrigin::Stored && !self.single.contains_key(name);
         self.single.insert(name, origin.filter(|_| is_first));
@@ -158,12 +158,12 @@ impl<'q> Walk<'q> {
     }
 
     fn origin(&self, name: &str) -> Option<LabelOrigin> {
-        // Fields whose name was taken, and errors, are of the query's own making.
+        // The query itself creates renamed duplicates and error labels.
         if self.is_unknown || name.ends_with("_extracted") || matches!(name, ERROR_LABEL | ERROR_DETAILS_LABEL) {
             return None;
         }
         match self.single.get(name) {
-            // A parser behind it reads the field again.
+            // A later parser may extract the field again.
             Some(origin) => origin.filter(|origin| origin.then(self.all) == *origin),
             None => Some(self.all),
         }
@@ -178,14 +178,14 @@ impl LabelFilter {
 }
 
 impl LineFilter {
-    /// What each text has that passes: of each of these sets at least one. None where nothing is known.
+    /// Returns sets of substrings such that every passing text contains at least one from each set. Empty if nothing is known.
     #[must_use]
     pub fn needed(&self) -> Vec<AnyText> {
         match self.any.as_slice() {
             _ if self.is_negated => Vec::new(),
             [test] => test.needed(),
             tests => {
-                // Of each test, what tells most: its shortest text is the longest.
+                // For each test, pick the most selective set: the one whose shortest text is longest.
                 let best = |test: &LineTest| test.needed().into_iter().max_by_key(|any| any.iter().map(|needed| needed.text.len()).min());
                 let all: Option<Vec<AnyText>> = tests.iter().map(best).collect();
                 all.map(|all| all.concat()).into_iter().collect()

@@ -1,14 +1,14 @@
-//! What parsers make of many lines, in one piece of memory.
+//! Parser output for many lines, in one contiguous buffer.
 
 use serde::{Deserialize, Serialize};
 
-/// Bytes of values at most. Lines whose values have no room are left to the evaluator.
+/// Maximum total size of the values. Lines whose values do not fit are left to the evaluator.
 const TEXT_BYTES_MAX: usize = 16 << 20;
 
-/// Marks the end of a cell without a value, which is not the same as an empty one.
+/// Flags the end offset of a cell that has no value, which differs from an empty value.
 const ABSENT: u32 = 1 << 31;
 
-/// A table of texts, some of which are absent. A record is what [`SlotParser`](crate::SlotParser) makes of a line; lines may share one.
+/// A table of optional strings. A record is the output of [`SlotParser`](crate::SlotParser) for a line; lines may share a record.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Records {
     /// Where each cell ends in `text`.
@@ -16,7 +16,7 @@ pub struct Records {
     text: String,
 }
 
-/// The place of a record: that of its first cell.
+/// The id of a record: the index of its first cell.
 pub type RecordId = u32;
 
 impl Records {
@@ -30,7 +30,7 @@ impl Records {
         self.text.get(start as usize..end as usize)
     }
 
-    /// Takes over a record of `width` cells from another table; `None` where there is no room.
+    /// Copies a record of `width` cells from another table. Returns `None` if this table is full.
     #[inline]
     pub fn copy(&mut self, other: &Self, record: RecordId, width: usize) -> Option<RecordId> {
         let copy = self.begin()?;
@@ -38,12 +38,12 @@ impl Records {
         Some(copy)
     }
 
-    /// Takes over all records of another table, and tells by how much their places grow; `None` where there is no room.
+    /// Appends all records of another table, and returns the offset to add to their ids. Returns `None` if this table is full.
     pub fn append(&mut self, other: &Self) -> Option<RecordId> {
         self.copy(other, 0, other.cell_count())
     }
 
-    /// How many cells all records have together.
+    /// Returns the total number of cells.
     #[must_use]
     pub const fn cell_count(&self) -> usize {
         self.ends.len()
@@ -55,19 +55,19 @@ impl Records {
         self.ends.capacity() * size_of::<u32>() + self.text.capacity()
     }
 
-    /// The place of the next record, if there is room for one.
+    /// Returns the id of the next record, or `None` if the table is full.
     #[inline]
     pub(super) fn begin(&self) -> Option<RecordId> {
         (self.text.len() + self.ends.len() < TEXT_BYTES_MAX).then_some(self.ends.len() as RecordId)
     }
 
-    /// Writes the beginning of the next cell's value.
+    /// Appends text to the value of the current cell.
     #[inline]
     pub(super) fn write(&mut self, text: &str) {
         self.text.push_str(text);
     }
 
-    /// Ends a cell with the rest of its value.
+    /// Appends the rest of the current cell's value, and ends the cell.
     #[inline]
     pub(super) fn push(&mut self, value: Option<&str>) {
         if let Some(value) = value {

@@ -1,8 +1,8 @@
-//! `| json` and `| logfmt` on patterns: a pattern is parsed once, and its lines are read in the few slots that the wanted labels lie in.
+//! `| json` and `| logfmt` on patterns. A pattern is parsed once, and for each line only the slots that contain the wanted labels are read.
 //!
-//! A pattern has no digits, and a variable has no quote, space or other sign. So the evaluator's own parsers read the pattern with the number of each
-//! slot in its place, and the numbers in a label's value say which slots it is made of. A variable can change what a parser finds in three places:
-//! behind a backslash, in a name, and outside the quotes of JSON. Each is dealt with below.
+//! A pattern has no digits, and a variable has no quotes, spaces or other punctuation. The evaluator's own parsers can therefore parse the
+//! pattern with each slot replaced by its number, and the numbers in a label's value identify its slots. A variable can change the parse in three
+//! positions: after a backslash, in a name, and outside JSON quotes. Each case is handled below.
 
 use super::records::{RecordId, Records};
 use crate::entry::Entry;
@@ -12,33 +12,33 @@ use crate::query::{Parser, Query, Stage};
 use serde::{Deserialize, Serialize};
 use siltstone_core::pattern::{Piece, join, pieces};
 
-/// Which labels are wanted of which parsers, as plain data.
+/// The labels to extract and the parsers to use, as plain data.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct WantedLabels {
-    /// As a query has them: `| json | logfmt`.
+    /// The parsers in query syntax: `| json | logfmt`.
     pub parsers: String,
-    /// A record has a cell for each of these, parser by parser. `__error__` is one like the others.
+    /// A record has one cell per name for each parser. `__error__` is treated like any other name.
     pub names: Vec<String>,
 }
 
-/// Makes records of lines that are given as pattern and variables.
+/// Builds records from lines given as a pattern and its variables.
 #[derive(Clone, Debug)]
 pub struct SlotParser {
     parsers: Vec<Parser>,
     names: Vec<String>,
-    /// A name with a digit is a variable itself, so no pattern tells where it stands.
+    /// A name that contains a digit is itself a variable, so it cannot be located from the pattern.
     has_digits: bool,
 }
 
-/// How the lines of one pattern are read.
+/// The plan for reading the lines of one pattern.
 #[derive(Clone, Debug)]
 pub struct SlotTemplate(Way);
 
 #[derive(Clone, Debug)]
 enum Way {
-    /// Each is put together and parsed.
+    /// Each line is reconstructed and parsed.
     Whole { pattern: Box<[u8]>, slot_count: u32 },
-    /// It holds for lines with nothing but digits in the slots `numbers`: `{"a":12}` is JSON, and `{"a":1x}` of the same pattern is not.
+    /// Valid only for lines whose `numbers` slots are all digits: `{"a":12}` is JSON, but `{"a":1x}` has the same pattern and is not.
     Slots { numbers: Vec<u32>, cells: Vec<Option<Vec<Part>>>, is_constant: bool },
 }
 
@@ -60,7 +60,7 @@ impl SlotTemplate {
 }
 
 impl SlotParser {
-    /// `None` where the parsers are others than `json` and `logfmt`.
+    /// Returns `None` if any parser is not `json` or `logfmt`.
     #[must_use]
     pub fn new(wanted: &WantedLabels) -> Option<Self> {
         let Ok(Query::Log(query)) = parse(&format!("{{a=\"b\"}}{}", wanted.parsers)) else { return None };
@@ -70,7 +70,7 @@ impl SlotParser {
         Some(Self { parsers, names: wanted.names.clone(), has_digits })
     }
 
-    /// How many cells a record has.
+    /// Returns the number of cells per record.
     #[must_use]
     pub const fn width(&self) -> usize {
         self.parsers.len() * self.names.len()
@@ -110,8 +110,8 @@ impl SlotParser {
         SlotTemplate(Way::Slots { numbers, cells, is_constant })
     }
 
-    /// The record of a line; `None` where its slots do not tell it. `shared` is kept by the caller for each template and table: the record that all
-    /// lines of the pattern have, if they have one.
+    /// Returns the record of a line, or `None` if it cannot be derived from the slots. The caller keeps `shared` per template and table; it
+    /// caches the record if all lines of the pattern have the same one.
     pub fn record<'v, V>(&self, template: &SlotTemplate, variable: V, shared: &mut Option<RecordId>, records: &mut Records) -> Option<RecordId>
     where
         V: Fn(u32) -> &'v [u8],
@@ -159,7 +159,7 @@ fn slots_of(cells: &[Option<Vec<Part>>]) -> impl Iterator<Item = u32> {
     cells.iter().flatten().flatten().filter_map(|part| if let Part::Slot(slot) = part { Some(*slot) } else { None })
 }
 
-/// A value of a pattern whose slots are numbered.
+/// Splits a value parsed from a numbered pattern into text and slots.
 fn parts_of(value: &str) -> Vec<Part> {
     let runs = value.as_bytes().chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit()).map(String::from_utf8_lossy);
     runs.map(|run| run.parse().map_or_else(|_| Part::Text(run.into_owned()), Part::Slot)).collect()

@@ -1,8 +1,8 @@
-//! Colours of terminals in lines.
+//! ANSI escape sequences in log lines.
 
 use std::borrow::Cow;
 
-/// A line without the sequences that colour it or move a cursor.
+/// Removes colour and cursor escape sequences from a line.
 pub(crate) fn without_colors(line: &str) -> Cow<'_, str> {
     let Some(first) = line.find('\u{1b}') else { return Cow::Borrowed(line) };
     let (mut plain, mut rest) = (line[..first].to_owned(), &line[first..]);
@@ -15,7 +15,7 @@ pub(crate) fn without_colors(line: &str) -> Cow<'_, str> {
     Cow::Owned(plain)
 }
 
-/// How much behind an escape belongs to it.
+/// Returns the length of the sequence that follows an escape character.
 fn sequence_length(text: &str) -> usize {
     match text.chars().next() {
         None => 0,
@@ -24,7 +24,7 @@ fn sequence_length(text: &str) -> usize {
             let end = 1 + parameters;
             end + usize::from(text.as_bytes().get(end).is_some_and(|byte| (0x40..0x7f).contains(byte)))
         }
-        // A title or a link, up to a bell or to a further escape with a backslash.
+        // A title or a link (OSC), terminated by a bell or by an escape and a backslash.
         Some(']') => {
             let ends = [text.find('\u{7}').map(|end| end + 1), text.find("\u{1b}\\").map(|end| end + 2)];
             ends.into_iter().flatten().min().unwrap_or(1)

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-/// One address, a network (`10.0.0.0/8`) or all from one address to another (`10.0.0.1-10.0.0.9`).
+/// A single address, a CIDR network (`10.0.0.0/8`) or an inclusive range (`10.0.0.1-10.0.0.9`).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct IpRange {
     text: String,
@@ -11,7 +11,7 @@ pub struct IpRange {
 }
 
 impl IpRange {
-    /// Reads a range.
+    /// Parses a range.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let (first, last) = if let Some((first, last)) = text.split_once('-') {
@@ -25,19 +25,19 @@ impl IpRange {
         (first.is_ipv4() == last.is_ipv4() && first <= last).then(|| Self { text: text.to_owned(), first, last })
     }
 
-    /// As it was written.
+    /// Returns the original text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// Whether an address lies in it.
+    /// Whether the range contains an address.
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
         address.is_ipv4() == self.first.is_ipv4() && (self.first..=self.last).contains(&address)
     }
 
-    /// Whether a text has such an address in it, perhaps with a port behind it.
+    /// Whether a text contains an address in the range, optionally followed by a port.
     #[must_use]
     pub fn is_in(&self, text: &str) -> bool {
         let holds = |word: &str| word.trim_end_matches(['.', ':']).parse().is_ok_and(|address| self.contains(address));

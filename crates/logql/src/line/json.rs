@@ -1,41 +1,41 @@
-//! Lines of JSON. Read to the end or to the first thing that is wrong: what stands before it still counts, since long lines are often cut.
+//! A lenient JSON parser for log lines. It stops at the first error and keeps what it has parsed, because long lines are often truncated.
 
 use std::borrow::Cow;
 
-/// How deep lists and objects may nest.
+/// Maximum nesting depth of arrays and objects.
 const DEPTH_MAX: usize = 100;
 
-/// A value, as it stands in the text.
+/// A JSON value that borrows from the text.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) enum Json<'t> {
     Null,
     Bool(bool),
-    /// As it is written: `1.0` is not `1`.
+    /// The original text: `1.0` is not `1`.
     Number(&'t str),
     Text(Cow<'t, str>),
-    /// With its whole text.
+    /// The items and the original text.
     List(Vec<Json<'t>>, &'t str),
-    /// In the order of the text, a name perhaps twice.
+    /// The members in text order, possibly with duplicate names, and the original text.
     Object(Vec<(Cow<'t, str>, Json<'t>)>, &'t str),
 }
 
 impl<'t> Json<'t> {
-    /// Reads the value that a text begins with. Beside it, what is wrong.
+    /// Parses the value at the start of a text. Also returns the syntax error, if any.
     pub(crate) fn parse(text: &'t str) -> (Self, Option<&'static str>) {
         let mut reader = Reader { text, at: 0, depth: 0, wrong: None };
         let value = reader.value().unwrap_or(Self::Null);
         (value, reader.wrong)
     }
 
-    /// Reads an object.
+    /// Parses an object.
     pub(crate) fn parse_object(text: &'t str) -> (Self, Option<&'static str>) {
         match Self::parse(text) {
             (value @ Self::Object(..), wrong) => (value, wrong),
-            (other, _) => (other, Some("the line is no JSON object")),
+            (other, _) => (other, Some("the line is not a JSON object")),
         }
     }
 
-    /// The value as the text of a label. Null has none.
+    /// Returns the value as label text, or `None` for null.
     pub(crate) fn text(&self) -> Option<&str> {
         Some(match self {
             Self::Null => return None,
@@ -46,7 +46,7 @@ impl<'t> Json<'t> {
         })
     }
 
-    /// Gives all values with the names of the objects around them, joined by `_`. Lists are left out.
+    /// Visits every value with its path, joined by `_`. Arrays are skipped.
     pub(crate) fn for_each_field(&self, name: &mut String, each: &mut dyn FnMut(&str, &str)) {
         match self {
             Self::Object(members, _) => {
@@ -66,7 +66,7 @@ impl<'t> Json<'t> {
     }
 }
 
-/// A place in JSON: `request.headers["user-agent"][0]`.
+/// A path into a JSON value: `request.headers["user-agent"][0]`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct JsonPath {
     text: String,
@@ -80,7 +80,7 @@ enum Step {
 }
 
 impl JsonPath {
-    /// Reads a path.
+    /// Parses a path.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let mut steps = Vec::new();
@@ -109,13 +109,13 @@ impl JsonPath {
         (!steps.is_empty()).then(|| Self { text: text.to_owned(), steps })
     }
 
-    /// As it was written.
+    /// Returns the original text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// The one name that it is, if it is no more.
+    /// Returns the name if the path consists of a single name.
     #[must_use]
     pub fn as_name(&self) -> Option<&str> {
         match self.steps.as_slice() {
@@ -124,7 +124,7 @@ impl JsonPath {
         }
     }
 
-    /// What lies there.
+    /// Returns the value at this path.
     pub(crate) fn find<'j, 't>(&self, json: &'j Json<'t>) -> Option<&'j Json<'t>> {
         self.steps.iter().try_fold(json, |json, step| match (step, json) {
             (Step::Name(name), Json::Object(members, _)) => members.iter().find(|(key, _)| key == name).map(|(_, value)| value),
@@ -134,7 +134,8 @@ impl JsonPath {
     }
 }
 
-/// Text in quotes at the beginning of a text, without its escapes, and the bytes that it takes. `None` where it is not whole.
+/// Parses the quoted string at the start of a text. Returns it unescaped with the number of bytes consumed, or `None` if it is invalid or
+/// unterminated.
 pub(crate) fn quoted(text: &str) -> Option<(Cow<'_, str>, usize)> {
     let mut reader = Reader { text, at: 0, depth: 0, wrong: None };
     reader.text().map(|value| (value, reader.at))
@@ -161,7 +162,7 @@ impl<'t> Reader<'t> {
         self.at += self.text.as_bytes()[self.at..].iter().take_while(|byte| byte.is_ascii_whitespace()).count();
     }
 
-    /// Takes a byte behind white space.
+    /// Skips whitespace, and consumes `byte` if it comes next.
     fn take(&mut self, byte: u8) -> bool {
         self.skip_space();
         let is_there = self.peek() == Some(byte);
@@ -169,7 +170,7 @@ impl<'t> Reader<'t> {
         is_there
     }
 
-    /// Lists and objects that break off are given as far as they go, with `wrong` set.
+    /// A truncated array or object is returned as far as it was parsed, with `wrong` set.
     fn value(&mut self) -> Option<Json<'t>> {
         self.skip_space();
         let start = self.at;
@@ -179,7 +180,7 @@ impl<'t> Reader<'t> {
                 self.at += 1;
                 self.depth += 1;
                 if self.depth > DEPTH_MAX {
-                    return self.fail("lists and objects nest too deep");
+                    return self.fail("arrays and objects are nested too deeply");
                 }
                 let value = if open == b'{' {
                     let members = self.members();
@@ -204,7 +205,7 @@ impl<'t> Reader<'t> {
             self.skip_space();
             let Some(name) = self.text() else { break };
             if !self.take(b':') {
-                self.wrong = Some("a name has no value");
+                self.wrong = Some("expected ':' after an object key");
                 break;
             }
             members.extend(self.value().map(|value| (name, value)));
@@ -212,7 +213,7 @@ impl<'t> Reader<'t> {
                 break;
             }
             if !self.take(b',') {
-                self.wrong = Some("an object is not closed");
+                self.wrong = Some("unterminated object");
             }
         }
         members
@@ -229,7 +230,7 @@ impl<'t> Reader<'t> {
                 break;
             }
             if !self.take(b',') {
-                self.wrong = Some("a list is not closed");
+                self.wrong = Some("unterminated array");
             }
         }
         items
@@ -246,20 +247,20 @@ impl<'t> Reader<'t> {
             "false" => Some(Json::Bool(false)),
             "null" => Some(Json::Null),
             _ if word.starts_with(|first: char| first.is_ascii_digit() || first == '-') && word.parse::<f64>().is_ok() => Some(Json::Number(word)),
-            _ => self.fail("a value is no JSON"),
+            _ => self.fail("invalid JSON value"),
         }
     }
 
     fn text(&mut self) -> Option<Cow<'t, str>> {
         if self.peek() != Some(b'"') {
-            return self.fail("a name is not in quotes");
+            return self.fail("expected a quoted object key");
         }
         self.at += 1;
         let start = self.at;
         let mut changed: Option<String> = None;
         loop {
             let rest = &self.text[self.at..];
-            let Some(length) = rest.find(['"', '\\']) else { return self.fail("a text is not closed") };
+            let Some(length) = rest.find(['"', '\\']) else { return self.fail("unterminated string") };
             if let Some(changed) = &mut changed {
                 changed.push_str(&rest[..length]);
             }
@@ -268,12 +269,12 @@ impl<'t> Reader<'t> {
                 return Some(changed.map_or_else(|| Cow::Borrowed(&self.text[start..self.at - 1]), Cow::Owned));
             }
             let letter = self.escape()?;
-            // At the first backslash all before it is as it was written.
+            // On the first backslash, copy the unescaped prefix.
             changed.get_or_insert_with(|| self.text[start..start + length].to_owned()).push(letter);
         }
     }
 
-    /// The character behind a backslash.
+    /// Parses the escape sequence after a backslash.
     fn escape(&mut self) -> Option<char> {
         let letter = self.peek();
         self.at += usize::from(letter.is_some_and(|letter| letter.is_ascii()));
@@ -286,7 +287,7 @@ impl<'t> Reader<'t> {
             Some(letter @ (b'"' | b'\\' | b'/' | b'\'')) => char::from(letter),
             Some(b'u') => {
                 let high = self.hex()?;
-                // Two halves stand for one character; half of one stands for none.
+                // A surrogate pair encodes one character. A lone surrogate is invalid.
                 let is_pair = (0xd800..0xdc00).contains(&high) && self.text[self.at..].starts_with("\\u");
                 if !is_pair {
                     return Some(char::from_u32(high).unwrap_or(char::REPLACEMENT_CHARACTER));
@@ -300,7 +301,7 @@ impl<'t> Reader<'t> {
                 }
                 char::from_u32(0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00)).unwrap_or(char::REPLACEMENT_CHARACTER)
             }
-            _ => return self.fail("a backslash stands before nothing that it changes"),
+            _ => return self.fail("invalid escape sequence"),
         })
     }
 
@@ -311,7 +312,7 @@ impl<'t> Reader<'t> {
                 self.at += 4;
                 Some(number)
             }
-            None => self.fail("a character has no number"),
+            None => self.fail("invalid Unicode escape"),
         }
     }
 }

@@ -1,7 +1,7 @@
 use crate::{Entry, Labels, LogLine, Query, parse};
 use std::sync::Arc;
 
-/// What a pipeline makes of a line of `{app="a"}` with the metadata `trace="7"`.
+/// Runs a pipeline on a line of `{app="a"}` with the metadata `trace="7"`.
 fn run(pipeline: &str, line: &str) -> Option<LogLine> {
     let Query::Log(query) = parse(&format!("{{app=\"a\"}} {pipeline}")).unwrap_or_else(|error| panic!("{pipeline}: {error}")) else {
         panic!("{pipeline}")
@@ -10,7 +10,7 @@ fn run(pipeline: &str, line: &str) -> Option<LogLine> {
     query.line(&Entry { timestamp_ns: 1, labels: Arc::new(labels("app", "a")), metadata: labels("trace", "7"), line: line.to_owned() })
 }
 
-/// What the query made: labels, and the text where that is another one.
+/// Describes the labels that the query created, and the text if it changed.
 fn made(pipeline: &str, line: &str) -> String {
     run(pipeline, line).map_or_else(
         || "held back".to_owned(),

@@ -1,12 +1,12 @@
-//! Lines of `key=value`.
+//! A parser for logfmt (`key=value`) lines.
 
 use super::json::quoted;
 use std::borrow::Cow;
 
-/// Gives keys with their values. Words that are no pair, such as `a"b`, are passed over, and so are keys without a value unless `keeps_empty`.
+/// Visits each key and value. Malformed words such as `a"b` are skipped, as are keys without a value unless `keeps_empty` is set.
 ///
 /// # Errors
-/// With `is_strict`: the first thing that is no pair.
+/// With `is_strict`, fails at the first malformed pair.
 pub(crate) fn each_pair<'l>(line: &'l str, is_strict: bool, keeps_empty: bool, mut each: impl FnMut(&'l str, Cow<'l, str>)) -> Result<(), String> {
     let mut rest = line;
     loop {
@@ -23,7 +23,7 @@ pub(crate) fn each_pair<'l>(line: &'l str, is_strict: bool, keeps_empty: bool, m
             }
             Some(value) => {
                 let value = &value[..word - key.len() - 1];
-                // Addresses with `?a=b` are values all the same, but not to strict readers.
+                // A URL with `?a=b` is a valid value, except in strict mode.
                 (!is_strict || !value.contains(['=', '"'])).then_some((Cow::Borrowed(value), word))
             }
             None if behind.starts_with('"') => None,
@@ -36,13 +36,13 @@ pub(crate) fn each_pair<'l>(line: &'l str, is_strict: bool, keeps_empty: bool, m
                 }
                 rest = &rest[length..];
             }
-            _ if is_strict => return Err(format!("no key and value stand at character {}", line[..line.len() - rest.len()].chars().count() + 1)),
+            _ if is_strict => return Err(format!("expected key=value at character {}", line[..line.len() - rest.len()].chars().count() + 1)),
             _ => rest = &rest[word..],
         }
     }
 }
 
-/// The length of what stands before the next white space.
+/// Returns the length of the text before the next whitespace.
 fn word_length(text: &str) -> usize {
     text.find(|letter: char| letter <= ' ').unwrap_or(text.len())
 }

@@ -1,4 +1,4 @@
-//! One line on its way through a pipeline.
+//! Pipeline evaluation for a single line.
 
 mod color;
 mod ip;
@@ -18,7 +18,7 @@ pub(crate) use state::{Line, LineError};
 /// The label with the kind of an error.
 pub const ERROR_LABEL: &str = "__error__";
 
-/// The label with what an error says.
+/// The label with the details of an error.
 pub const ERROR_DETAILS_LABEL: &str = "__error_details__";
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
-//! Patterns of lines: `<ip> - <user> "<method> <_>"`.
+//! LogQL pattern expressions: `<ip> - <user> "<method> <_>"`.
 
-/// Text with places for what varies. `<name>` is a place with a name, `<_>` one without.
+/// Literal text with captures. `<name>` is a named capture, and `<_>` is an unnamed one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LinePattern {
     text: String,
@@ -14,23 +14,23 @@ enum Part {
 }
 
 impl LinePattern {
-    /// Reads a pattern that finds labels: at least one place has a name.
+    /// Parses a pattern that extracts labels. At least one capture must be named.
     ///
     /// # Errors
-    /// What is wrong with it, as a sentence without a full stop.
+    /// Returns a description of the problem, without a full stop.
     pub fn with_names(text: &str) -> Result<Self, String> {
         let pattern = Self::parse(text)?;
-        if pattern.names().next().is_none() { Err(format!("the pattern {text:?} names no place, such as <method>")) } else { Ok(pattern) }
+        if pattern.names().next().is_none() { Err(format!("the pattern {text:?} has no named capture, such as <method>")) } else { Ok(pattern) }
     }
 
-    /// Reads a pattern that lines are to have: no place has a name.
+    /// Parses a pattern for a line filter. No capture may be named.
     ///
     /// # Errors
-    /// What is wrong with it, as a sentence without a full stop.
+    /// Returns a description of the problem, without a full stop.
     pub fn without_names(text: &str) -> Result<Self, String> {
         let pattern = Self::parse(text)?;
         if let Some(name) = pattern.names().next() {
-            return Err(format!("a filter finds no labels: write <_> instead of <{name}>"));
+            return Err(format!("a line filter cannot extract labels: use <_> instead of <{name}>"));
         }
         Ok(pattern)
     }
@@ -41,7 +41,7 @@ impl LinePattern {
         while !rest.is_empty() {
             if let Some((name, behind)) = place(rest) {
                 if matches!(parts.last(), Some(Part::Place(_))) {
-                    return Err(format!("in the pattern {text:?} nothing tells where <{name}> begins: put text before it"));
+                    return Err(format!("the pattern {text:?} has two consecutive captures: put text before <{name}>"));
                 }
                 parts.push(Part::Place((name != "_").then(|| name.to_owned())));
                 rest = behind;
@@ -57,13 +57,13 @@ impl LinePattern {
         Ok(Self { text: text.to_owned(), parts })
     }
 
-    /// As it was written.
+    /// Returns the original text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// The names of its places.
+    /// Returns the names of the captures.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.parts.iter().filter_map(|part| match part {
             Part::Place(name) => name.as_deref(),
@@ -71,7 +71,7 @@ impl LinePattern {
         })
     }
 
-    /// The texts between the places: a line of the pattern has them all.
+    /// Returns the literals between the captures. A matching line contains all of them.
     pub fn texts(&self) -> impl Iterator<Item = &str> {
         self.parts.iter().filter_map(|part| match part {
             Part::Text(text) => Some(text.as_str()),
@@ -79,7 +79,7 @@ impl LinePattern {
         })
     }
 
-    /// Whether a line is this pattern, from its first to its last byte. A place is never empty.
+    /// Whether the whole line matches. A capture is never empty.
     #[must_use]
     pub fn matches(&self, line: &str) -> bool {
         let (mut rest, mut is_place) = (line, false);
@@ -88,7 +88,7 @@ impl LinePattern {
                 is_place = true;
                 continue;
             };
-            // Behind a place the text may stand further on; the last text stands at the end.
+            // After a capture the literal may appear anywhere later, but the last literal must end the line.
             let is_last = index + 1 == self.parts.len();
             let begin = match (is_place, is_last) {
                 (false, _) => rest.starts_with(text.as_str()).then_some(0),
@@ -104,7 +104,7 @@ impl LinePattern {
         if is_place { !rest.is_empty() } else { rest.is_empty() }
     }
 
-    /// Gives the names of places with what stands there. Where the line is another one, those before the difference.
+    /// Visits each named capture and its text. If the line does not match, only the captures before the mismatch are visited.
     pub fn captures<'p, 'l>(&'p self, line: &'l str, mut each: impl FnMut(&'p str, &'l str)) {
         let mut rest = line;
         let mut parts = self.parts.iter().peekable();
@@ -129,7 +129,7 @@ impl LinePattern {
     }
 }
 
-/// The name of the place that a text begins with, and what is behind it.
+/// If a text starts with a capture, returns its name and the remaining text.
 fn place(text: &str) -> Option<(&str, &str)> {
     let (name, behind) = text.strip_prefix('<')?.split_once('>')?;
     let is_name = name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
@@ -137,7 +137,7 @@ fn place(text: &str) -> Option<(&str, &str)> {
     is_name.then_some((name, behind))
 }
 
-/// Where a text stands behind at least one letter.
+/// Finds a text in a line, skipping at least one character.
 fn find_behind_one(line: &str, text: &str) -> Option<usize> {
     let first = line.chars().next()?.len_utf8();
     line[first..].find(text).map(|place| first + place)

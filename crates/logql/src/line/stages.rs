@@ -1,4 +1,4 @@
-//! What each stage does to a line.
+//! The implementation of each pipeline stage.
 
 use super::color::without_colors;
 use super::json::Json;
@@ -10,11 +10,11 @@ use crate::query::{LabelFilter, LabelFormat, LabelSource, LabelTest, LineFilter,
 use crate::units::{parse_bytes, parse_duration_ns};
 use std::borrow::Cow;
 
-/// The name under which senders pack the line itself.
+/// The key under which senders pack the original line.
 const PACKED_LINE: &str = "_entry";
 
 impl LogQuery {
-    /// What the query makes of an entry; `None` where it holds it back.
+    /// Runs the query on an entry. Returns `None` if the entry is filtered out.
     #[must_use]
     pub fn line(&self, entry: &Entry) -> Option<LogLine> {
         self.run(entry).map(Line::into_log_line)
@@ -43,7 +43,7 @@ impl Stage {
             Self::Labels(filter) => return filter.passes(line),
             Self::Near(_) | Self::ShardLike(_) => {}
             Self::Parse(parser) => {
-                // The text is put back below, so that labels can be set while it is read.
+                // Take the text out temporarily, so that labels can be set while it is parsed.
                 let text = std::mem::take(&mut line.text);
                 let unpacked = parser.run(&text, line);
                 line.text = unpacked.map_or(text, Cow::Owned);
@@ -76,7 +76,7 @@ impl LineFilter {
 }
 
 impl LineTest {
-    /// Whether it holds for a text.
+    /// Whether a text passes the test.
     #[must_use]
     pub fn holds(&self, text: &str) -> bool {
         match self {
@@ -100,7 +100,7 @@ impl LabelFilter {
                 if let Some(holds) = test.holds(value) {
                     return holds;
                 }
-                let details = format!("the value {value:?} of {name} is no {}", test.kind());
+                let details = format!("the value {value:?} of {name} is not a valid {}", test.kind());
                 line.fail(LineError::Filter, details);
                 true
             }
@@ -109,7 +109,7 @@ impl LabelFilter {
 }
 
 impl LabelTest {
-    /// Whether it holds for a value; `None` where nothing can be made of the value.
+    /// Whether a value passes the test, or `None` if the value cannot be parsed.
     #[must_use]
     pub fn holds(&self, value: &str) -> Option<bool> {
         match self {
@@ -150,7 +150,7 @@ impl LabelFormat {
 }
 
 impl Parser {
-    /// Makes labels of a text. Gives the text anew where it held another one.
+    /// Extracts labels from a text. Returns the new line if the text contained a packed one.
     pub(crate) fn run(&self, text: &str, line: &mut Line<'_>) -> Option<String> {
         match self {
             Self::Json(fields) => read_json(fields, text, line),
@@ -182,7 +182,7 @@ fn read_json(fields: &[(String, JsonPath)], text: &str, line: &mut Line<'_>) {
     if fields.is_empty() {
         json.for_each_field(&mut String::new(), &mut |name, value| line.extract(name, value));
     }
-    // Long lines are often cut. That does not matter where all that was asked for stands before the cut.
+    // Long lines are often truncated. That is not an error if all requested fields were found.
     if let Some(details) = wrong.filter(|_| !is_whole) {
         line.fail(LineError::Json, details);
     }

@@ -1,4 +1,4 @@
-//! A line and its labels, by where they come from.
+//! A line and its labels, grouped by origin.
 
 use super::{ERROR_DETAILS_LABEL, ERROR_LABEL};
 use crate::entry::{Entry, LogLine};
@@ -6,10 +6,10 @@ use crate::labels::Labels;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// What a label is called whose name is taken: by the stream, or by structured metadata.
+/// The suffix for a label whose name collides with a stream label or structured metadata.
 const DUPLICATE_SUFFIX: &str = "_extracted";
 
-/// What went wrong with a line. It stays in the answer, with a label that says so.
+/// A pipeline error on a line. The line stays in the result with an error label.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum LineError {
     Json,
@@ -20,7 +20,7 @@ pub(crate) enum LineError {
 }
 
 impl LineError {
-    /// As people ask for it: `| __error__ != "JSONParserErr"`.
+    /// Returns the name used in queries: `| __error__ != "JSONParserErr"`.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Json => "JSONParserErr",
@@ -64,7 +64,7 @@ impl<'e> Line<'e> {
         }
     }
 
-    /// The value of a label, wherever it comes from.
+    /// Returns the value of a label of any origin.
     pub(crate) fn get(&self, name: &str) -> Option<&str> {
         match name {
             ERROR_LABEL => self.error,
@@ -82,7 +82,7 @@ impl<'e> Line<'e> {
         self.error_details = details.into();
     }
 
-    /// Takes over a field of the line. Its name is made one of a label; of several values under a name, the first counts.
+    /// Adds a parsed field as a label, sanitizing its name. If a name is repeated, the first value wins.
     pub(crate) fn extract(&mut self, name: &str, value: &str) {
         let mut name = label_name(name);
         if name.is_empty() {
@@ -96,18 +96,18 @@ impl<'e> Line<'e> {
         }
     }
 
-    /// Sets a label to what the query says, in place of all that had the name.
+    /// Sets a label, replacing any label of any origin with that name.
     pub(crate) fn set(&mut self, name: &str, value: String) {
         self.remove(name);
         self.parsed.set(name, value);
     }
 
-    /// Removes a label, wherever it comes from.
+    /// Removes a label of any origin.
     pub(crate) fn remove(&mut self, name: &str) {
         self.retain(|other, _| other != name);
     }
 
-    /// Keeps the labels for which `is_kept` holds. An error and its details are labels too.
+    /// Retains the labels for which `is_kept` returns true. The error and its details count as labels.
     pub(crate) fn retain(&mut self, is_kept: impl Fn(&str, &str) -> bool) {
         self.parsed.retain(&is_kept);
         if self.metadata.iter().any(|(name, value)| !is_kept(name, value)) {
@@ -117,13 +117,13 @@ impl<'e> Line<'e> {
             Arc::make_mut(&mut self.stream).retain(&is_kept);
         }
         self.error = self.error.filter(|error| is_kept(ERROR_LABEL, error));
-        // Without the error its details say nothing.
+        // The details are meaningless without the error.
         if self.error.is_none() || !is_kept(ERROR_DETAILS_LABEL, &self.error_details) {
             self.error_details.clear();
         }
     }
 
-    /// All labels as one set.
+    /// Returns all labels as one set.
     pub(crate) fn labels(&self) -> Labels {
         let errors = [ERROR_LABEL, ERROR_DETAILS_LABEL].into_iter().filter_map(|name| Some((name, self.get(name)?)));
         self.stream.iter().chain(self.metadata.iter()).chain(self.parsed.iter()).chain(errors).collect()
@@ -145,7 +145,7 @@ impl<'e> Line<'e> {
     }
 }
 
-/// A field's name as one of a label: letters, digits and `_`, and no digit first.
+/// Converts a field name to a label name: letters, digits and `_`, not starting with a digit.
 pub(crate) fn label_name(field: &str) -> String {
     let first = field.starts_with(|first: char| first.is_ascii_digit()).then_some('_');
     let letter = |letter: char| if letter.is_ascii_alphanumeric() { letter } else { '_' };

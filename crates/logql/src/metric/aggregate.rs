@@ -1,4 +1,4 @@
-//! What the series of one time come to.
+//! Vector aggregations over the series of one step.
 
 use super::Sample;
 use crate::labels::Labels;
@@ -48,7 +48,7 @@ pub(super) fn aggregate(aggregation: &VectorAggregation, mut samples: Vec<Sample
     joined.collect()
 }
 
-/// Small ones first. What is no number stands last.
+/// Ascending order, with NaN last.
 fn order(left: f64, right: f64) -> Ordering {
     left.is_nan().cmp(&right.is_nan()).then_with(|| left.partial_cmp(&right).unwrap_or(Ordering::Equal))
 }
@@ -68,7 +68,7 @@ fn join(op: VectorOp, samples: &[Sample]) -> f64 {
         VectorOp::Count => count,
         VectorOp::Stdvar => variance(),
         VectorOp::Stddev => variance().sqrt(),
-        // The others choose series, and are done before.
+        // The other operators select series, and were handled earlier.
         _ => values().sum(),
     }
 }

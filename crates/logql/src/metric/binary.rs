@@ -1,4 +1,4 @@
-//! Operations between two expressions, at one time.
+//! Binary operations at one step.
 
 use super::{EvalError, Sample};
 use crate::labels::Labels;
@@ -6,22 +6,22 @@ use crate::query::{Binary, BinaryOp, Grouping, Side};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What an expression is at one time.
+/// The value of an expression at one step.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum Value {
     Number(f64),
     Series(Vec<Sample>),
 }
 
-/// Joins two sides.
+/// Applies a binary operation.
 pub(super) fn join(binary: &Binary, left: Value, right: Value) -> Result<Value, EvalError> {
     Ok(match (left, right) {
-        // Between numbers a comparison always gives 0 or 1: there is nothing to leave out.
+        // A comparison of two scalars always returns 0 or 1, because there is no series to filter.
         (Value::Number(left), Value::Number(right)) => Value::Number(compute(binary.op, left, right, true).unwrap_or(0.0)),
         (Value::Series(left), Value::Number(right)) => Value::Series(each(left, |value| compute(binary.op, value, right, binary.gives_bool))),
         (Value::Number(left), Value::Series(right)) => Value::Series(each(right, |value| {
             let result = compute(binary.op, left, value, binary.gives_bool);
-            // What a comparison lets through is the series, whichever side it stands on.
+            // A filtering comparison keeps the value of the series, whichever side it is on.
             if matches!(binary.op, BinaryOp::Compare(_)) && !binary.gives_bool { result.map(|_| value) } else { result }
         })),
         (Value::Series(left), Value::Series(right)) if binary.op.is_set() => Value::Series(join_sets(binary, left, right)),
@@ -33,7 +33,7 @@ fn each(samples: Vec<Sample>, compute: impl Fn(f64) -> Option<f64>) -> Vec<Sampl
     samples.into_iter().filter_map(|Sample { labels, value }| compute(value).map(|value| Sample { labels, value })).collect()
 }
 
-/// `None` where a comparison does not hold. Where one holds, its left value stays.
+/// Returns `None` if a comparison is false. A true comparison returns its left value.
 fn compute(op: BinaryOp, left: f64, right: f64, gives_bool: bool) -> Option<f64> {
     Some(match op {
         BinaryOp::Add => left + right,
@@ -51,7 +51,7 @@ fn compute(op: BinaryOp, left: f64, right: f64, gives_bool: bool) -> Option<f64>
     })
 }
 
-/// The labels by which series of the two sides find each other.
+/// Returns the labels on which the series of the two sides are matched.
 fn key(binary: &Binary, labels: &Labels) -> Labels {
     binary.matching.labels.as_ref().map_or_else(|| labels.clone(), |grouping| grouping.of(labels))
 }
@@ -71,7 +71,7 @@ fn join_sets(binary: &Binary, mut left: Vec<Sample>, mut right: Vec<Sample>) -> 
 
 fn join_series(binary: &Binary, left: &[Sample], right: &[Sample]) -> Result<Vec<Sample>, EvalError> {
     let many_side = binary.matching.many.as_ref().map(|(side, _)| *side);
-    // On the side of the one, a key belongs to one series.
+    // On the "one" side, each key must identify a single series.
     let (many, one, one_name) = if many_side == Some(Side::Right) { (right, left, "left") } else { (left, right, "right") };
     let mut ones: BTreeMap<Labels, &Sample> = BTreeMap::new();
     for sample in one {
@@ -97,7 +97,8 @@ fn join_series(binary: &Binary, left: &[Sample], right: &[Sample]) -> Result<Vec
     Ok(joined)
 }
 
-/// The labels of a joined series: those by which one finds one; else those of the many, with what is to be taken over from the one.
+/// Returns the labels of a joined series: the matching labels for a one-to-one match, otherwise those of the "many" side plus the labels included
+/// from the "one" side.
 fn result_labels(binary: &Binary, many: &Sample, one: &Sample) -> Arc<Labels> {
     match (&binary.matching.many, &binary.matching.labels) {
         (None, None) => Arc::clone(&many.labels),

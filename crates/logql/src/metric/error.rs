@@ -1,13 +1,13 @@
-//! Why a query for numbers has no answer.
+//! Errors of metric queries.
 
 use siltstone_core::ErrorKind;
 
-/// A query that cannot be answered on these lines, or not within its limits.
+/// A query that cannot be evaluated on these lines or within its limits.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum EvalError {
-    /// A line could not be read: numbers that leave it out would be wrong without a word.
+    /// A line could not be parsed. Skipping it would silently give wrong numbers.
     #[error(
-        "pipeline error: '{error}' at a line of {labels} ({details}): leave out such lines with | __error__=\"\", or count them with | drop __error__"
+        "pipeline error: '{error}' for a line of {labels} ({details}): exclude such lines with | __error__=\"\", or count them with | drop __error__"
     )]
     Line {
         /// The value of `__error__`.
@@ -17,42 +17,42 @@ pub enum EvalError {
         /// The labels of its stream.
         labels: String,
     },
-    /// An answer with so many series helps nobody.
-    #[error("the answer has more than {max} series: join some, such as with sum by (…)")]
+    /// The result has too many series.
+    #[error("the result has more than {max} series: aggregate them, for example with sum by (…)")]
     TooManySeries {
         /// The limit.
         max: usize,
     },
-    /// The windows hold too many series or values at once.
-    #[error("the query must hold more than {max} series and values at once: filter more, join series with sum by (…), or take a shorter range")]
+    /// The open windows hold too many series or values.
+    #[error("the query needs more than {max} series and values in memory: add filters, aggregate with sum by (…), or use a shorter range")]
     TooMuchHeld {
         /// The limit.
         max: usize,
     },
-    /// Too many times are asked for.
-    #[error("the time range has {count} steps, more than {max}: take a longer step")]
+    /// The range has too many steps.
+    #[error("the time range has {count} steps, more than the limit of {max}: use a larger step")]
     TooManySteps {
-        /// How many.
+        /// The number of steps.
         count: u128,
         /// The limit.
         max: usize,
     },
     /// The step is not positive.
-    #[error("the step is not longer than nothing")]
+    #[error("the step must be greater than zero")]
     NoStep,
     /// The range ends before it begins.
-    #[error("the end of the time range lies before its start")]
+    #[error("the end of the time range is before its start")]
     SwappedRange,
-    /// Several series of a side belong to one of the other.
-    #[error("several series on the {side} side have the labels {labels}: name more labels in on (…), or allow it with group_left or group_right")]
+    /// Several series on one side match a single series on the other.
+    #[error("several series on the {side} side have the labels {labels}: add labels to on (…), or allow many-to-one matching with group_left or group_right")]
     ManyMatches {
         /// `left` or `right`.
         side: &'static str,
-        /// The labels that must tell them apart.
+        /// The labels that should be unique.
         labels: String,
     },
-    /// An operation leaves two series with the same labels.
-    #[error("several series would have the labels {labels}")]
+    /// An operation produces two series with the same labels.
+    #[error("the result would have several series with the labels {labels}")]
     SameSeries {
         /// The labels.
         labels: String,
@@ -60,7 +60,7 @@ pub enum EvalError {
 }
 
 impl EvalError {
-    /// What the caller should do.
+    /// Returns the error kind.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         ErrorKind::InvalidInput

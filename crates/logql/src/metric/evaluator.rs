@@ -1,4 +1,4 @@
-//! The whole expression, step by step: what is over is answered and forgotten.
+//! Streaming evaluation of a metric expression. Each step is evaluated and released as soon as its windows close.
 
 use super::aggregate::aggregate;
 use super::binary::{Value, join};
@@ -11,17 +11,17 @@ use crate::query::{LabelReplace, Metric, RangeAggregation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What a query may take.
+/// Resource limits of a metric query.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// How many series an answer may have.
+    /// Maximum number of series in a result.
     pub series_max: usize,
-    /// How many series and values all windows may hold at once: each takes some hundred bytes.
+    /// Maximum number of series and values held by all open windows. Each takes a few hundred bytes.
     pub held_max: usize,
 }
 
 impl Default for Limits {
-    /// 500 series, more than anybody tells apart in a chart, and some 200 MB.
+    /// 500 series, which is more than a chart can usefully show, and about 200 MB.
     fn default() -> Self {
         Self { series_max: 500, held_max: 1_000_000 }
     }
@@ -30,87 +30,79 @@ impl Default for Limits {
 /// A series over time.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Series {
-    /// What tells it from others.
+    /// The labels that identify the series.
     pub labels: Arc<Labels>,
-    /// Times in nanoseconds with numbers, in order. Steps without a number are left out.
+    /// Timestamps in nanoseconds and values, in time order. Steps without a value are omitted.
     pub samples: Vec<(i64, f64)>,
 }
 
-/// The answer to a query for numbers.
+/// The result of a metric query.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Answer {
-    /// One number, for one time.
+    /// A scalar at one instant.
     Number(f64),
-    /// Series at one time, in the order that the query asks for.
+    /// Series at one instant, in the order that the query specifies.
     Vector(Vec<Sample>),
-    /// Series over time, in the order of their labels.
+    /// Series over time, sorted by labels.
     Matrix(Vec<Series>),
 }
 
-/// Evaluates a query for numbers, whose range aggregations are fed one by one or all at once.
+/// Evaluates a metric query. Its range aggregations can be fed individually or together.
 ///
-/// Each takes lines in the order of time ([`push`](Self::push), [`push_to`](Self::push_to)), or what an engine made of them: numbers
-/// ([`push_values`](Self::push_values)) or counts ([`give_counts`](Self::give_counts)). Steps are answered as soon as all range aggregations are past
-/// them, so it holds no more than the windows and the answer. Where several are fed one after another, the results of the first wait for the others.
+/// Each takes lines in time order ([`push`](Self::push), [`push_to`](Self::push_to)), or an engine's precomputed values
+/// ([`push_values`](Self::push_values)) or counts ([`give_counts`](Self::give_counts)). A step is evaluated as soon as all range aggregations
+/// have passed it, so only the open windows and the result are held in memory. If several are fed sequentially, the results of the first are
+/// buffered until the others catch up.
 pub struct MetricEvaluator {
     metric: Metric,
     ranges: Vec<RangeState>,
     steps: Steps,
     limits: Limits,
-    /// The step that is answered next.
+    /// The next step to evaluate.
     next: usize,
     series: BTreeMap<Arc<Labels>, Vec<(i64, f64)>>,
-    /// The answer for one time alone.
+    /// The result of an instant query.
     instant: Option<Value>,
 }
 
 impl MetricEvaluator {
-    /// An evaluator that has seen nothing.
+    /// Creates an evaluator.
     #[must_use]
     pub fn new(metric: &Metric, steps: Steps, limits: Limits) -> Self {
         Self::as_written(simplified(metric.clone()), steps, limits)
     }
 
-    /// Without simplifying the query first.
+    /// Creates an evaluator without simplifying the query.
     pub(super) fn as_written(metric: Metric, steps: Steps, limits: Limits) -> Self {
         let ranges = metric.ranges().into_iter().map(|range| RangeState::new(range.clone(), steps)).collect();
         Self { metric, ranges, steps, limits, next: 0, series: BTreeMap::new(), instant: None }
     }
 
-    /// The range aggregations to feed, from left to right. They are simpler than the query's own where that makes no difference: `sum by (pod)` is
-    /// done while lines are counted.
+    /// Returns the range aggregations to feed, from left to right. They may be simplified: for example, `sum by (pod)` is applied while lines are
+    /// counted.
     pub fn ranges(&self) -> impl ExactSizeIterator<Item = &RangeAggregation> {
         self.ranges.iter().map(|range| &range.aggregation)
     }
 
-    /// Shows a line to all range aggregations. Each takes those that it selects.
-    ///
-    /// # Errors
-    /// [`EvalError`] where the query has no answer, or reaches a limit.
+    /// Feeds a line to all range aggregations. Each takes the lines that it selects.
     pub fn push(&mut self, entry: &Entry) -> Result<(), EvalError> {
         self.ranges.iter_mut().try_for_each(|range| range.push(entry))?;
         self.advance()
     }
 
-    /// Shows a line to one range aggregation, by its place in [`MetricEvaluator::ranges`].
-    ///
-    /// # Errors
-    /// [`EvalError`] where the query has no answer, or reaches a limit.
+    /// Feeds a line to one range aggregation, identified by its index in [`MetricEvaluator::ranges`].
     ///
     /// # Panics
-    /// Where there is no such place.
+    /// Panics if the index is out of range.
     pub fn push_to(&mut self, range: usize, entry: &Entry) -> Result<(), EvalError> {
         self.ranges[range].push(entry)?;
         self.advance()
     }
 
-    /// Gives one range aggregation the numbers of lines that an engine read by itself, in the order of time. No two of `series` are the same.
-    ///
-    /// # Errors
-    /// [`EvalError`] where the query has no answer, or reaches a limit.
+    /// Feeds one range aggregation values that an engine extracted, in time order. The `series` must be distinct.
     ///
     /// # Panics
-    /// Where there is no such place.
+    /// Panics if the index is out of range.
     pub fn push_values(&mut self, range: usize, series: &[Labels], mut values: &mut [SeriesValue]) -> Result<(), EvalError> {
         while !values.is_empty() {
             let taken = self.ranges[range].push_values(series, values);
@@ -120,23 +112,17 @@ impl MetricEvaluator {
         Ok(())
     }
 
-    /// Gives one range aggregation what an engine counted, in place of lines: for each series the number of lines, or of their bytes, in the window
-    /// of each step ([`RangeAggregation::window_ns`]). Series without any line need not be there.
-    ///
-    /// # Errors
-    /// [`EvalError`] where the query has no answer, or reaches a limit.
+    /// Feeds one range aggregation an engine's counts instead of lines: for each series, the number of lines or bytes in each step's window
+    /// ([`RangeAggregation::window_ns`]). Series without lines may be omitted.
     ///
     /// # Panics
-    /// Where there is no such place.
+    /// Panics if the index is out of range.
     pub fn give_counts(&mut self, range: usize, counts: Vec<(Labels, Vec<u64>)>) -> Result<(), EvalError> {
         self.ranges[range].give(counts);
         self.advance()
     }
 
-    /// The answer, once all lines were shown.
-    ///
-    /// # Errors
-    /// [`EvalError`] where the query has no answer, or reaches a limit.
+    /// Returns the result once all lines have been fed.
     pub fn finish(mut self) -> Result<Answer, EvalError> {
         self.ranges.iter_mut().for_each(|range| range.end_windows(self.steps.len()));
         self.advance()?;
@@ -147,7 +133,7 @@ impl MetricEvaluator {
         })
     }
 
-    /// Answers the steps that all range aggregations are past.
+    /// Evaluates the steps that all range aggregations have passed.
     fn advance(&mut self) -> Result<(), EvalError> {
         while self.next < self.steps.len() && self.ranges.iter().all(RangeState::is_ready) {
             let value = evaluate_step(&self.metric, &mut self.ranges.iter_mut().map(RangeState::take))?;
@@ -177,17 +163,14 @@ impl MetricEvaluator {
     }
 }
 
-/// The answer for lines in the order of time.
-///
-/// # Errors
-/// [`EvalError`] where the query has no answer, or reaches a limit.
+/// Evaluates a metric query over lines in time order.
 pub fn evaluate<'e>(metric: &Metric, steps: Steps, limits: Limits, entries: impl IntoIterator<Item = &'e Entry>) -> Result<Answer, EvalError> {
     let mut evaluator = MetricEvaluator::new(metric, steps, limits);
     entries.into_iter().try_for_each(|entry| evaluator.push(entry))?;
     evaluator.finish()
 }
 
-/// The value at one step; `ranges` has the series of the range aggregations, from left to right.
+/// Evaluates one step. `ranges` yields the series of the range aggregations, from left to right.
 fn evaluate_step(metric: &Metric, ranges: &mut dyn Iterator<Item = Vec<Sample>>) -> Result<Value, EvalError> {
     Ok(match metric {
         Metric::Number(number) => Value::Number(*number),
@@ -203,7 +186,7 @@ fn evaluate_step(metric: &Metric, ranges: &mut dyn Iterator<Item = Vec<Sample>>)
     })
 }
 
-/// The parser lets only series stand where series are needed.
+/// Evaluates an operand that must be a vector, which the parser guarantees.
 fn series(metric: &Metric, ranges: &mut dyn Iterator<Item = Vec<Sample>>) -> Result<Vec<Sample>, EvalError> {
     Ok(match evaluate_step(metric, ranges)? {
         Value::Series(samples) => samples,

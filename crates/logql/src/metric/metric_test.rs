@@ -12,7 +12,7 @@ fn metric(text: &str) -> Metric {
     }
 }
 
-/// One line a second, from 1 s on: `n=1 parity=odd` and so on.
+/// One line per second, starting at 1 s: `n=1 parity=odd` and so on.
 fn log(count: i64) -> Vec<Entry> {
     let labels = Arc::new(Labels::from_iter([("app", "a")]));
     let entry = |n: i64| Entry {
@@ -24,7 +24,7 @@ fn log(count: i64) -> Vec<Entry> {
     (1..=count).map(entry).collect()
 }
 
-/// The answer at 10 s, one series a word.
+/// Returns the result at 10 s, with one word per series.
 fn at_ten(text: &str) -> String {
     match evaluate(&metric(text), Steps::instant(10 * S), Limits::default(), &log(12)) {
         Ok(Answer::Number(number)) => number.to_string(),
@@ -128,7 +128,7 @@ fn memory_is_bounded_by_series_and_windows() {
     assert!(run(r#"sum by (parity) (count_over_time({app="a"} | logfmt [200s]))"#, limits).is_ok(), "lines are counted in their groups");
 }
 
-/// Whether two series are the same but for the last digits, which depend on the order of additions.
+/// Whether two series are equal except for the last digits, which depend on the order of additions.
 fn is_near((left, right): (&Series, &Series)) -> bool {
     let is_near = |((left_ns, left), (right_ns, right)): (&(i64, f64), &(i64, f64))| left_ns == right_ns && (left - right).abs() < 1e-9;
     left.labels == right.labels && left.samples.len() == right.samples.len() && left.samples.iter().zip(&right.samples).all(is_near)
@@ -145,7 +145,7 @@ proptest! {
             (Ok(Answer::Matrix(found)), Ok(Answer::Matrix(expected))) => found.len() == expected.len() && found.iter().zip(expected).all(is_near),
             _ => found == expected,
         };
-        // Lines that cannot be read do not matter where nobody needs what they say.
+        // Unparsable lines do not matter if their fields are not used.
         prop_assert!(is_same || matches!(expected, Err(EvalError::Line { .. })), "{text}\n{found:?}\n{expected:?}");
     }
 }

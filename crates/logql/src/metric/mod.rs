@@ -1,4 +1,4 @@
-//! Numbers over time, from lines in the order of time.
+//! Metric queries: time series computed from lines in time order.
 
 mod aggregate;
 mod binary;
@@ -16,27 +16,27 @@ pub use steps::Steps;
 use crate::labels::Labels;
 use std::sync::Arc;
 
-/// A number of a series.
+/// One value of a series.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Sample {
     /// The labels of the series.
     pub labels: Arc<Labels>,
-    /// The number.
+    /// The value.
     pub value: f64,
 }
 
-/// The number of a line that an engine read by itself.
+/// A value that an engine extracted from a line.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct SeriesValue {
     /// The time of the line.
     pub timestamp_ns: i64,
-    /// The place of its series in a list that comes with it.
+    /// The index of its series in the accompanying list.
     pub series: u32,
-    /// The value of the label to unwrap, in seconds or bytes where it has a conversion; 1 where lines count.
+    /// The unwrapped value, in seconds or bytes if it has a conversion. 1 when lines are counted.
     pub value: f64,
 }
 
-/// A number as Prometheus and Loki write it into their answers: all of its digits, and never an exponent.
+/// Formats a number like Prometheus and Loki: with all digits and no exponent.
 #[must_use]
 pub fn write_number(value: f64) -> String {
     if value.is_infinite() { if value > 0.0 { "+Inf" } else { "-Inf" }.to_owned() } else { value.to_string() }

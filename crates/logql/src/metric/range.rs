@@ -1,4 +1,4 @@
-//! A range aggregation over lines that come in the order of time.
+//! A range aggregation over lines that arrive in time order.
 
 use super::summary::Summary;
 use super::{EvalError, Sample, SeriesValue, Steps};
@@ -10,23 +10,23 @@ use crate::units::{parse_bytes, parse_duration_ns};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-/// Values that are in the same windows.
+/// Values that belong to the same windows.
 struct Bucket {
     first_step: usize,
     last_step: usize,
     summary: Summary,
 }
 
-/// What a range aggregation holds: for each series, what is in a window that is not over.
+/// The state of a range aggregation: the contents of the open windows for each series.
 pub(super) struct RangeState {
     pub(super) aggregation: RangeAggregation,
     steps: Steps,
     /// The step whose window ends next.
     next: usize,
     series: BTreeMap<Arc<Labels>, VecDeque<Bucket>>,
-    /// The series of the steps before it that nobody took yet.
+    /// The results of earlier steps that have not been consumed yet.
     ready: VecDeque<Vec<Sample>>,
-    /// How many buckets, values and samples there are.
+    /// The number of buckets, values and samples held.
     held: usize,
 }
 
@@ -39,19 +39,19 @@ impl RangeState {
         self.held
     }
 
-    /// Whether the next step that nobody took is there.
+    /// Whether the result of the next step is available.
     pub(super) fn is_ready(&self) -> bool {
         !self.ready.is_empty()
     }
 
-    /// The series of the next step.
+    /// Takes the series of the next step.
     pub(super) fn take(&mut self) -> Vec<Sample> {
         let samples = self.ready.pop_front().unwrap_or_default();
         self.held -= samples.len();
         samples
     }
 
-    /// Looks at a line. What is earlier than one before it counts from there on.
+    /// Processes a line. An out-of-order line counts only in windows that are still open.
     pub(super) fn push(&mut self, entry: &Entry) -> Result<(), EvalError> {
         let time_ns = i128::from(entry.timestamp_ns) + i128::from(self.aggregation.offset_ns);
         let Some((first_step, last_step)) = self.steps.windows_with(time_ns, self.aggregation.range_ns) else { return Ok(()) };
@@ -67,7 +67,7 @@ impl RangeState {
         Ok(())
     }
 
-    /// Takes the first of some numbers that were read elsewhere, and those behind it that lie in the same windows. Tells how many that are.
+    /// Consumes the first value and all following values that fall in the same windows. Returns how many were consumed.
     pub(super) fn push_values(&mut self, series: &[Labels], values: &mut [SeriesValue]) -> usize {
         let (steps, offset_ns, range_ns) = (self.steps, self.aggregation.offset_ns, self.aggregation.range_ns);
         let windows_of = |value: &SeriesValue| steps.windows(i128::from(value.timestamp_ns) + i128::from(offset_ns), range_ns);
@@ -103,7 +103,7 @@ impl RangeState {
         }
     }
 
-    /// Takes what was counted elsewhere: for each series a number of lines, or of their bytes, for each step.
+    /// Accepts precomputed line or byte counts for each series and step.
     pub(super) fn give(&mut self, counts: Vec<(Labels, Vec<u64>)>) {
         let mut series: BTreeMap<Arc<Labels>, Vec<u64>> = BTreeMap::new();
         for (mut labels, counts) in counts {
@@ -122,7 +122,7 @@ impl RangeState {
         }
     }
 
-    /// Ends the windows of the steps before this one: no line belongs to them any more.
+    /// Closes the windows of all steps before `until`, which can receive no more lines.
     pub(super) fn end_windows(&mut self, until: usize) {
         while self.next < until.min(self.steps.len()) {
             let (step, op) = (self.next, self.aggregation.op);
@@ -157,7 +157,7 @@ impl RangeState {
     }
 }
 
-/// The number of a line. A line without the label has none.
+/// Returns the value of a line, or `None` if it lacks the unwrapped label.
 fn value(aggregation: &RangeAggregation, line: &mut Line<'_>) -> Option<f64> {
     let Some(unwrap) = &aggregation.unwrap else {
         return Some(match aggregation.op {
@@ -168,7 +168,7 @@ fn value(aggregation: &RangeAggregation, line: &mut Line<'_>) -> Option<f64> {
     let text = line.get(&unwrap.label)?;
     let value = unwrap.conversion.read(text);
     if value.is_none() {
-        let details = format!("the value {text:?} of {} is no {}", unwrap.label, unwrap.conversion.kind());
+        let details = format!("the value {text:?} of {} is not a valid {}", unwrap.label, unwrap.conversion.kind());
         line.fail(LineError::Sample, details);
     }
     unwrap.filters.iter().all(|filter| filter.passes(line)).then_some(value.unwrap_or(0.0))
@@ -192,7 +192,7 @@ impl Conversion {
     }
 }
 
-/// The labels of the series that a line belongs to. An empty value is none: charts cannot tell the two apart.
+/// Returns the labels of a line's series. An empty value is treated as absent, because charts cannot distinguish the two.
 fn series_labels(aggregation: &RangeAggregation, line: &Line<'_>) -> Labels {
     if aggregation.op == RangeOp::Absent {
         return Labels::new();
@@ -207,7 +207,7 @@ fn series_labels(aggregation: &RangeAggregation, line: &Line<'_>) -> Labels {
     labels
 }
 
-/// The labels that lines would have, as far as the selector says it.
+/// Returns the labels that the selector implies for missing lines.
 fn absent_labels(aggregation: &RangeAggregation) -> Labels {
     let matchers = &aggregation.log.selector.matchers;
     let exact = matchers.iter().filter_map(|matcher| match &matcher.test {

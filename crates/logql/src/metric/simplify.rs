@@ -1,13 +1,13 @@
-//! The same answer with less work, and with fewer series at once.
+//! Query simplification: the same result with less work and fewer series in memory.
 //!
-//! `sum by (level) (count_over_time({…} | json [5m]))` would count each line in a series of its own before it joins them: so lines are counted by
-//! `level` from the start. And what nobody looks at is not done: where only the number of lines counts, no line is read for labels that no filter
-//! needs. Errors of such reading are not met then.
+//! `sum by (level) (count_over_time({…} | json [5m]))` would put each line in its own series before summing, so lines are grouped by `level` from
+//! the start instead. Unused stages are removed: if only the line count matters, lines are not parsed for labels that no filter needs. Parse
+//! errors from those stages then do not occur.
 
 use crate::line::ERROR_LABEL;
 use crate::query::{Grouping, LabelSource, Metric, Parser, RangeAggregation, RangeOp, Stage, VectorOp};
 
-/// A query with the same answer.
+/// Returns an equivalent, simpler query.
 pub(super) fn simplified(metric: Metric) -> Metric {
     match metric {
         Metric::Aggregation(mut aggregation) => {
@@ -36,7 +36,7 @@ pub(super) fn simplified(metric: Metric) -> Metric {
     }
 }
 
-/// Whether joined series are the same as joined lines.
+/// Whether aggregating the series gives the same result as grouping the lines.
 fn joins(op: VectorOp, range: &RangeAggregation) -> bool {
     let is_same = match range.op {
         RangeOp::Count | RangeOp::Rate | RangeOp::Bytes | RangeOp::BytesRate | RangeOp::Sum => op == VectorOp::Sum,
@@ -47,7 +47,7 @@ fn joins(op: VectorOp, range: &RangeAggregation) -> bool {
     is_same && range.grouping.is_none()
 }
 
-/// A range's own series never have the label whose values count.
+/// The series of a range aggregation never include the unwrapped label.
 fn grouping_within(outer: Option<&Grouping>, range: &RangeAggregation) -> Grouping {
     match outer {
         None => Grouping::By(Vec::new()),
@@ -75,11 +75,11 @@ fn remove_unseen(range: &mut RangeAggregation) {
                 needs_labels = true;
                 true
             }
-            // An error is seen even where no label is.
+            // An error has an effect even if no label is used.
             Stage::Drop(picks) => needs_labels || picks.iter().any(|pick| pick.name == ERROR_LABEL),
             Stage::Keep(_) => needs_labels,
             Stage::LabelFormat(formats) => {
-                // A template may write the line too.
+                // A template may also read the line.
                 needs_text |= needs_labels && formats.iter().any(|format| matches!(format.source, LabelSource::Template(_)));
                 needs_labels
             }

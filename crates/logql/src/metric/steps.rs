@@ -1,12 +1,12 @@
-//! The times for which a query has numbers.
+//! The evaluation times of a metric query.
 
 use super::EvalError;
 use std::ops::Range;
 
-/// More numbers than a screen has pixels are not shown by anybody. Prometheus has the same limit.
+/// More points than a screen has pixels are not useful. Prometheus has the same limit.
 const STEPS_MAX: usize = 11_000;
 
-/// Times at equal distances.
+/// Evenly spaced evaluation times.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Steps {
     start_ns: i64,
@@ -16,16 +16,16 @@ pub struct Steps {
 }
 
 impl Steps {
-    /// One time alone.
+    /// Creates a single evaluation time.
     #[must_use]
     pub const fn instant(time_ns: i64) -> Self {
         Self { start_ns: time_ns, step_ns: 1, count: 1, is_instant: true }
     }
 
-    /// From a start on, up to the end or the last step before it.
+    /// Creates steps from the start to the end, or to the last step before the end.
     ///
     /// # Errors
-    /// [`EvalError`] for an impossible range, and for too many steps.
+    /// Fails if the range is invalid or has too many steps.
     pub fn range(start_ns: i64, end_ns: i64, step_ns: i64) -> Result<Self, EvalError> {
         if step_ns <= 0 {
             return Err(EvalError::NoStep);
@@ -38,11 +38,10 @@ impl Steps {
         }
     }
 
-    /// As [`Steps::range`], at multiples of the step that have the range between them: so that a dashboard that moves on asks for the same times
-    /// again.
+    /// Like [`Steps::range`], but widened to multiples of the step, so that a refreshing dashboard requests the same times again.
     ///
     /// # Errors
-    /// [`EvalError`] for an impossible range, and for too many steps.
+    /// Fails if the range is invalid or has too many steps.
     pub fn aligned(start_ns: i64, end_ns: i64, step_ns: i64) -> Result<Self, EvalError> {
         if step_ns <= 0 {
             return Err(EvalError::NoStep);
@@ -55,14 +54,14 @@ impl Steps {
         Self::range(start_ns, if past_ns == 0 { end_ns } else { end_ns.saturating_add(step_ns - past_ns) }, step_ns)
     }
 
-    /// How many there are: one at least.
+    /// Returns the number of steps, which is at least one.
     #[must_use]
-    #[allow(clippy::len_without_is_empty, reason = "there is always one")]
+    #[allow(clippy::len_without_is_empty, reason = "there is always at least one step")]
     pub const fn len(&self) -> usize {
         self.count
     }
 
-    /// Whether it's one time alone, for which an answer has no history.
+    /// Whether this is an instant query.
     #[must_use]
     pub const fn is_instant(&self) -> bool {
         self.is_instant
@@ -74,18 +73,18 @@ impl Steps {
         self.start_ns.saturating_add(self.step_ns.saturating_mul(index as i64))
     }
 
-    /// The first and the last step whose windows of a length have a time in them: each window ends at its step, which belongs to it, and its begin
-    /// does not. `None` where there is none.
+    /// Returns the first and last step whose window of length `range_ns` contains a time, or `None` if there is none. A window includes its step
+    /// time and excludes its start.
     pub(super) fn windows_with(&self, time_ns: i128, range_ns: i64) -> Option<(usize, usize)> {
         let windows = self.windows(time_ns, range_ns);
         (!windows.is_empty()).then(|| (windows.start, windows.end - 1))
     }
 
-    /// The same steps as a range. Both of its ends ascend with the time, also where it is empty.
+    /// Like `windows_with`, as a range. Both ends are monotonic in the time, even if the range is empty.
     pub(super) fn windows(&self, time_ns: i128, range_ns: i64) -> Range<usize> {
         let index = |time_ns: i128| {
             let past_ns = time_ns - i128::from(self.start_ns);
-            // Rounded up: the first step at or behind the time.
+            // Round up to the first step at or after the time.
             (-(-past_ns).div_euclid(i128::from(self.step_ns))).clamp(0, self.count as i128) as usize
         };
         index(time_ns)..index(time_ns + i128::from(range_ns))

@@ -1,8 +1,8 @@
-//! What many values come to, such that two summaries can be joined. So a window holds a summary for each of its steps, not each line.
+//! Mergeable summaries of values, so that a window holds one summary per step instead of every line.
 
 use crate::query::RangeOp;
 
-/// Values one after another in time.
+/// A summary of values that are consecutive in time.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Summary {
     count: f64,
@@ -12,11 +12,11 @@ pub(super) struct Summary {
     first: (i64, f64),
     last: (i64, f64),
     mean: f64,
-    /// The sum of the squares of their distances to the mean.
+    /// The sum of squared deviations from the mean.
     squares: f64,
-    /// How much a counter grew that begins anew where it falls.
+    /// The increase of a counter, where any decrease is a reset.
     growth: f64,
-    /// The values themselves: for quantiles, which no summary has.
+    /// The raw values, kept only for quantiles, which cannot be summarized.
     values: Vec<f64>,
 }
 
@@ -27,18 +27,18 @@ impl Summary {
         Self { count: 1.0, sum: value, min: value, max: value, first: at, last: at, mean: value, squares: 0.0, growth: 0.0, values }
     }
 
-    /// How many values it holds.
+    /// Returns the number of raw values held.
     pub(super) const fn held(&self) -> usize {
         self.values.len()
     }
 
-    /// Adds a value that came later. A quantile needs nothing but the values.
+    /// Adds a later value. A quantile needs only the raw values.
     #[inline]
     pub(super) fn push(&mut self, time_ns: i64, value: f64, op: RangeOp) {
         if op == RangeOp::Quantile { self.values.push(value) } else { self.join(&Self::new(time_ns, value, op)) }
     }
 
-    /// Adds what came later.
+    /// Merges a later summary into this one.
     #[inline]
     pub(super) fn join(&mut self, later: &Self) {
         let (count, distance) = (self.count + later.count, later.mean - self.mean);
@@ -54,12 +54,12 @@ impl Summary {
         self.values.extend(&later.values);
     }
 
-    /// The number that an operation makes of the values of a window.
+    /// Computes an operation's result for a window.
     pub(super) fn value(mut self, op: RangeOp, quantile: Option<f64>, end_ns: i64, range_ns: i64) -> Option<f64> {
         let range_s = range_ns as f64 / 1e9;
         Some(match op {
             RangeOp::Count => self.count,
-            // Where all lines are empty there is nothing, as an index of sizes has it.
+            // If all lines are empty there is no sample, to match the result from an index of sizes.
             RangeOp::Bytes | RangeOp::BytesRate if self.sum == 0.0 => return None,
             RangeOp::Bytes | RangeOp::Sum => self.sum,
             RangeOp::Rate | RangeOp::BytesRate => self.sum / range_s,
@@ -76,8 +76,8 @@ impl Summary {
         })
     }
 
-    /// How much a counter grew within the whole window, as Prometheus has it: what is known is drawn out to the ends of the window, where the first
-    /// and the last value lie near them, and not below zero. One value alone tells nothing.
+    /// Returns a counter's increase over the whole window, computed as in Prometheus: it is extrapolated to the window's ends if the first and
+    /// last values are near them, but not below zero. Requires at least two values.
     fn counter_growth(&self, end_ns: i64, range_ns: i64) -> Option<f64> {
         let seconds = |from_ns: i64, to_ns: i64| to_ns.saturating_sub(from_ns) as f64 / 1e9;
         let known_s = seconds(self.first.0, self.last.0);
@@ -95,7 +95,7 @@ impl Summary {
     }
 }
 
-/// The value below which a part of the values lies, between two of them where need be.
+/// Returns a quantile of the values, with linear interpolation.
 fn of_quantile(values: &mut [f64], quantile: f64) -> f64 {
     let last = values.len().saturating_sub(1);
     match quantile {
@@ -137,7 +137,7 @@ mod tests {
     #[test]
     fn a_counter_grows_over_its_restarts() {
         let summary = joined(&[10.0, 20.0, 5.0, 15.0], 2, RangeOp::RateCounter);
-        // 10, 5 and 10 in three seconds, and as much in the two halves of a second around them.
+        // Increases of 10, 5 and 10 over three seconds, extrapolated by half a second on each side.
         assert_eq!(summary.clone().value(RangeOp::RateCounter, None, 3_500_000_000, 4_000_000_000), Some(25.0 * 4.0 / 3.0 / 4.0));
         assert_eq!(joined(&[1.0], 0, RangeOp::RateCounter).value(RangeOp::RateCounter, None, 1, 1), None);
     }

@@ -1,4 +1,4 @@
-//! Where the parser is.
+//! The parser's position in the token stream.
 
 use super::error::ParseError;
 use super::lexer::{Token, lex};
@@ -17,7 +17,7 @@ pub(super) struct Cursor<'t> {
 impl<'t> Cursor<'t> {
     pub(super) fn new(text: &'t str) -> Result<Self, ParseError> {
         if text.len() > TEXT_BYTES_MAX {
-            return Err(ParseError::new(text, 0, format!("the query has {} bytes, more than {TEXT_BYTES_MAX}", text.len())));
+            return Err(ParseError::new(text, 0, format!("the query is {} bytes long, more than the limit of {TEXT_BYTES_MAX}", text.len())));
         }
         Ok(Self { text, tokens: lex(text)?, at: 0, depth: 0, operators: 0, regexes: 0 })
     }
@@ -26,7 +26,7 @@ impl<'t> Cursor<'t> {
         self.peek_at(0)
     }
 
-    /// The token so many places on; the end where there are no more.
+    /// Returns the token `ahead` positions further on, or the end token.
     pub(super) fn peek_at(&self, ahead: usize) -> &Token {
         self.tokens.get(self.at + ahead).map_or(&Token::End, |(token, _)| token)
     }
@@ -49,14 +49,14 @@ impl<'t> Cursor<'t> {
         matches!(self.peek(), Token::Word(other) if other == word)
     }
 
-    /// Takes a sign, if it is the next token.
+    /// Consumes a sign if it is the next token.
     pub(super) fn takes(&mut self, sign: &str) -> bool {
         let is_next = self.is_sign(sign);
         self.at += usize::from(is_next);
         is_next
     }
 
-    /// Takes a keyword, if it is the next token.
+    /// Consumes a keyword if it is the next token.
     pub(super) fn takes_word(&mut self, word: &str) -> bool {
         let is_next = self.is_word(word);
         self.at += usize::from(is_next);
@@ -69,15 +69,15 @@ impl<'t> Cursor<'t> {
         ParseError::new(self.text, place, problem)
     }
 
-    /// An error at the token that was taken last.
+    /// An error at the last consumed token.
     pub(super) fn error_before(&self, problem: impl Into<String>) -> ParseError {
         let place = self.at.checked_sub(1).map_or(0, |at| self.tokens[at].1);
         ParseError::new(self.text, place, problem)
     }
 
-    /// An error that says what should stand here.
+    /// Returns an error that states what was expected here.
     pub(super) fn wanted<T>(&self, what: &str) -> Result<T, ParseError> {
-        Err(self.error(format!("here should stand {what}, not {}", self.peek())))
+        Err(self.error(format!("expected {what}, found {}", self.peek())))
     }
 
     pub(super) fn expect(&mut self, sign: &str) -> Result<(), ParseError> {
@@ -85,7 +85,7 @@ impl<'t> Cursor<'t> {
     }
 
     pub(super) fn end(&self) -> Result<(), ParseError> {
-        if self.is_at_end() { Ok(()) } else { Err(self.error(format!("the query could end here: {} is too much", self.peek()))) }
+        if self.is_at_end() { Ok(()) } else { Err(self.error(format!("expected the end of the query, found {}", self.peek()))) }
     }
 
     pub(super) fn name(&mut self) -> Result<String, ParseError> {
@@ -96,13 +96,13 @@ impl<'t> Cursor<'t> {
     }
 
     pub(super) fn quoted(&mut self) -> Result<String, ParseError> {
-        let Token::Text(text) = self.peek() else { return self.wanted("a text in quotes") };
+        let Token::Text(text) = self.peek() else { return self.wanted("a quoted string") };
         let text = text.clone();
         self.at += 1;
         Ok(text)
     }
 
-    /// A number, perhaps with a sign.
+    /// Parses a number with an optional sign.
     pub(super) fn number(&mut self) -> Result<f64, ParseError> {
         let is_negative = self.takes("-");
         if !is_negative {
@@ -117,16 +117,16 @@ impl<'t> Cursor<'t> {
         }
     }
 
-    /// Compiles the text that was taken last.
+    /// Compiles the last consumed string as a regular expression.
     pub(super) fn regex(&mut self, text: &str, compile: fn(&str) -> Result<Regex, String>) -> Result<Regex, ParseError> {
         self.regexes += 1;
         if self.regexes > REGEXES_MAX {
-            return Err(self.error_before(format!("the query has more than {REGEXES_MAX} regular expressions: join some with |")));
+            return Err(self.error_before(format!("the query has more than {REGEXES_MAX} regular expressions: combine some with |")));
         }
         compile(text).map_err(|problem| self.error_before(problem))
     }
 
-    /// Names between commas, in parentheses.
+    /// Parses a parenthesized, comma-separated list of names.
     pub(super) fn names(&mut self) -> Result<Vec<String>, ParseError> {
         self.expect("(")?;
         let mut names = Vec::new();
@@ -139,10 +139,10 @@ impl<'t> Cursor<'t> {
         Ok(names)
     }
 
-    /// Reads what is within parentheses or on a side of an operator.
+    /// Parses a nested expression, enforcing the depth limit.
     pub(super) fn deeper<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T, ParseError>) -> Result<T, ParseError> {
         if self.depth >= DEPTH_MAX {
-            return Err(self.error(format!("the query nests deeper than {DEPTH_MAX} levels")));
+            return Err(self.error(format!("the query is nested more than {DEPTH_MAX} levels deep")));
         }
         self.depth += 1;
         let read = read(self);
@@ -150,13 +150,13 @@ impl<'t> Cursor<'t> {
         read
     }
 
-    /// Counts an operator between expressions for numbers: a row of them is a deep tree.
+    /// Counts a binary operator against the limit, because a chain of them makes a deep tree.
     pub(super) fn count_operator(&mut self) -> Result<(), ParseError> {
         self.operators += 1;
         if self.operators > DEPTH_MAX { Err(self.error_before(format!("the query has more than {DEPTH_MAX} operators"))) } else { Ok(()) }
     }
 
-    /// Whether a selector comes next, perhaps in parentheses.
+    /// Whether a selector comes next, possibly in parentheses.
     pub(super) fn is_log(&self) -> bool {
         let first = self.tokens[self.at..].iter().map(|(token, _)| token).find(|token| **token != Token::Sign("("));
         first == Some(&Token::Sign("{"))

@@ -1,8 +1,8 @@
-//! What is wrong with a query, and where.
+//! Parse errors and their positions.
 
 use siltstone_core::ErrorKind;
 
-/// A text that is no query.
+/// A syntax error in a query.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("parse error at line {line}, col {column}: {problem}")]
 pub struct ParseError {
@@ -15,14 +15,14 @@ pub struct ParseError {
 }
 
 impl ParseError {
-    /// `place` is a byte of the text.
+    /// `place` is a byte offset into the text.
     pub(super) fn new(text: &str, place: usize, problem: impl Into<String>) -> Self {
         let before = &text[..text.floor_char_boundary(place)];
         let line_start = before.rfind('\n').map_or(0, |end| end + 1);
         Self { line: before.matches('\n').count() + 1, column: before[line_start..].chars().count() + 1, problem: problem.into() }
     }
 
-    /// What the caller should do.
+    /// Returns the error kind.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         ErrorKind::InvalidInput

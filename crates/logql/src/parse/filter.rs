@@ -1,4 +1,4 @@
-//! Filters on labels. `and` binds tighter than `or`; a comma, and nothing at all, mean `and`.
+//! Label filters. `and` binds tighter than `or`; a comma or juxtaposition also means `and`.
 
 use super::cursor::Cursor;
 use super::error::ParseError;
@@ -6,13 +6,13 @@ use super::lexer::Token;
 use super::stage::{ip, text_test};
 use crate::query::{Comparison, LabelFilter, LabelTest, Stage, TextTest};
 
-/// The label under which a query says what lines are to mean.
+/// The pseudo-label for semantic search.
 const NEAR: &str = "near";
 
-/// The label under which it names a log shard that others are to be like.
+/// The pseudo-label for finding log shards similar to a given one.
 const SHARD_LIKE: &str = "shard_like";
 
-/// Reads a filter, and puts what only an engine can answer into stages of its own.
+/// Parses a filter, and moves the parts that only an engine can evaluate into their own stages.
 pub(super) fn stages(cursor: &mut Cursor<'_>, stages: &mut Vec<Stage>) -> Result<(), ParseError> {
     let whole = filter(cursor)?;
     let mut rest = Vec::new();
@@ -24,18 +24,18 @@ pub(super) fn stages(cursor: &mut Cursor<'_>, stages: &mut Vec<Stage>) -> Result
         match part {
             LabelFilter::Test { name, test: LabelTest::Text(test) } if name == NEAR => match test {
                 TextTest::Is(text) => stages.push(Stage::Near(text)),
-                _ => return Err(cursor.error_before("near takes = and a text, such as near=\"the database refuses connections\"")),
+                _ => return Err(cursor.error_before("near requires = and a string, such as near=\"the database refuses connections\"")),
             },
             LabelFilter::Test { name, test: LabelTest::Text(TextTest::Is(uri)) } if name == SHARD_LIKE => stages.push(Stage::ShardLike(uri)),
             part => rest.push(part),
         }
     }
     if rest.iter().flat_map(LabelFilter::tests).any(|(name, _)| name == SHARD_LIKE) {
-        return Err(cursor.error_before("shard_like takes = and the URI of a log shard, and does not stand within or"));
+        return Err(cursor.error_before("shard_like requires = and the URI of a log shard, and cannot be combined with or"));
     }
     let is_near = |(name, test): (&str, &LabelTest)| name == NEAR && matches!(test, LabelTest::Text(_));
     if rest.iter().flat_map(LabelFilter::tests).any(is_near) {
-        return Err(cursor.error_before("near stands alone or beside and, not within or"));
+        return Err(cursor.error_before("near can be combined with and, but not with or"));
     }
     match rest.len() {
         0 => {}
@@ -61,9 +61,9 @@ fn all(cursor: &mut Cursor<'_>) -> Result<LabelFilter, ParseError> {
     Ok(if all.len() > 1 { LabelFilter::And(all) } else { all.swap_remove(0) })
 }
 
-/// Whether a further filter comes next, without anything between.
+/// Whether another filter follows without a separator.
 fn begins_part(cursor: &Cursor<'_>) -> bool {
-    // `offset -5m` and `or` are no labels here.
+    // `offset -5m` and `or` are not labels here.
     let is_comparison = matches!(cursor.peek_at(1), Token::Sign("=" | "==" | "!=" | "=~" | "!~" | ">" | ">=" | "<" | "<="));
     cursor.is_sign("(") || (matches!(cursor.peek(), Token::Word(_)) && is_comparison)
 }
@@ -113,7 +113,7 @@ fn number_test(cursor: &mut Cursor<'_>) -> Result<LabelTest, ParseError> {
             cursor.next();
             LabelTest::Bytes(comparison, bytes)
         }
-        Token::Text(_) => return Err(cursor.error("a text has no order: leave out the quotes around a number, or use =, !=, =~ or !~")),
+        Token::Text(_) => return Err(cursor.error("strings cannot be compared by order: remove the quotes around a number, or use =, !=, =~ or !~")),
         _ => LabelTest::Number(comparison, cursor.number()?),
     })
 }

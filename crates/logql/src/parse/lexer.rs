@@ -1,15 +1,15 @@
-//! From a string to tokens.
+//! The LogQL lexer.
 
 use super::error::ParseError;
 use crate::units::{parse_bytes, parse_duration_ns, write_bytes, write_duration};
 use std::fmt;
 
-/// A piece of a query.
+/// A lexical token.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum Token {
-    /// A name or a keyword: which of them depends on where it stands.
+    /// A name or a keyword, depending on its position.
     Word(String),
-    /// Text in quotes.
+    /// A quoted string.
     Text(String),
     Number(f64),
     Duration(i64),
@@ -20,7 +20,7 @@ pub(super) enum Token {
     End,
 }
 
-/// Of two signs that begin alike, the longer one stands first.
+/// Operators and punctuation. Of two with a common prefix, the longer comes first.
 const SIGNS: [&str; 27] =
     ["|=", "|~", "|>", "!=", "!~", "!>", "=~", "==", ">=", "<=", "{", "}", "(", ")", "[", "]", ",", "|", "=", ">", "<", "+", "-", "*", "/", "%", "^"];
 
@@ -28,18 +28,18 @@ impl fmt::Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Word(text) => f.write_str(text),
-            Self::Text(text) => write!(f, "the text {text:?}"),
+            Self::Text(text) => write!(f, "the string {text:?}"),
             Self::Number(number) => write!(f, "the number {number}"),
             Self::Duration(ns) => write!(f, "the duration {}", write_duration(*ns)),
             Self::Bytes(bytes) => write!(f, "the size {}", write_bytes(*bytes)),
             Self::Flag(name) => write!(f, "--{name}"),
             Self::Sign(sign) => f.write_str(sign),
-            Self::End => f.write_str("the end"),
+            Self::End => f.write_str("the end of the query"),
         }
     }
 }
 
-/// Cuts a text into tokens, each with the byte where it begins. The last one is [`Token::End`].
+/// Splits a text into tokens with their byte offsets. The last token is [`Token::End`].
 pub(super) fn lex(text: &str) -> Result<Vec<(Token, usize)>, ParseError> {
     let mut tokens = Vec::new();
     let mut at = 0;
@@ -57,7 +57,7 @@ pub(super) fn lex(text: &str) -> Result<Vec<(Token, usize)>, ParseError> {
             }
             '"' => quoted(rest).map(|(text, length)| (Token::Text(text), length)).map_err(fail)?,
             '`' => {
-                let length = rest[1..].find('`').ok_or_else(|| fail("the quote is never closed".to_owned()))?;
+                let length = rest[1..].find('`').ok_or_else(|| fail("unterminated string".to_owned()))?;
                 (Token::Text(rest[1..=length].to_owned()), length + 2)
             }
             _ if first.is_ascii_digit() || (first == '.' && rest[1..].starts_with(|next: char| next.is_ascii_digit())) => {
@@ -71,10 +71,10 @@ pub(super) fn lex(text: &str) -> Result<Vec<(Token, usize)>, ParseError> {
                 let length = rest[2..].find(|letter: char| !letter.is_ascii_alphabetic() && letter != '-').map_or(rest.len(), |length| length + 2);
                 (Token::Flag(rest[2..length].to_owned()), length)
             }
-            '$' => return Err(fail("Grafana fills in variables such as $__auto: write a value here, such as 5m".to_owned())),
+            '$' => return Err(fail("variables such as $__auto are only expanded by Grafana: use a literal value, such as 5m".to_owned())),
             _ => match SIGNS.iter().find(|sign| rest.starts_with(**sign)) {
                 Some(sign) => (Token::Sign(sign), sign.len()),
-                None => return Err(fail(format!("{first:?} means nothing here"))),
+                None => return Err(fail(format!("unexpected character {first:?}"))),
             },
         };
         tokens.push((token, at));
@@ -88,7 +88,7 @@ const fn is_word(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || letter == '_'
 }
 
-/// A number, perhaps with a unit of time or size behind it.
+/// Lexes a number with an optional duration or size unit.
 fn number(text: &str) -> Result<(Token, usize), String> {
     let digits = |text: &str| text.bytes().take_while(|byte| byte.is_ascii_digit() || *byte == b'.').count();
     let mut length = digits(text);
@@ -104,15 +104,15 @@ fn number(text: &str) -> Result<(Token, usize), String> {
     if end == length {
         return match whole.parse::<f64>() {
             Ok(number) if number.is_finite() => Ok((Token::Number(number), end)),
-            _ => Err(format!("{whole:?} is no number")),
+            _ => Err(format!("{whole:?} is not a valid number")),
         };
     }
     let duration = || parse_duration_ns(whole).map(Token::Duration);
     let token = duration().or_else(|| parse_bytes(whole).map(Token::Bytes));
-    token.map(|token| (token, end)).ok_or_else(|| format!("{whole:?} is neither a number, nor a duration such as 5m, nor a size such as 20KB"))
+    token.map(|token| (token, end)).ok_or_else(|| format!("{whole:?} is not a number, a duration such as 5m, or a size such as 20KB"))
 }
 
-/// Text in double quotes, with the escapes of Go.
+/// Lexes a double-quoted string with Go's escape sequences.
 fn quoted(text: &str) -> Result<(String, usize), String> {
     let mut bytes = Vec::new();
     let mut letters = text.char_indices().skip(1);
@@ -124,7 +124,7 @@ fn quoted(text: &str) -> Result<(String, usize), String> {
             bytes.extend(letter.encode_utf8(&mut [0; 4]).bytes());
             continue;
         }
-        let (at, letter) = letters.next().ok_or("the quote is never closed")?;
+        let (at, letter) = letters.next().ok_or("unterminated string")?;
         let (radix, length) = match letter {
             'x' => (16, 2),
             'u' => (16, 4),
@@ -133,7 +133,7 @@ fn quoted(text: &str) -> Result<(String, usize), String> {
             _ => {
                 let place = "abfnrtv\\\"'"
                     .find(letter)
-                    .ok_or_else(|| format!("\\{letter} means nothing: write \\\\{letter}, or put the text into back quotes"))?;
+                    .ok_or_else(|| format!("invalid escape sequence \\{letter}: write \\\\{letter}, or quote the string with backticks"))?;
                 bytes.push(b"\x07\x08\x0c\n\r\t\x0b\\\"'"[place]);
                 continue;
             }
@@ -146,11 +146,11 @@ fn quoted(text: &str) -> Result<(String, usize), String> {
             // These are bytes of UTF-8.
             (2 | 3, Ok(byte), _) => bytes.push(byte),
             (4 | 8, _, Some(letter)) => bytes.extend(letter.encode_utf8(&mut [0; 4]).bytes()),
-            _ => return Err(format!("{} is no character", digits.unwrap_or_default())),
+            _ => return Err(format!("{} is not a valid character code", digits.unwrap_or_default())),
         }
         for _ in 0..begin + length - at - 1 {
             letters.next();
         }
     }
-    Err("the quote is never closed".to_owned())
+    Err("unterminated string".to_owned())
 }

@@ -1,4 +1,4 @@
-//! Expressions for numbers.
+//! The parser for metric expressions.
 
 use super::cursor::Cursor;
 use super::error::ParseError;
@@ -7,12 +7,12 @@ use super::range;
 use crate::query::{Binary, BinaryOp, Comparison, Grouping, LabelReplace, Matching, Metric, RangeOp, Side, VectorAggregation, VectorOp};
 use crate::regex::Regex;
 
-/// Reads an expression with all of its operators.
+/// Parses an expression with all of its operators.
 pub(super) fn expression(cursor: &mut Cursor<'_>) -> Result<Metric, ParseError> {
     binary(cursor, 0)
 }
 
-/// Reads operators that bind at least as tightly as `precedence`.
+/// Parses operators that bind at least as tightly as `precedence`.
 fn binary(cursor: &mut Cursor<'_>, precedence: u8) -> Result<Metric, ParseError> {
     let mut left = operand(cursor)?;
     while let Some(op) = operator(cursor.peek()).filter(|op| op.precedence() >= precedence) {
@@ -20,15 +20,15 @@ fn binary(cursor: &mut Cursor<'_>, precedence: u8) -> Result<Metric, ParseError>
         cursor.count_operator()?;
         let gives_bool = cursor.takes_word("bool");
         if gives_bool && !matches!(op, BinaryOp::Compare(_)) {
-            return Err(cursor.error_before("bool belongs behind a comparison"));
+            return Err(cursor.error_before("bool is only allowed after a comparison operator"));
         }
         let matching = matching(cursor, op)?;
-        // Of equal ones the left binds first, but for powers.
+        // Operators are left-associative, except for `^`.
         let next = op.precedence() + u8::from(op != BinaryOp::Power);
         let right = cursor.deeper(|cursor| binary(cursor, next))?;
         let has_number = left.is_number() || right.is_number();
         if op.is_set() && has_number {
-            return Err(cursor.error_before(format!("{} stands between series, not numbers", op.sign())));
+            return Err(cursor.error_before(format!("{} requires series on both sides, not numbers", op.sign())));
         }
         if matching != Matching::default() && has_number {
             return Err(cursor.error_before("a number has no labels to match"));
@@ -62,7 +62,7 @@ fn operator(token: &Token) -> Option<BinaryOp> {
     })
 }
 
-/// `on (pod) group_left (node)`, where it stands.
+/// Parses an optional `on (pod) group_left (node)`.
 fn matching(cursor: &mut Cursor<'_>, op: BinaryOp) -> Result<Matching, ParseError> {
     let labels = match cursor.peek() {
         Token::Word(word) if word == "on" => {
@@ -81,10 +81,10 @@ fn matching(cursor: &mut Cursor<'_>, op: BinaryOp) -> Result<Matching, ParseErro
         _ => return Ok(Matching { labels, many: None }),
     };
     if op.is_set() || labels.is_none() {
-        return Err(cursor.error("group_left and group_right belong behind on (…) or ignoring (…), and not to and, or and unless"));
+        return Err(cursor.error("group_left and group_right must follow on (…) or ignoring (…), and cannot be used with and, or or unless"));
     }
     cursor.next();
-    // The parenthesis may be the one of the expression that follows.
+    // The parenthesis may instead open the right operand.
     let has_names =
         cursor.is_sign("(") && matches!((cursor.peek_at(1), cursor.peek_at(2)), (Token::Sign(")"), _) | (Token::Word(_), Token::Sign("," | ")")));
     let names = if has_names { cursor.names()? } else { Vec::new() };
@@ -100,7 +100,7 @@ fn operand(cursor: &mut Cursor<'_>) -> Result<Metric, ParseError> {
             return Ok(inner);
         }
         Token::Number(_) | Token::Sign("-" | "+") => return cursor.number().map(Metric::Number),
-        Token::Sign("{") => return Err(cursor.error("lines are no numbers: count them, such as with count_over_time({app=\"shop\"}[5m])")),
+        Token::Sign("{") => return Err(cursor.error("expected a metric query, got a log query: aggregate the lines, for example with count_over_time({app=\"shop\"}[5m])")),
         Token::Word(name) => name.clone(),
         _ => return cursor.wanted("a selector such as {app=\"shop\"}, a function or a number"),
     };
@@ -108,7 +108,7 @@ fn operand(cursor: &mut Cursor<'_>) -> Result<Metric, ParseError> {
         cursor.next();
         return range::aggregation(cursor, op).map(|range| Metric::Range(Box::new(range)));
     }
-    // The exact answer is as good as the approximate one.
+    // `approx_topk` is evaluated exactly.
     if let Some(op) = VectorOp::named(if name == "approx_topk" { "topk" } else { &name }) {
         cursor.next();
         return aggregation(cursor, op).map(Metric::Aggregation);
@@ -125,11 +125,11 @@ fn operand(cursor: &mut Cursor<'_>) -> Result<Metric, ParseError> {
             cursor.next();
             label_replace(cursor).map(Metric::LabelReplace)
         }
-        _ => Err(cursor.error(format!("there is no function {name}"))),
+        _ => Err(cursor.error(format!("unknown function {name}"))),
     }
 }
 
-/// `by (pod)` or `without (pod)`, where it stands.
+/// Parses an optional `by (pod)` or `without (pod)`.
 pub(super) fn grouping(cursor: &mut Cursor<'_>) -> Result<Option<Grouping>, ParseError> {
     Ok(if cursor.takes_word("by") {
         Some(Grouping::By(cursor.names()?))
@@ -147,19 +147,19 @@ fn aggregation(cursor: &mut Cursor<'_>, op: VectorOp) -> Result<VectorAggregatio
     if matches!(op, VectorOp::Topk | VectorOp::Bottomk) {
         let number = cursor.number()?;
         if number < 1.0 || number.fract() != 0.0 {
-            return Err(cursor.error_before(format!("{} takes a whole number from 1 on", op.name())));
+            return Err(cursor.error_before(format!("{} requires a positive integer", op.name())));
         }
         count = number as usize;
         cursor.expect(",")?;
     }
     let of = cursor.deeper(expression)?;
     if of.is_number() {
-        return Err(cursor.error_before(format!("{} takes series, not a number", op.name())));
+        return Err(cursor.error_before(format!("{} requires series, not a number", op.name())));
     }
     cursor.expect(")")?;
     let grouping = if before.is_some() { before } else { grouping(cursor)? };
     if grouping.is_some() && matches!(op, VectorOp::Sort | VectorOp::SortDesc) {
-        return Err(cursor.error_before(format!("{} takes no by and no without", op.name())));
+        return Err(cursor.error_before(format!("{} does not support by or without", op.name())));
     }
     Ok(VectorAggregation { op, count, grouping, of: Box::new(of) })
 }
@@ -168,7 +168,7 @@ fn label_replace(cursor: &mut Cursor<'_>) -> Result<LabelReplace, ParseError> {
     cursor.expect("(")?;
     let of = cursor.deeper(expression)?;
     if of.is_number() {
-        return Err(cursor.error_before("label_replace takes series, not a number"));
+        return Err(cursor.error_before("label_replace requires series, not a number"));
     }
     let mut text = || {
         cursor.expect(",")?;
@@ -179,7 +179,7 @@ fn label_replace(cursor: &mut Cursor<'_>) -> Result<LabelReplace, ParseError> {
     let is_name = destination.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
         && destination.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
     if !is_name {
-        return Err(cursor.error_before(format!("{destination:?} is no name of a label")));
+        return Err(cursor.error_before(format!("{destination:?} is not a valid label name")));
     }
     cursor.expect(")")?;
     Ok(LabelReplace { of: Box::new(of), destination, replacement, source, regex })

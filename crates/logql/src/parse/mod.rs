@@ -1,4 +1,4 @@
-//! From a string to a query.
+//! The LogQL parser.
 
 mod cursor;
 mod error;
@@ -13,19 +13,19 @@ pub use error::ParseError;
 use crate::query::{LogQuery, Query, Selector};
 use cursor::Cursor;
 
-/// The longest query, in bytes. Dashboards list the pods of a cluster in one; longer ones are made by mistake.
+/// Maximum query length in bytes. Large enough for a dashboard query that lists all pods of a cluster.
 pub const TEXT_BYTES_MAX: usize = 128 * 1024;
 
-/// How deep parentheses may nest, and how many operators may stand between expressions for numbers. What looks at a query recurses as deep.
+/// Maximum nesting depth, and maximum number of binary operators. Code that walks a query recurses this deep.
 const DEPTH_MAX: usize = 100;
 
-/// How many regular expressions a query may have. Each may take a megabyte once it is compiled.
+/// Maximum number of regular expressions per query. Each may take a megabyte when compiled.
 const REGEXES_MAX: usize = 50;
 
 /// Parses a query.
 ///
 /// # Errors
-/// [`ParseError`] with the place. Never panics, whatever the text.
+/// Returns a [`ParseError`] with the position. Never panics on any input.
 pub fn parse(text: &str) -> Result<Query, ParseError> {
     let mut cursor = Cursor::new(text)?;
     let query = if cursor.is_log() { Query::Log(log(&mut cursor)?) } else { Query::Metric(metric::expression(&mut cursor)?) };
@@ -33,10 +33,10 @@ pub fn parse(text: &str) -> Result<Query, ParseError> {
     Ok(query)
 }
 
-/// Parses a selector alone, as lists of labels and series take it. Nothing at all, and `{}`, select everything.
+/// Parses a standalone selector, as used by the label and series endpoints. An empty text and `{}` select everything.
 ///
 /// # Errors
-/// [`ParseError`] with the place. Never panics, whatever the text.
+/// Returns a [`ParseError`] with the position. Never panics on any input.
 pub fn parse_selector(text: &str) -> Result<Selector, ParseError> {
     let mut cursor = Cursor::new(text)?;
     if cursor.is_at_end() {
@@ -47,7 +47,7 @@ pub fn parse_selector(text: &str) -> Result<Selector, ParseError> {
     Ok(selector)
 }
 
-/// A query for lines, perhaps in parentheses.
+/// Parses a log query, possibly in parentheses.
 fn log(cursor: &mut Cursor<'_>) -> Result<LogQuery, ParseError> {
     if cursor.takes("(") {
         let query = cursor.deeper(log)?;

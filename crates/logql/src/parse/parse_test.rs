@@ -7,7 +7,7 @@ fn written(text: &str) -> String {
     parse(text).unwrap_or_else(|error| panic!("{text}: {error}")).to_string()
 }
 
-/// What Grafana and Logs Drilldown write by themselves.
+/// Queries that Grafana and Logs Drilldown generate.
 const OF_GRAFANA: [&str; 17] = [
     r#"sum by (level, detected_level) (count_over_time({app="shop"} |= "x" | json | drop __error__[15s]))"#,
     r#"{namespace="shop", pod="web-1"} | json | logfmt | trace_id="7" | level=`error`"#,

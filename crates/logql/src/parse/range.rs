@@ -6,7 +6,7 @@ use super::lexer::Token;
 use super::{filter, stage};
 use crate::query::{Conversion, LogQuery, Pipeline, RangeAggregation, RangeOp, Selector, Stage, Unwrap};
 
-/// What stands between the parentheses. The range may stand at several places.
+/// The argument of a range aggregation. The range may appear in several positions.
 #[derive(Default)]
 struct Parts {
     selector: Selector,
@@ -16,7 +16,7 @@ struct Parts {
     offset_ns: Option<i64>,
 }
 
-/// Reads it behind its name.
+/// Parses a range aggregation after its name.
 pub(super) fn aggregation(cursor: &mut Cursor<'_>, op: RangeOp) -> Result<RangeAggregation, ParseError> {
     let name = op.name();
     cursor.expect("(")?;
@@ -31,13 +31,13 @@ pub(super) fn aggregation(cursor: &mut Cursor<'_>, op: RangeOp) -> Result<RangeA
     let Some(range_ns) = parts.range_ns else { return cursor.wanted("a range such as [5m]") };
     cursor.expect(")")?;
     match (op.needs_unwrap(), &parts.unwrap) {
-        (Some(true), None) => return Err(cursor.error_before(format!("{name} needs the label with the numbers: | unwrap LABEL before the range"))),
-        (Some(false), Some(_)) => return Err(cursor.error_before(format!("{name} takes lines, not the numbers of unwrap"))),
+        (Some(true), None) => return Err(cursor.error_before(format!("{name} requires a numeric label: add | unwrap LABEL before the range"))),
+        (Some(false), Some(_)) => return Err(cursor.error_before(format!("{name} operates on lines and does not support unwrap"))),
         _ => {}
     }
     let grouping = super::metric::grouping(cursor)?;
     if grouping.is_some() && !op.can_group() {
-        return Err(cursor.error_before(format!("{name} takes no by and no without: use sum by (…) ({name}(…))")));
+        return Err(cursor.error_before(format!("{name} does not support by or without: use sum by (…) ({name}(…))")));
     }
     let log = LogQuery { selector: parts.selector, pipeline: Pipeline { stages: parts.stages } };
     Ok(RangeAggregation { op, quantile, log, unwrap: parts.unwrap, range_ns, offset_ns: parts.offset_ns.unwrap_or(0), grouping })
@@ -57,7 +57,7 @@ fn parts(cursor: &mut Cursor<'_>) -> Result<Parts, ParseError> {
         } else if cursor.is_word("offset") && parts.offset_ns.is_none() {
             parts.offset_ns = Some(offset(cursor)?);
         } else if let Some(unwrap) = &mut parts.unwrap {
-            // Behind the numbers stand only filters, for what could not be read as one.
+            // Only label filters may follow `unwrap`, typically to drop conversion errors.
             if !cursor.takes("|") {
                 return Ok(parts);
             }
@@ -81,7 +81,7 @@ fn range(cursor: &mut Cursor<'_>) -> Result<i64, ParseError> {
     cursor.expect("[")?;
     let Token::Duration(range_ns) = *cursor.peek() else { return cursor.wanted("a duration such as 5m") };
     if range_ns <= 0 {
-        return cursor.wanted("a duration longer than nothing");
+        return cursor.wanted("a positive duration");
     }
     cursor.next();
     cursor.expect("]")?;
@@ -107,7 +107,7 @@ fn unwrap(cursor: &mut Cursor<'_>) -> Result<Unwrap, ParseError> {
         "duration" => Conversion::Duration,
         "duration_seconds" => Conversion::DurationSeconds,
         "bytes" => Conversion::Bytes,
-        _ => return Err(cursor.error_before(format!("there is no conversion {name}: use duration, duration_seconds or bytes"))),
+        _ => return Err(cursor.error_before(format!("unknown conversion {name}: use duration, duration_seconds or bytes"))),
     };
     let label = cursor.name()?;
     cursor.expect(")")?;

@@ -1,4 +1,4 @@
-//! Selectors, and what stands behind them.
+//! The parser for selectors and pipeline stages.
 
 use super::cursor::Cursor;
 use super::error::ParseError;
@@ -18,7 +18,7 @@ pub(super) fn selector(cursor: &mut Cursor<'_>) -> Result<Selector, ParseError> 
     while !cursor.takes("}") {
         if !matchers.is_empty() {
             cursor.expect(",")?;
-            // A comma may stand behind the last one too.
+            // A trailing comma is allowed.
             if cursor.takes("}") {
                 break;
             }
@@ -32,7 +32,7 @@ pub(super) fn selector(cursor: &mut Cursor<'_>) -> Result<Selector, ParseError> 
     Ok(Selector { matchers })
 }
 
-/// `="a"`, `!="a"`, `=~"a"` or `!~"a"`, where one comes next.
+/// Parses `="a"`, `!="a"`, `=~"a"` or `!~"a"` if one comes next.
 pub(super) fn text_test(cursor: &mut Cursor<'_>) -> Result<Option<TextTest>, ParseError> {
     let Token::Sign(sign @ ("=" | "==" | "!=" | "=~" | "!~")) = *cursor.peek() else { return Ok(None) };
     cursor.next();
@@ -51,7 +51,7 @@ pub(super) fn pipeline(cursor: &mut Cursor<'_>) -> Result<Pipeline, ParseError> 
     Ok(Pipeline { stages })
 }
 
-/// Reads a stage, where one comes next. `unwrap` is none: it belongs to a range.
+/// Parses a stage if one comes next. `unwrap` is not a stage; it is part of a range aggregation.
 pub(super) fn stage(cursor: &mut Cursor<'_>, stages: &mut Vec<Stage>) -> Result<bool, ParseError> {
     let stage = match *cursor.peek() {
         Token::Sign(sign @ ("|=" | "|~" | "|>" | "!=" | "!~" | "!>")) => {
@@ -60,7 +60,7 @@ pub(super) fn stage(cursor: &mut Cursor<'_>, stages: &mut Vec<Stage>) -> Result<
         }
         Token::Sign("|") => {
             cursor.next();
-            // A field may be called like a stage: then it is compared with something.
+            // A field may have the name of a stage. It is a field if a comparison follows.
             let is_field = matches!(cursor.peek_at(1), Token::Sign("=" | "==" | "!=" | "=~" | "!~" | ">" | ">=" | "<" | "<="));
             let keyword = match cursor.peek() {
                 Token::Word(word) if !is_field => word.clone(),
@@ -80,7 +80,7 @@ pub(super) fn stage(cursor: &mut Cursor<'_>, stages: &mut Vec<Stage>) -> Result<
     Ok(true)
 }
 
-/// Reads the stage of a name; `None`, and nothing is taken, where there is no such stage.
+/// Parses the stage with this keyword. Returns `None` without consuming anything if there is no such stage.
 fn named(cursor: &mut Cursor<'_>, keyword: &str) -> Result<Option<Stage>, ParseError> {
     let read: fn(&mut Cursor<'_>) -> Result<Stage, ParseError> = match keyword {
         "json" => json,
@@ -89,7 +89,7 @@ fn named(cursor: &mut Cursor<'_>, keyword: &str) -> Result<Option<Stage>, ParseE
             let text = cursor.quoted()?;
             let regex = cursor.regex(&text, Regex::anywhere)?;
             if regex.names().next().is_none() {
-                return Err(cursor.error_before("the regular expression names no group, such as (?P<method>\\w+)"));
+                return Err(cursor.error_before("the regular expression has no named group, such as (?P<method>\\w+)"));
             }
             Ok(Stage::Parse(Parser::Regexp(regex)))
         },
@@ -103,7 +103,7 @@ fn named(cursor: &mut Cursor<'_>, keyword: &str) -> Result<Option<Stage>, ParseE
         "label_format" => label_format,
         "drop" => |cursor| picks(cursor).map(Stage::Drop),
         "keep" => |cursor| picks(cursor).map(Stage::Keep),
-        "unwrap" => return Err(cursor.error("unwrap belongs into a range, such as sum_over_time({app=\"shop\"} | unwrap bytes [5m])")),
+        "unwrap" => return Err(cursor.error("unwrap is only allowed in a range aggregation, such as sum_over_time({app=\"shop\"} | unwrap bytes [5m])")),
         "distinct" => return Err(cursor.error("distinct is not supported")),
         _ => return Ok(None),
     };
@@ -138,7 +138,7 @@ pub(super) fn ip(cursor: &mut Cursor<'_>) -> Result<IpRange, ParseError> {
     let text = cursor.quoted()?;
     let range = IpRange::parse(&text);
     let range = range.ok_or_else(|| {
-        cursor.error_before(format!("{text:?} is no address, no network such as 10.0.0.0/8 and no range such as 10.0.0.1-10.0.0.9"))
+        cursor.error_before(format!("{text:?} is not an IP address, a network such as 10.0.0.0/8, or a range such as 10.0.0.1-10.0.0.9"))
     })?;
     cursor.expect(")")?;
     Ok(range)
@@ -149,7 +149,7 @@ fn template(cursor: &mut Cursor<'_>) -> Result<Template, ParseError> {
     Template::parse(&text).map_err(|problem| cursor.error_before(problem))
 }
 
-/// Reads things between commas, of which there is at least one.
+/// Parses a non-empty comma-separated list.
 fn list<T>(cursor: &mut Cursor<'_>, mut read: impl FnMut(&mut Cursor<'_>) -> Result<T, ParseError>) -> Result<Vec<T>, ParseError> {
     let mut items = vec![read(cursor)?];
     while cursor.takes(",") {
@@ -158,7 +158,7 @@ fn list<T>(cursor: &mut Cursor<'_>, mut read: impl FnMut(&mut Cursor<'_>) -> Res
     Ok(items)
 }
 
-/// `status, agent="headers.user-agent"`: names, and what they are read from if that is called otherwise.
+/// Parses `status, agent="headers.user-agent"`: label names with optional source expressions.
 fn fields(cursor: &mut Cursor<'_>) -> Result<Vec<(String, String)>, ParseError> {
     if !matches!(cursor.peek(), Token::Word(_)) {
         return Ok(Vec::new());
@@ -176,7 +176,7 @@ fn json(cursor: &mut Cursor<'_>) -> Result<Stage, ParseError> {
         let path = JsonPath::parse(&source);
         paths.push((
             name,
-            path.ok_or_else(|| cursor.error_before(format!("{source:?} is no place in JSON, such as request.headers[\"user-agent\"]")))?,
+            path.ok_or_else(|| cursor.error_before(format!("{source:?} is not a valid JSON path, such as request.headers[\"user-agent\"]")))?,
         ));
     }
     Ok(Stage::Parse(Parser::Json(paths)))
@@ -208,7 +208,7 @@ fn label_format(cursor: &mut Cursor<'_>) -> Result<Stage, ParseError> {
     })?;
     let is_twice = |format: &LabelFormat| formats.iter().filter(|other| other.name == format.name).count() > 1;
     match formats.iter().find(|format| is_twice(format)) {
-        Some(format) => Err(cursor.error_before(format!("the label {} is made twice", format.name))),
+        Some(format) => Err(cursor.error_before(format!("the label {} is assigned twice", format.name))),
         None => Ok(Stage::LabelFormat(formats)),
     }
 }

@@ -1,10 +1,10 @@
-//! Queries as text: always written the same way, and read back to the same tree.
+//! Canonical formatting of queries. The output parses back to the same tree.
 
 use super::*;
 use crate::units::{write_bytes, write_duration};
 use std::fmt::{self, Display, Formatter, Write};
 
-/// A text in quotes, as the parser reads it.
+/// Formats a string as a quoted literal that the parser accepts.
 struct Quoted<'t>(&'t str);
 
 impl Display for Quoted<'_> {
@@ -24,7 +24,7 @@ impl Display for Quoted<'_> {
     }
 }
 
-/// Things with something between them.
+/// Writes items with a separator.
 fn join<T>(f: &mut Formatter<'_>, items: &[T], between: &str, write: impl Fn(&mut Formatter<'_>, &T) -> fmt::Result) -> fmt::Result {
     for (index, item) in items.iter().enumerate() {
         if index > 0 {

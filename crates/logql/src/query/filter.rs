@@ -1,4 +1,4 @@
-//! What is asked of labels behind the selector: `| status >= 500 and method = "GET"`.
+//! Label filters after the selector: `| status >= 500 and method = "GET"`.
 
 use super::selector::TextTest;
 use crate::line::IpRange;
@@ -10,7 +10,7 @@ pub enum LabelFilter {
     Test {
         /// The label.
         name: String,
-        /// What is asked of its value.
+        /// The test of its value.
         test: LabelTest,
     },
     /// All of them hold.
@@ -19,13 +19,13 @@ pub enum LabelFilter {
     Or(Vec<LabelFilter>),
 }
 
-/// What is asked of a label's value.
+/// A test of a label's value.
 ///
-/// All tests but those of texts first make something of the value. Where that fails, the line stays and gets an error (`__error__`), and a line that
-/// has an error passes: only a test of text holds it back. A label that is absent fails them.
+/// Every test except a string test first parses the value. If that fails, the line is kept and gets an error (`__error__`). A line with an error
+/// passes these tests; only a string test can filter it out. A missing label fails them.
 #[derive(Clone, PartialEq, Debug)]
 pub enum LabelTest {
-    /// Of the text itself.
+    /// As a string.
     Text(TextTest),
     /// As a number.
     Number(Comparison, f64),
@@ -33,16 +33,16 @@ pub enum LabelTest {
     Duration(Comparison, i64),
     /// As a size in bytes.
     Bytes(Comparison, u64),
-    /// As an IP address: whether it lies in a range, or outside.
+    /// As an IP address inside or outside a range.
     Ip {
-        /// Whether it is to lie outside.
+        /// Whether the address must be outside the range.
         is_negated: bool,
         /// The range.
         range: IpRange,
     },
 }
 
-/// How two numbers are compared.
+/// A comparison operator.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Comparison {
     /// `==`
@@ -73,7 +73,7 @@ impl Comparison {
         }
     }
 
-    /// As it is written.
+    /// Returns the operator's symbol.
     #[must_use]
     pub const fn sign(self) -> &'static str {
         match self {
@@ -97,7 +97,7 @@ impl LabelFilter {
         }
     }
 
-    /// The tests in it, with their labels.
+    /// Returns all tests in the filter, with their label names.
     #[must_use]
     pub fn tests(&self) -> Vec<(&str, &LabelTest)> {
         match self {

@@ -1,10 +1,10 @@
-//! Queries for numbers.
+//! The syntax tree of metric queries.
 
 use super::LogQuery;
 use super::filter::{Comparison, LabelFilter};
 use crate::regex::Regex;
 
-/// An expression that has a number, or a number for each of many label sets, at each time.
+/// An expression that evaluates to a scalar or a set of series at each step.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Metric {
     /// A number.
@@ -21,22 +21,22 @@ pub enum Metric {
     LabelReplace(LabelReplace),
 }
 
-/// What lines within a window that moves with time come to.
+/// An aggregation of the lines in a sliding time window.
 #[derive(Clone, PartialEq, Debug)]
 pub struct RangeAggregation {
-    /// What is made of the lines.
+    /// The aggregation function.
     pub op: RangeOp,
-    /// Which of their values, from 0 to 1: of `quantile_over_time` alone.
+    /// The quantile, from 0 to 1. Only for `quantile_over_time`.
     pub quantile: Option<f64>,
-    /// The lines.
+    /// The log query that selects the lines.
     pub log: LogQuery,
-    /// The label whose values count. Without one, lines count.
+    /// The label that provides the values. Without it, lines are counted.
     pub unwrap: Option<Unwrap>,
-    /// How long the window is.
+    /// The length of the window.
     pub range_ns: i64,
-    /// How long before the time of the answer it ends.
+    /// How long before the step time the window ends.
     pub offset_ns: i64,
-    /// Which labels make a series. Without it all of them do, but not the one whose values count.
+    /// The labels that identify a series. By default, all labels except the unwrapped one.
     pub grouping: Option<Grouping>,
 }
 
@@ -45,16 +45,16 @@ pub struct RangeAggregation {
 pub struct Unwrap {
     /// The label.
     pub label: String,
-    /// How a number is made of its value.
+    /// How its value is converted to a number.
     pub conversion: Conversion,
-    /// What is asked of labels afterwards: `| __error__=""` leaves out values that are no numbers.
+    /// Label filters applied afterwards. `| __error__=""` drops values that are not numbers.
     pub filters: Vec<LabelFilter>,
 }
 
-/// How a number is made of a text.
+/// How a string is converted to a number.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Conversion {
-    /// It is one.
+    /// It is parsed as a number.
     Number,
     /// `duration(…)`: seconds.
     Duration,
@@ -64,49 +64,49 @@ pub enum Conversion {
     Bytes,
 }
 
-/// Which labels stay.
+/// The labels to group by.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Grouping {
-    /// These.
+    /// Only these labels.
     By(Vec<String>),
-    /// All but these.
+    /// All labels except these.
     Without(Vec<String>),
 }
 
-/// What is made of the series of one time.
+/// An aggregation over the series of one step.
 #[derive(Clone, PartialEq, Debug)]
 pub struct VectorAggregation {
-    /// What.
+    /// The aggregation operator.
     pub op: VectorOp,
-    /// How many: of `topk` and `bottomk` alone.
+    /// The number of series to keep. Only for `topk` and `bottomk`.
     pub count: usize,
-    /// Which series belong together. Without it all do.
+    /// How series are grouped. By default, all form one group.
     pub grouping: Option<Grouping>,
-    /// Of what.
+    /// The input expression.
     pub of: Box<Metric>,
 }
 
-/// Two expressions and what is between them.
+/// A binary operation.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Binary {
-    /// What is between them.
+    /// The operator.
     pub op: BinaryOp,
-    /// Whether a comparison gives 0 or 1, rather than leaving out what does not hold.
+    /// Whether a comparison returns 0 or 1 instead of filtering.
     pub gives_bool: bool,
-    /// Which series belong together.
+    /// How series are matched.
     pub matching: Matching,
-    /// The left one.
+    /// The left operand.
     pub left: Metric,
-    /// The right one.
+    /// The right operand.
     pub right: Metric,
 }
 
-/// Which series of two sides belong together.
+/// How the series of two operands are matched.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Matching {
-    /// `on` (by) or `ignoring` (without). Without it all labels must be the same.
+    /// `on` (by) or `ignoring` (without). By default, all labels must be equal.
     pub labels: Option<Grouping>,
-    /// The side on which many series may belong to one of the other, with labels to take over from there.
+    /// The "many" side of a many-to-one match, and the labels to copy from the other side.
     pub many: Option<(Side, Vec<String>)>,
 }
 
@@ -119,23 +119,23 @@ pub enum Side {
     Right,
 }
 
-/// Makes a label from another one.
+/// Sets a label from another label.
 #[derive(Clone, PartialEq, Debug)]
 pub struct LabelReplace {
-    /// Of which series.
+    /// The input expression.
     pub of: Box<Metric>,
-    /// The label that is made.
+    /// The label to set.
     pub destination: String,
-    /// Its value, with `$1` for groups of the expression.
+    /// Its value, in which `$1` refers to a capture group.
     pub replacement: String,
-    /// The label that is read.
+    /// The label to read.
     pub source: String,
-    /// What must match it as a whole.
+    /// The expression that must match the whole source value.
     pub regex: Regex,
 }
 
 impl Metric {
-    /// The range aggregations in it, from left to right.
+    /// Returns the range aggregations, from left to right.
     #[must_use]
     pub fn ranges(&self) -> Vec<&RangeAggregation> {
         match self {
@@ -147,7 +147,7 @@ impl Metric {
         }
     }
 
-    /// Whether it is one number, not series.
+    /// Whether the expression is a scalar rather than a set of series.
     #[must_use]
     pub fn is_number(&self) -> bool {
         match self {
@@ -166,16 +166,16 @@ macro_rules! names {
         pub enum $type { $($(#[$doc])* $variant,)* }
 
         impl $type {
-            /// All of them.
+            /// All operations.
             pub const ALL: &[Self] = &[$(Self::$variant,)*];
 
-            /// As it is written.
+            /// Returns the name used in queries.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$variant => $name,)* }
             }
 
-            /// The one of this name.
+            /// Looks up an operation by name.
             #[must_use]
             pub fn named(name: &str) -> Option<Self> {
                 Self::ALL.iter().copied().find(|op| op.name() == name)
@@ -185,19 +185,19 @@ macro_rules! names {
 }
 
 names! {
-    /// What lines within a window come to.
+    /// A range aggregation function.
     RangeOp {
-        /// How many lines.
+        /// The number of lines.
         Count = "count_over_time",
-        /// How many lines a second; with `unwrap` the sum of the values a second.
+        /// Lines per second, or with `unwrap` the sum of the values per second.
         Rate = "rate",
-        /// How many bytes their texts have.
+        /// The total size of the lines in bytes.
         Bytes = "bytes_over_time",
-        /// How many bytes a second.
+        /// Bytes per second.
         BytesRate = "bytes_rate",
-        /// 1 where there is no line.
+        /// 1 if there are no lines.
         Absent = "absent_over_time",
-        /// How much a counter grows in a second, which begins anew at times.
+        /// The per-second increase of a counter that may reset.
         RateCounter = "rate_counter",
         /// The sum of the values.
         Sum = "sum_over_time",
@@ -215,13 +215,13 @@ names! {
         Stddev = "stddev_over_time",
         /// Their variance.
         Stdvar = "stdvar_over_time",
-        /// The value below which a part of them lies.
+        /// A quantile of the values.
         Quantile = "quantile_over_time",
     }
 }
 
 impl RangeOp {
-    /// Whether it needs a label to unwrap (`Some(true)`), allows none, or takes both.
+    /// Returns `Some(true)` if `unwrap` is required, `Some(false)` if it is not allowed, and `None` if it is optional.
     #[must_use]
     pub const fn needs_unwrap(self) -> Option<bool> {
         match self {
@@ -239,7 +239,7 @@ impl RangeOp {
 }
 
 names! {
-    /// What the series of one time come to.
+    /// A vector aggregation operator.
     VectorOp {
         /// Their sum.
         Sum = "sum",
@@ -249,24 +249,24 @@ names! {
         Min = "min",
         /// The largest.
         Max = "max",
-        /// How many.
+        /// The number of series.
         Count = "count",
         /// The standard deviation.
         Stddev = "stddev",
         /// The variance.
         Stdvar = "stdvar",
-        /// Those with the largest values, as they are.
+        /// The series with the largest values, unchanged.
         Topk = "topk",
-        /// Those with the smallest values, as they are.
+        /// The series with the smallest values, unchanged.
         Bottomk = "bottomk",
-        /// All, the smallest first.
+        /// All series in ascending order.
         Sort = "sort",
-        /// All, the largest first.
+        /// All series in descending order.
         SortDesc = "sort_desc",
     }
 }
 
-/// What is between two expressions.
+/// A binary operator.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BinaryOp {
     /// `+`
@@ -285,14 +285,14 @@ pub enum BinaryOp {
     Compare(Comparison),
     /// Series that are on both sides.
     And,
-    /// Series of the left side, and those that are on the right one alone.
+    /// The series of the left side, plus those that are only on the right side.
     Or,
-    /// Series that are on the left side alone.
+    /// Series that are only on the left side.
     Unless,
 }
 
 impl BinaryOp {
-    /// As it is written.
+    /// Returns the operator's symbol.
     #[must_use]
     pub const fn sign(self) -> &'static str {
         match self {
@@ -309,7 +309,7 @@ impl BinaryOp {
         }
     }
 
-    /// How tightly it binds: more is tighter.
+    /// Returns the precedence. Higher binds tighter.
     #[must_use]
     pub const fn precedence(self) -> u8 {
         match self {
@@ -322,7 +322,7 @@ impl BinaryOp {
         }
     }
 
-    /// Whether it joins sets of series, whatever their values.
+    /// Whether this is a set operator, which ignores values.
     #[must_use]
     pub const fn is_set(self) -> bool {
         matches!(self, Self::And | Self::Or | Self::Unless)

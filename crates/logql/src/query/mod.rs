@@ -1,4 +1,4 @@
-//! A query as a tree. Regular expressions, templates and patterns in it are compiled already.
+//! The syntax tree of a query. Its regular expressions, templates and patterns are already compiled.
 
 mod display;
 mod filter;
@@ -13,26 +13,26 @@ pub use metric::{
 pub use selector::{Matcher, Selector, TextTest, Unselective};
 pub use stage::{LabelFormat, LabelPick, LabelSource, LineFilter, LineTest, LogfmtOptions, Parser, Pipeline, Stage};
 
-/// What a text of LogQL asks for.
+/// A parsed LogQL query.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Query {
-    /// Lines.
+    /// A log query.
     Log(LogQuery),
-    /// Numbers over time.
+    /// A metric query.
     Metric(Metric),
 }
 
-/// Which lines, and what becomes of each.
+/// A stream selector and a pipeline.
 #[derive(Clone, PartialEq, Debug)]
 pub struct LogQuery {
     /// The streams.
     pub selector: Selector,
-    /// What each line goes through.
+    /// The stages that each line passes through.
     pub pipeline: Pipeline,
 }
 
 impl Query {
-    /// The selectors in it, from left to right.
+    /// Returns the selectors, from left to right.
     #[must_use]
     pub fn selectors(&self) -> Vec<&Selector> {
         match self {
@@ -41,10 +41,8 @@ impl Query {
         }
     }
 
-    /// Refuses a query with a selector that could match every stream. It's a call of its own, since lists of labels and series allow such a selector.
-    ///
-    /// # Errors
-    /// [`Unselective`] names the selector.
+    /// Rejects a query with a selector that could match every stream. This is separate from parsing, because the label and series endpoints allow
+    /// such selectors.
     pub fn check_selectors(&self) -> Result<(), Unselective> {
         self.selectors().into_iter().try_for_each(Selector::check)
     }

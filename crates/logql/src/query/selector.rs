@@ -1,10 +1,10 @@
-//! Which streams a query looks at.
+//! Stream selectors.
 
 use crate::labels::Labels;
 use crate::regex::Regex;
 use siltstone_core::ErrorKind;
 
-/// What is asked of a text: of a label's value, most often. A label that is absent is an empty text.
+/// A test of a string, usually a label value. A missing label counts as the empty string.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum TextTest {
     /// `=`
@@ -18,7 +18,7 @@ pub enum TextTest {
 }
 
 impl TextTest {
-    /// Whether it holds for a text.
+    /// Whether a string passes the test.
     #[must_use]
     pub fn holds(&self, text: &str) -> bool {
         match self {
@@ -30,12 +30,12 @@ impl TextTest {
     }
 }
 
-/// A test of a selector: of one label.
+/// A selector's test of one label.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Matcher {
     /// The label.
     pub name: String,
-    /// What its value must be.
+    /// The test of its value.
     pub test: TextTest,
 }
 
@@ -47,16 +47,13 @@ pub struct Selector {
 }
 
 impl Selector {
-    /// Whether it selects the stream of these labels.
+    /// Whether the selector matches a stream with these labels.
     #[must_use]
     pub fn matches(&self, labels: &Labels) -> bool {
         self.matchers.iter().all(|matcher| matcher.test.holds(labels.get(&matcher.name).unwrap_or_default()))
     }
 
-    /// Refuses a selector that could match every stream: one that a stream without any labels passes.
-    ///
-    /// # Errors
-    /// [`Unselective`] names it.
+    /// Rejects a selector that could match every stream, that is, one that matches a stream without labels.
     pub fn check(&self) -> Result<(), Unselective> {
         if self.matches(&Labels::new()) { Err(Unselective { selector: self.to_string() }) } else { Ok(()) }
     }
@@ -65,15 +62,15 @@ impl Selector {
 /// A selector that could match every stream.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
-    "the selector {selector} could match every stream: name a label with a value that is not empty, such as {{namespace=\"shop\"}} or {{namespace=~\".+\"}}"
+    "the selector {selector} could match every stream: add a matcher that requires a non-empty value, such as {{namespace=\"shop\"}} or {{namespace=~\".+\"}}"
 )]
 pub struct Unselective {
-    /// As it is written.
+    /// The selector as text.
     pub selector: String,
 }
 
 impl Unselective {
-    /// What the caller should do.
+    /// Returns the error kind.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         ErrorKind::InvalidInput

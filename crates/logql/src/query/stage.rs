@@ -1,4 +1,4 @@
-//! What a line goes through behind the selector.
+//! Pipeline stages, which follow the selector.
 
 use super::filter::LabelFilter;
 use super::selector::TextTest;
@@ -6,7 +6,7 @@ use crate::line::{IpRange, JsonPath, LinePattern};
 use crate::regex::Regex;
 use crate::template::Template;
 
-/// The stages of a query, in their order.
+/// The stages of a query, in order.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Pipeline {
     /// The stages.
@@ -16,21 +16,21 @@ pub struct Pipeline {
 /// One step of a pipeline.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Stage {
-    /// `|= "refused"`: lets lines through by their text.
+    /// `|= "refused"`: filters lines by their text.
     Line(LineFilter),
-    /// `| json`: makes labels of what the line says.
+    /// `| json`: extracts labels from the line.
     Parse(Parser),
-    /// `| status >= 500`: lets lines through by their labels.
+    /// `| status >= 500`: filters lines by their labels.
     Labels(LabelFilter),
-    /// `| near="the database refuses connections"`: lines of patterns that mean this. Only an engine can tell: the evaluator lets all lines through.
+    /// `| near="the database refuses connections"`: semantic search. Only an engine can evaluate it; the evaluator passes all lines.
     Near(String),
-    /// `| shard_like="s3://logs/web/07.log.zst"`: log shards with vectors near to that of this one. That, too, only an engine can tell.
+    /// `| shard_like="s3://logs/web/07.log.zst"`: log shards whose vectors are near this shard's. Only an engine can evaluate it.
     ShardLike(String),
-    /// `| line_format "{{.message}}"`: makes the line anew.
+    /// `| line_format "{{.message}}"`: rewrites the line.
     LineFormat(Template),
-    /// `| label_format host=instance, path="{{.url}}"`: makes labels anew.
+    /// `| label_format host=instance, path="{{.url}}"`: renames or sets labels.
     LabelFormat(Vec<LabelFormat>),
-    /// Takes colours out of the line.
+    /// Removes colour codes from the line.
     Decolorize,
     /// Removes labels.
     Drop(Vec<LabelPick>),
@@ -41,80 +41,80 @@ pub enum Stage {
 /// A filter on the text of a line.
 #[derive(Clone, PartialEq, Debug)]
 pub struct LineFilter {
-    /// Whether lines that pass a test are held back.
+    /// Whether matching lines are excluded.
     pub is_negated: bool,
-    /// Joined by `or`: one of them is enough.
+    /// Alternatives joined by `or`.
     pub any: Vec<LineTest>,
 }
 
-/// What is asked of the text of a line.
+/// A test of the text of a line.
 #[derive(Clone, PartialEq, Debug)]
 pub enum LineTest {
-    /// `|=`: it has this in it.
+    /// `|=`: the line contains this string.
     Contains(String),
     /// `|~`: a regular expression matches somewhere.
     Matches(Regex),
-    /// `|>`: it is this pattern, as a whole.
+    /// `|>`: the whole line matches this pattern.
     Pattern(LinePattern),
-    /// `|= ip("10.0.0.0/8")`: it has such an address in it.
+    /// `|= ip("10.0.0.0/8")`: the line contains an address in this range.
     Ip(IpRange),
 }
 
-/// How a line is read for labels.
+/// A parser that extracts labels from a line.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Parser {
-    /// A JSON object: all of its fields, or what lies at these places, under these names.
+    /// A JSON object: all of its fields, or the values at these paths under these names.
     Json(Vec<(String, JsonPath)>),
     /// Pairs of `key=value`.
     Logfmt(LogfmtOptions),
     /// The named groups of an expression.
     Regexp(Regex),
-    /// The named places of a pattern.
+    /// The named captures of a pattern.
     Pattern(LinePattern),
     /// A JSON object that holds a line (`_entry`) with its labels, as some senders pack them.
     Unpack,
 }
 
-/// How pairs of `key=value` are read.
+/// Options of the logfmt parser.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct LogfmtOptions {
-    /// `--strict`: what is no pair is an error. Else it is passed over.
+    /// `--strict`: a malformed pair is an error instead of being skipped.
     pub is_strict: bool,
     /// `--keep-empty`: keys without a value are labels too.
     pub keeps_empty: bool,
-    /// Labels and the keys that they are read from; all keys where there are none.
+    /// Label names and their source keys. If empty, all keys are extracted.
     pub fields: Vec<(String, String)>,
 }
 
-/// A label that is made anew.
+/// A label assignment in `label_format`.
 #[derive(Clone, PartialEq, Debug)]
 pub struct LabelFormat {
     /// Its name.
     pub name: String,
-    /// What it is made from.
+    /// The source of its value.
     pub source: LabelSource,
 }
 
-/// What a label is made from.
+/// The source of a label's value.
 #[derive(Clone, PartialEq, Debug)]
 pub enum LabelSource {
-    /// Another label, which is gone then.
+    /// Another label, which is then removed.
     Label(String),
-    /// A text with values in it.
+    /// A template.
     Template(Template),
 }
 
-/// A label to drop or to keep: always, or only with some values.
+/// A label to drop or keep, optionally only for certain values.
 #[derive(Clone, PartialEq, Debug)]
 pub struct LabelPick {
     /// The label.
     pub name: String,
-    /// What its value must be.
+    /// The test of its value.
     pub test: Option<TextTest>,
 }
 
 impl LabelPick {
-    /// Whether it means this label.
+    /// Whether it matches this label.
     #[must_use]
     pub fn picks(&self, name: &str, value: &str) -> bool {
         self.name == name && self.test.as_ref().is_none_or(|test| test.holds(value))

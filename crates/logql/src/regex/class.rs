@@ -1,15 +1,15 @@
-//! Classes of characters, in brackets and by name.
+//! Bracketed and named character classes.
 
 use std::iter::Peekable;
 use std::str::Chars;
 
-/// Reads a class behind its bracket, and gives it as the crate `regex` has it.
+/// Parses a class after its opening bracket, and returns it in the syntax of the `regex` crate.
 pub(super) fn read(rest: &mut Peekable<Chars<'_>>) -> Result<String, String> {
     let mut class = "[".to_owned();
     class.extend(rest.next_if_eq(&'^'));
     let mut is_first = true;
     loop {
-        let letter = rest.next().ok_or("a bracket is never closed")?;
+        let letter = rest.next().ok_or("missing closing ]")?;
         match letter {
             ']' if !is_first => break,
             '[' if rest.peek() == Some(&':') => class.push_str(&posix(rest)?),
@@ -39,44 +39,44 @@ fn item(letter: char, rest: &mut Peekable<Chars<'_>>) -> Result<Item, String> {
     if letter != '\\' {
         return Ok(Item::Letter(letter));
     }
-    let letter = rest.next().ok_or("it ends with a backslash")?;
+    let letter = rest.next().ok_or("trailing backslash")?;
     Ok(match named(letter, rest)? {
         Some(class) => Item::Class(class),
         None => Item::Letter(escaped(letter, rest)?),
     })
 }
 
-/// The end of a range, where one follows; a `-` before the bracket stands for itself.
+/// Parses the end of a range, if one follows. A `-` before the closing bracket is a literal.
 fn range_end(rest: &mut Peekable<Chars<'_>>) -> Result<Option<char>, String> {
     let mut ahead = rest.clone();
     if ahead.next() != Some('-') || matches!(ahead.peek(), Some(']') | None) {
         return Ok(None);
     }
     *rest = ahead;
-    let letter = rest.next().ok_or("a bracket is never closed")?;
+    let letter = rest.next().ok_or("missing closing ]")?;
     match item(letter, rest)? {
         Item::Letter(last) => Ok(Some(last)),
-        Item::Class(_) => Err("a range ends with a class".to_owned()),
+        Item::Class(_) => Err("a range cannot end with a character class".to_owned()),
     }
 }
 
-/// Reads `:alpha:]` behind its bracket.
+/// Parses `:alpha:]` after its opening bracket.
 fn posix(rest: &mut Peekable<Chars<'_>>) -> Result<String, String> {
     let name: String = rest.by_ref().take_while(|letter| *letter != ']').collect();
     let is_name =
         name.len() > 2 && name.ends_with(':') && name.trim_matches(':').trim_start_matches('^').chars().all(|letter| letter.is_ascii_lowercase());
-    if is_name { Ok(format!("[{name}]")) } else { Err(format!("[{name}] is no class")) }
+    if is_name { Ok(format!("[{name}]")) } else { Err(format!("invalid character class [{name}]")) }
 }
 
 fn push(class: &mut String, letter: char) {
-    // What means something within brackets, alone or doubled.
+    // These are special inside brackets, alone or doubled.
     if r"\[]^-&~".contains(letter) {
         class.push('\\');
     }
     class.push(letter);
 }
 
-/// The class that a letter behind a backslash names, as it stands within brackets.
+/// Returns the class that an escaped letter names, in the form used inside brackets.
 pub(super) fn named(letter: char, rest: &mut Peekable<Chars<'_>>) -> Result<Option<String>, String> {
     let class = match letter {
         'd' => "0-9".to_owned(),
@@ -85,7 +85,7 @@ pub(super) fn named(letter: char, rest: &mut Peekable<Chars<'_>>) -> Result<Opti
         'D' => "[^0-9]".to_owned(),
         'W' => "[^0-9A-Za-z_]".to_owned(),
         'S' => r"[^\t\n\f\r ]".to_owned(),
-        'p' | 'P' => match rest.next().ok_or("a class has no name")? {
+        'p' | 'P' => match rest.next().ok_or("missing character class name")? {
             '{' => format!(r"\{letter}{{{}}}", rest.by_ref().take_while(|letter| *letter != '}').collect::<String>()),
             name => format!(r"\{letter}{name}"),
         },
@@ -94,11 +94,11 @@ pub(super) fn named(letter: char, rest: &mut Peekable<Chars<'_>>) -> Result<Opti
     Ok(Some(class))
 }
 
-/// The character that a letter behind a backslash stands for.
+/// Returns the character that an escape sequence represents.
 pub(super) fn escaped(letter: char, rest: &mut Peekable<Chars<'_>>) -> Result<char, String> {
     let number = |digits: &str, radix: u32| {
         let letter = u32::from_str_radix(digits, radix).ok().and_then(char::from_u32);
-        letter.ok_or_else(|| format!("{digits:?} is no character"))
+        letter.ok_or_else(|| format!("{digits:?} is not a valid character code"))
     };
     Ok(match letter {
         'a' => '\u{7}',
@@ -117,6 +117,6 @@ pub(super) fn escaped(letter: char, rest: &mut Peekable<Chars<'_>>) -> Result<ch
             number(&digits, 8)?
         }
         _ if letter.is_ascii_punctuation() => letter,
-        _ => return Err(format!(r"\{letter} means nothing")),
+        _ => return Err(format!(r"invalid escape sequence \{letter}")),
     })
 }

@@ -1,4 +1,4 @@
-//! Regular expressions as LogQL has them: in the syntax of Go (RE2), compiled once a query, and bounded in size.
+//! LogQL regular expressions: Go (RE2) syntax, compiled once per query, and bounded in size.
 
 mod class;
 mod needed;
@@ -10,11 +10,11 @@ use regex::{Captures, RegexBuilder};
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-/// The memory that a compiled expression may take: so much for itself, and so much for each byte of its text. Repetitions need the first, long lists
-/// of names the second. Together this bounds a query, whose length is bounded too.
+/// The memory limit of a compiled expression: a fixed part for repetitions, and a part per byte of text for long lists of names. Since query
+/// length is limited, this also bounds a whole query.
 const COMPILED_BYTES_MAX: (usize, usize) = (1 << 20, 256);
 
-/// A regular expression. It keeps its text: two of the same text are equal.
+/// A compiled regular expression. Two are equal if their source text is equal.
 #[derive(Clone)]
 pub struct Regex {
     text: String,
@@ -23,20 +23,20 @@ pub struct Regex {
 }
 
 impl Regex {
-    /// One that matches anywhere in a text, as line filters do.
+    /// Compiles an expression that matches anywhere in a text, as line filters do.
     ///
     /// # Errors
-    /// What is wrong with it, as a sentence without a full stop.
+    /// Returns a description of the problem, without a full stop.
     pub fn anywhere(text: &str) -> Result<Self, String> {
         Self::compile(text, |translated| translated)
     }
 
-    /// One that matches a text as a whole, line ends included, as selectors and label filters do.
+    /// Compiles an expression that must match the whole text, including newlines, as selectors and label filters do.
     ///
     /// # Errors
-    /// What is wrong with it, as a sentence without a full stop.
+    /// Returns a description of the problem, without a full stop.
     pub fn whole(text: &str) -> Result<Self, String> {
-        // Most queries of dashboards have one of these, for a variable that is set to "All".
+        // Most dashboard queries contain one of these, for a variable that is set to "All".
         static ANY: OnceLock<Result<Regex, String>> = OnceLock::new();
         static NOT_EMPTY: OnceLock<Result<Regex, String>> = OnceLock::new();
         let compile = || Self::compile(text, |translated| format!(r"\A(?s:{translated})\z"));
@@ -48,18 +48,18 @@ impl Regex {
     }
 
     fn compile(text: &str, surround: impl FnOnce(String) -> String) -> Result<Self, String> {
-        let tree = syntax::parse(text).map_err(|problem| format!("the regular expression {text:?} is wrong: {problem}"))?;
+        let tree = syntax::parse(text).map_err(|problem| format!("invalid regular expression {text:?}: {problem}"))?;
         let mut builder = RegexBuilder::new(&surround(tree.to_string()));
         let (own, each) = COMPILED_BYTES_MAX;
         let compiled = builder.size_limit(own + each * text.len()).build().map_err(|error| match error {
             regex::Error::CompiledTooBig(_) => format!("the regular expression {text:?} is too large"),
-            // The last line says what is wrong; those before it show the translated text, which nobody wrote.
-            error => format!("the regular expression {text:?} is wrong: {}", error.to_string().lines().last().unwrap_or_default().trim()),
+            // The last line describes the problem. The earlier lines show the translated expression, which the user did not write.
+            error => format!("invalid regular expression {text:?}: {}", error.to_string().lines().last().unwrap_or_default().trim()),
         })?;
         Ok(Self { text: text.to_owned(), compiled: Arc::new(compiled), needed: tree.needed() })
     }
 
-    /// As it was written.
+    /// Returns the original text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.text
@@ -68,11 +68,11 @@ impl Regex {
     /// Whether it matches.
     #[must_use]
     pub fn is_match(&self, text: &str) -> bool {
-        // These two match any text that is one line, as a whole or anywhere.
+        // These two match any non-empty single line, anchored or not.
         (matches!(self.text.as_str(), ".*" | ".+") && !text.is_empty() && !text.contains('\n')) || self.compiled.is_match(text)
     }
 
-    /// What every text has that it matches: of each of these sets, at least one text. None where nothing is known.
+    /// Returns sets of substrings such that every match contains at least one from each set. Empty if nothing is known.
     #[must_use]
     pub fn needed(&self) -> &[AnyText] {
         &self.needed

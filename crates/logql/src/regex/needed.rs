@@ -1,29 +1,29 @@
-//! What every text has that an expression matches. An index finds such texts quickly, and only their lines need be looked at.
+//! Extracts the literals that every match of an expression must contain. An index finds them quickly, so that only their lines need to be checked.
 
 use super::syntax::{Node, Tree};
 
-/// More branches than this are not worth a look-up each.
+/// With more branches than this, one lookup per branch is not worthwhile.
 const BRANCHES_MAX: usize = 1_000;
 
-/// A part of a text.
+/// A required substring.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct NeededText {
     /// Never empty.
     pub text: String,
-    /// Whether it may stand there in small and capital letters. Which letters are the same is Unicode's simple case folding: `ſ` is an `s`.
+    /// Whether matching is case-insensitive, using Unicode simple case folding: `ſ` equals `s`.
     pub ignores_case: bool,
 }
 
-/// Texts of which there is at least one. Never empty.
+/// Alternative substrings, at least one of which must be present. Never empty.
 pub type AnyText = Vec<NeededText>;
 
 impl Tree {
-    /// Sets of which each text has something that the expression matches: all of them hold.
+    /// Returns sets of substrings such that every match contains at least one from each set.
     pub(super) fn needed(&self) -> Vec<AnyText> {
         match self.branches.as_slice() {
             [branch] => of_branch(branch),
             branches if branches.len() <= BRANCHES_MAX => {
-                // Of each branch, what tells most: its shortest text is the longest.
+                // For each branch, pick the most selective set: the one whose shortest text is longest.
                 let best = |branch: &Vec<Node>| of_branch(branch).into_iter().max_by_key(|any| any.iter().map(|needed| needed.text.len()).min());
                 let all: Option<Vec<AnyText>> = branches.iter().map(best).collect();
                 let any = all.map(|all| all.concat()).filter(|any| any.len() <= BRANCHES_MAX);

@@ -1,12 +1,12 @@
-//! From Go's syntax of regular expressions to the one of the crate `regex`. What means the same in both, but is written differently: braces that
-//! repeat nothing are text, `[` is text within brackets, `\d`, `\w` and `\s` are ASCII, `\Q…\E` quotes.
+//! Translates Go's regular expression syntax to that of the `regex` crate. In Go, braces that are not a repetition are literals, `[` is a literal
+//! inside brackets, `\d`, `\w` and `\s` are ASCII only, and `\Q…\E` quotes.
 
 use super::class;
 use std::fmt;
 use std::iter::Peekable;
 use std::str::Chars;
 
-/// How deep groups may nest.
+/// Maximum nesting depth of groups.
 const DEPTH_MAX: usize = 40;
 
 /// Branches between `|`.
@@ -17,21 +17,21 @@ pub(super) struct Tree {
 
 #[derive(Debug)]
 pub(super) enum Node {
-    /// A character that stands for itself, or for both of its cases.
+    /// A literal character, optionally case-insensitive.
     Literal { letter: char, ignores_case: bool },
-    /// A class, an anchor or a flag, as the crate has it.
+    /// A class, an anchor or a flag, in the crate's syntax.
     Other(String),
-    /// Parentheses: how they open, and what is in them.
+    /// A group: its opening text and its content.
     Group { open: String, tree: Tree },
-    /// What is repeated, how, and whether it may be absent.
+    /// A repetition: the node, the operator, and whether zero repetitions are allowed.
     Repeat { node: Box<Node>, how: String, may_be_absent: bool },
 }
 
-/// Reads an expression.
+/// Parses an expression.
 pub(super) fn parse(text: &str) -> Result<Tree, String> {
     let mut parser = Parser { rest: text.chars().peekable(), ignores_case: false, depth: 0 };
     let tree = parser.tree()?;
-    if parser.rest.next().is_some() { Err("a parenthesis closes nothing".to_owned()) } else { Ok(tree) }
+    if parser.rest.next().is_some() { Err("unexpected )".to_owned()) } else { Ok(tree) }
 }
 
 struct Parser<'t> {
@@ -41,7 +41,7 @@ struct Parser<'t> {
 }
 
 impl Parser<'_> {
-    /// Reads up to the parenthesis that closes, or to the end.
+    /// Parses up to the closing parenthesis or the end.
     fn tree(&mut self) -> Result<Tree, String> {
         let mut tree = Tree { branches: vec![Vec::new()] };
         while let Some(letter) = self.rest.next_if(|letter| *letter != ')') {
@@ -49,19 +49,19 @@ impl Parser<'_> {
                 tree.branches.push(Vec::new());
                 continue;
             }
-            let branch = tree.branches.last_mut().expect("there is one from the start");
+            let branch = tree.branches.last_mut().expect("a tree starts with one branch");
             self.part(letter, branch)?;
         }
         Ok(tree)
     }
 
-    /// Reads what begins with `letter` into a branch.
+    /// Parses the element that starts with `letter`, and adds it to a branch.
     fn part(&mut self, letter: char, branch: &mut Vec<Node>) -> Result<(), String> {
         let node = match letter {
             '*' | '+' | '?' => return self.repeat(letter.to_string(), letter != '+', branch),
             '{' => match self.braces() {
                 Some((how, may_be_absent)) if !branch.is_empty() => return self.repeat(how, may_be_absent, branch),
-                Some(_) => return Err("braces repeat nothing".to_owned()),
+                Some(_) => return Err("missing argument to repetition operator".to_owned()),
                 None => self.literal('{'),
             },
             '^' | '$' | '.' => Node::Other(letter.to_string()),
@@ -80,15 +80,15 @@ impl Parser<'_> {
 
     fn repeat(&mut self, mut how: String, may_be_absent: bool, branch: &mut Vec<Node>) -> Result<(), String> {
         how.extend(self.rest.next_if_eq(&'?'));
-        let node = branch.pop().ok_or_else(|| format!("{how} repeats nothing"))?;
+        let node = branch.pop().ok_or_else(|| format!("missing argument to repetition operator {how}"))?;
         if matches!(node, Node::Repeat { .. }) {
-            return Err(format!("{how} repeats a repetition"));
+            return Err(format!("invalid nested repetition operator {how}"));
         }
         branch.push(Node::Repeat { node: Box::new(node), how, may_be_absent });
         Ok(())
     }
 
-    /// The rest of `{2}`, `{2,}` or `{2,5}`; `None`, and nothing is taken, where a brace is text.
+    /// Parses the rest of `{2}`, `{2,}` or `{2,5}`. Returns `None` without consuming anything if the brace is a literal.
     fn braces(&mut self) -> Option<(String, bool)> {
         let mut rest = self.rest.clone();
         let inner: String = std::iter::from_fn(|| rest.next_if(|letter| letter.is_ascii_digit() || *letter == ',')).collect();
@@ -100,7 +100,7 @@ impl Parser<'_> {
         Some((format!("{{{inner}}}"), least.bytes().all(|digit| digit == b'0')))
     }
 
-    /// Reads a group behind its parenthesis, or flags that hold from here to the end of the group around them.
+    /// Parses a group after its opening parenthesis, or flags that apply to the rest of the enclosing group.
     fn group(&mut self) -> Result<Node, String> {
         let outer = self.ignores_case;
         let mut open = "(".to_owned();
@@ -116,33 +116,33 @@ impl Parser<'_> {
         }
         let tree = self.nested()?;
         self.ignores_case = outer;
-        if self.rest.next().is_none() { Err("a parenthesis is never closed".to_owned()) } else { Ok(Node::Group { open, tree }) }
+        if self.rest.next().is_none() { Err("missing closing )".to_owned()) } else { Ok(Node::Group { open, tree }) }
     }
 
     fn nested(&mut self) -> Result<Tree, String> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(format!("parentheses nest deeper than {DEPTH_MAX} levels"));
+            return Err(format!("parentheses are nested more than {DEPTH_MAX} levels deep"));
         }
         let tree = self.tree()?;
         self.depth -= 1;
         Ok(tree)
     }
 
-    /// Reads `<name>`.
+    /// Parses `<name>`.
     fn name(&mut self) -> Result<String, String> {
         let name: String = self.rest.by_ref().take_while(|letter| *letter != '>').skip(1).collect();
         let is_name = !name.is_empty() && name.chars().all(|letter| letter.is_alphanumeric() || letter == '_');
-        // Go knows no assertions about what stands around.
-        if is_name { Ok(format!("(?P<{name}>")) } else { Err("a group is neither named nor has flags".to_owned()) }
+        // Go does not support lookaround assertions.
+        if is_name { Ok(format!("(?P<{name}>")) } else { Err("unsupported group syntax".to_owned()) }
     }
 
-    /// Reads the rest of `(?i)` or `(?i-s:`.
+    /// Parses the rest of `(?i)` or `(?i-s:`.
     fn flags(&mut self) -> Result<String, String> {
         let mut open = "(?".to_owned();
         let mut is_set = true;
         loop {
-            let letter = self.rest.next_if(|letter| "-imsU:)".contains(*letter)).ok_or("a group is neither named nor has flags")?;
+            let letter = self.rest.next_if(|letter| "-imsU:)".contains(*letter)).ok_or("unsupported group syntax")?;
             open.push(letter);
             match letter {
                 '-' => is_set = false,
@@ -154,7 +154,7 @@ impl Parser<'_> {
     }
 
     fn escape(&mut self, branch: &mut Vec<Node>) -> Result<(), String> {
-        let node = match self.rest.next().ok_or("it ends with a backslash")? {
+        let node = match self.rest.next().ok_or("trailing backslash")? {
             'b' => Node::Other(r"(?-u:\b)".to_owned()),
             letter @ ('B' | 'A' | 'z') => Node::Other(format!(r"\{letter}")),
             'Q' => {

@@ -1,10 +1,10 @@
-//! Times in Go's layouts, which show how the time `Mon Jan 2 15:04:05 MST 2006` is written. All times are in UTC.
+//! Go time layouts, which describe a format by example of the time `Mon Jan 2 15:04:05 MST 2006`. All times are UTC.
 
 use jiff::Timestamp;
 use jiff::fmt::strtime::{self, BrokenDownTime};
 use jiff::tz::Offset;
 
-/// Parts of a layout, with those of `strftime`. Of two that begin alike, the longer one stands first.
+/// Layout elements and their `strftime` equivalents. Of two with a common prefix, the longer comes first.
 const PARTS: [(&str, &str); 35] = [
     ("January", "%B"),
     ("Jan", "%b"),
@@ -43,20 +43,20 @@ const PARTS: [(&str, &str); 35] = [
     ("\n", "%n"),
 ];
 
-/// Writes a time.
+/// Formats a time.
 pub(super) fn write(layout: &str, time: Timestamp) -> Result<String, String> {
     strtime::format(translate(layout, false), time).map_err(|error| error.to_string())
 }
 
-/// Reads a time. Without a zone it is one in UTC, without a date one of the year 0, as in Go.
+/// Parses a time. As in Go, the zone defaults to UTC and the date to year 0.
 pub(super) fn read(layout: &str, text: &str) -> Result<Timestamp, String> {
     let format = translate(layout, true);
-    // A `Z` stands for an offset.
+    // `Z` means a zero offset.
     let text = match text.strip_suffix('Z') {
         Some(rest) if format.ends_with("%:z") => format!("{rest}+00:00"),
         _ => text.to_owned(),
     };
-    let parsed = strtime::parse(&format, &text).map_err(|_| format!("{text:?} is not written like {layout:?}"))?;
+    let parsed = strtime::parse(&format, &text).map_err(|_| format!("{text:?} does not match the layout {layout:?}"))?;
     to_timestamp(parsed).map_err(|error| error.to_string())
 }
 
@@ -94,7 +94,7 @@ fn translate(layout: &str, is_read: bool) -> String {
                     "Z" if is_read => "%:z",
                     written => written,
                 });
-                // Seconds may have a fraction that the layout leaves out.
+                // Seconds may have a fraction even if the layout has none.
                 if is_read && part.ends_with('5') && *part != "15" && fraction(rest).is_none() {
                     format.push_str("%.f");
                 }
@@ -108,7 +108,7 @@ fn translate(layout: &str, is_read: bool) -> String {
     format
 }
 
-/// How many digits of a second a layout shows here: `.000` or `.999`.
+/// Returns the number of fractional digits if the layout starts with `.000` or `.999`.
 fn fraction(layout: &str) -> Option<usize> {
     let digits = layout.strip_prefix(['.', ','])?;
     let digit = digits.chars().next().filter(|digit| matches!(digit, '0' | '9'))?;

@@ -1,4 +1,4 @@
-//! From a template's text to tokens: text between braces, and what stands within them.
+//! The template lexer, which splits literal text from the actions in braces.
 
 use crate::line::quoted;
 
@@ -17,7 +17,7 @@ pub(super) enum Token {
     Word(String),
     /// `$name`; the name is empty for `$` alone.
     Variable(String),
-    /// `.name`, and whether it belongs to what stands directly before it.
+    /// `.name`, and whether it directly follows the previous token.
     Field {
         name: String,
         is_joined: bool,
@@ -31,7 +31,7 @@ pub(super) enum Token {
     Sign(&'static str),
 }
 
-/// Cuts a template into its parts.
+/// Splits a template into its parts.
 pub(super) fn lex(text: &str) -> Result<Vec<Piece>, String> {
     let mut pieces = Vec::new();
     let mut rest = text;
@@ -40,7 +40,7 @@ pub(super) fn lex(text: &str) -> Result<Vec<Piece>, String> {
         let begin = rest.find("{{");
         let mut plain = &rest[..begin.unwrap_or(rest.len())];
         let inner = begin.map(|begin| &rest[begin + 2..]);
-        // `{{-` takes away the white space before it, `-}}` the one behind it.
+        // `{{-` trims the whitespace before it, and `-}}` the whitespace after it.
         let trimmed = inner.and_then(|inner| inner.strip_prefix('-')).filter(|inner| inner.starts_with(|letter: char| letter.is_ascii_whitespace()));
         if trims_start {
             plain = plain.trim_start();
@@ -60,7 +60,7 @@ pub(super) fn lex(text: &str) -> Result<Vec<Piece>, String> {
     }
 }
 
-/// The tokens up to the braces that close, what stands behind these, and whether white space goes there.
+/// Lexes an action. Returns its tokens, the text after the closing braces, and whether to trim that text.
 fn action(text: &str) -> Result<(Vec<Token>, &str, bool), String> {
     let mut tokens = Vec::new();
     let mut rest = text;
@@ -77,7 +77,7 @@ fn action(text: &str) -> Result<(Vec<Token>, &str, bool), String> {
             return Ok((tokens, behind, true));
         }
         if let Some(comment) = rest.strip_prefix("/*").filter(|_| tokens.is_empty()) {
-            rest = comment.split_once("*/").ok_or("a comment is never closed")?.1;
+            rest = comment.split_once("*/").ok_or("unclosed comment")?.1;
             continue;
         }
         let (token, length) = token(rest, is_joined)?;
@@ -88,25 +88,25 @@ fn action(text: &str) -> Result<(Vec<Token>, &str, bool), String> {
 }
 
 fn token(text: &str, is_joined: bool) -> Result<(Token, usize), String> {
-    let first = text.chars().next().ok_or("braces are never closed")?;
+    let first = text.chars().next().ok_or("unclosed action")?;
     if let Some(sign) = [":=", "=", "|", "(", ")", ","].into_iter().find(|sign| text.starts_with(sign)) {
         return Ok((Token::Sign(sign), sign.len()));
     }
     let word = |text: &str| text.find(|letter: char| !letter.is_alphanumeric() && letter != '_').unwrap_or(text.len());
     match first {
         '"' => {
-            let (value, length) = quoted(text).ok_or("a text in quotes is never closed, or has a wrong backslash")?;
+            let (value, length) = quoted(text).ok_or("unterminated string or invalid escape sequence")?;
             Ok((Token::Text(value.into_owned()), length))
         }
         '`' => {
-            let length = text[1..].find('`').ok_or("a text in quotes is never closed")?;
+            let length = text[1..].find('`').ok_or("unterminated string")?;
             Ok((Token::Text(text[1..=length].to_owned()), length + 2))
         }
         '\'' => {
             let mut letters = text[1..].chars();
             match (letters.next(), letters.next()) {
                 (Some(letter), Some('\'')) if letter != '\\' => Ok((Token::Int(i64::from(u32::from(letter))), letter.len_utf8() + 2)),
-                _ => Err("single quotes hold one letter: use double quotes for text".to_owned()),
+                _ => Err("single quotes must contain one character: use double quotes for strings".to_owned()),
             }
         }
         '$' => {
@@ -123,12 +123,12 @@ fn token(text: &str, is_joined: bool) -> Result<(Token, usize), String> {
             let number = &text[..length];
             let int = number.parse().map(Token::Int).ok();
             let float = || number.parse().map(Token::Float).ok().filter(|_| length > 1);
-            int.or_else(float).map(|token| (token, length)).ok_or_else(|| format!("{number:?} is no number"))
+            int.or_else(float).map(|token| (token, length)).ok_or_else(|| format!("{number:?} is not a valid number"))
         }
         first if first.is_alphabetic() || first == '_' => {
             let length = word(text);
             Ok((Token::Word(text[..length].to_owned()), length))
         }
-        _ => Err(format!("{first:?} stands where nothing can be made of it")),
+        _ => Err(format!("unexpected character {first:?}")),
     }
 }

@@ -1,7 +1,7 @@
-//! Templates of `line_format` and `label_format`: the language of Go's `text/template`, with the functions that people use in LogQL.
+//! Templates for `line_format` and `label_format`: Go's `text/template` language, with the functions commonly used in LogQL.
 //!
-//! What is deliberately not here: `now`, since an answer must not depend on when it is given, time zones by name, and templates within templates
-//! (`define`, `template`, `block`). Each is refused by name.
+//! Not supported: `now`, because a result must not depend on when it is computed; named time zones; and nested templates (`define`, `template`,
+//! `block`). Each is rejected with an error that names it.
 
 mod functions;
 mod layout;
@@ -15,7 +15,7 @@ use crate::line::Line;
 use std::fmt;
 use std::sync::Arc;
 
-/// A text with values in it. It keeps its text: two of the same text are equal.
+/// A parsed template. Two are equal if their source text is equal.
 #[derive(Clone)]
 pub struct Template {
     text: String,
@@ -23,22 +23,22 @@ pub struct Template {
 }
 
 impl Template {
-    /// Reads a template.
+    /// Parses a template.
     ///
     /// # Errors
-    /// What is wrong with it, as a sentence without a full stop.
+    /// Returns a description of the problem, without a full stop.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let nodes = parser::parse(text).map_err(|problem| format!("the template {text:?} is wrong: {problem}"))?;
+        let nodes = parser::parse(text).map_err(|problem| format!("invalid template {text:?}: {problem}"))?;
         Ok(Self { text: text.to_owned(), nodes: nodes.into() })
     }
 
-    /// As it was written.
+    /// Returns the original text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// The text for a line.
+    /// Renders the template for a line.
     pub(crate) fn render(&self, line: &Line<'_>) -> Result<String, String> {
         run::render(&self.nodes, line)
     }

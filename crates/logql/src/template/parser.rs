@@ -1,14 +1,14 @@
-//! From tokens to the tree of a template.
+//! The template parser.
 
 use super::functions::{self, Function};
 use super::lexer::{Piece, Token, lex};
 use super::value::Value;
 use crate::regex::Regex;
 
-/// How deep blocks and parentheses may nest.
+/// Maximum nesting depth of blocks and parentheses.
 const DEPTH_MAX: usize = 40;
 
-/// A call with more arguments was made by a program.
+/// Maximum number of arguments per call, which is plenty for handwritten templates.
 const ARGUMENTS_MAX: usize = 32;
 
 #[derive(Debug)]
@@ -18,10 +18,10 @@ pub(super) enum Node {
     Set {
         name: String,
         value: Expression,
-        /// `:=` makes a variable, `=` changes one.
+        /// `:=` declares a variable, and `=` assigns to one.
         is_new: bool,
     },
-    /// `if`, and `with`, for which the condition is `.` within the block.
+    /// `if`, or `with`, which also binds `.` to the condition inside the block.
     If {
         condition: Expression,
         name: Option<String>,
@@ -31,7 +31,7 @@ pub(super) enum Node {
     },
     Range {
         over: Expression,
-        /// For the place and the value; a single one is the value.
+        /// The variables for the index and the value. A single one is the value.
         names: Vec<String>,
         each: Vec<Node>,
         otherwise: Vec<Node>,
@@ -51,19 +51,19 @@ pub(super) enum Expression {
     Or(Vec<Expression>),
     Call {
         function: &'static Function,
-        /// The expression that the function takes first, compiled once.
+        /// The function's regular expression argument, compiled once.
         regex: Option<Regex>,
         arguments: Vec<Expression>,
     },
 }
 
-/// Reads a template.
+/// Parses a template.
 pub(super) fn parse(text: &str) -> Result<Vec<Node>, String> {
     let mut parser = Parser { pieces: lex(text)?.into_iter(), depth: 0 };
     match parser.block()? {
         (nodes, End::Text) => Ok(nodes),
-        (_, End::Closed) => Err("an end closes nothing".to_owned()),
-        (_, End::Else(_)) => Err("an else belongs to nothing".to_owned()),
+        (_, End::Closed) => Err("unexpected end".to_owned()),
+        (_, End::Else(_)) => Err("unexpected else".to_owned()),
     }
 }
 
@@ -76,7 +76,7 @@ struct Parser {
 enum End {
     Text,
     Closed,
-    /// With what stands behind `else`.
+    /// With the tokens that follow `else`.
     Else(Tokens),
 }
 
@@ -84,7 +84,7 @@ impl Parser {
     fn block(&mut self) -> Result<(Vec<Node>, End), String> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(format!("blocks nest deeper than {DEPTH_MAX} levels"));
+            return Err(format!("blocks are nested more than {DEPTH_MAX} levels deep"));
         }
         let mut nodes = Vec::new();
         while let Some(piece) = self.pieces.next() {
@@ -111,7 +111,7 @@ impl Parser {
                 }
                 "break" => nodes.push(Node::Break),
                 "continue" => nodes.push(Node::Continue),
-                "define" | "template" | "block" => return Err(format!("{keyword} is not supported: a template holds no others")),
+                "define" | "template" | "block" => return Err(format!("{keyword} is not supported: templates cannot be nested")),
                 _ => nodes.push(tokens.statement()?),
             }
         }
@@ -119,7 +119,7 @@ impl Parser {
         Ok((nodes, End::Text))
     }
 
-    /// Reads a block with its branches, behind its keyword.
+    /// Parses a block and its branches, after its keyword.
     fn control(&mut self, keyword: &str, mut tokens: Tokens) -> Result<Node, String> {
         let names = tokens.names()?;
         let head = tokens.pipeline()?;
@@ -127,19 +127,19 @@ impl Parser {
         let (then, end) = self.block()?;
         let otherwise = match end {
             End::Closed => Vec::new(),
-            End::Text => return Err(format!("{keyword} has no end")),
+            End::Text => return Err(format!("missing end for {keyword}")),
             End::Else(mut rest) => match rest.tokens.next() {
-                // An `else if` shares the end of the whole.
+                // An `else if` shares the `end` of the outer block.
                 Some(Token::Word(word)) if word == "if" || word == "with" => {
                     self.depth += 1;
                     let node = self.control(&word, rest)?;
                     self.depth -= 1;
                     vec![node]
                 }
-                Some(_) => return Err("behind else stands neither if nor with".to_owned()),
+                Some(_) => return Err("else can only be followed by if or with".to_owned()),
                 None => match self.block()? {
                     (nodes, End::Closed) => nodes,
-                    _ => return Err(format!("{keyword} has no end")),
+                    _ => return Err(format!("missing end for {keyword}")),
                 },
             },
         };
@@ -157,14 +157,14 @@ struct Tokens {
 
 impl Tokens {
     fn end(&mut self) -> Result<(), String> {
-        self.tokens.next().map_or(Ok(()), |token| Err(format!("{} is too much", write(&token))))
+        self.tokens.next().map_or(Ok(()), |token| Err(format!("unexpected {}", write(&token))))
     }
 
     fn takes(&mut self, sign: &'static str) -> bool {
         self.tokens.next_if_eq(&Token::Sign(sign)).is_some()
     }
 
-    /// Something to print, or a variable to set.
+    /// Parses a value to print or a variable assignment.
     fn statement(&mut self) -> Result<Node, String> {
         let mut ahead = self.tokens.clone();
         let node = match (ahead.next(), ahead.next()) {
@@ -178,7 +178,7 @@ impl Tokens {
         Ok(node)
     }
 
-    /// `$index, $value :=`, where it stands.
+    /// Parses an optional `$index, $value :=`.
     fn names(&mut self) -> Result<Vec<String>, String> {
         let mut ahead = self.tokens.clone();
         let mut names = Vec::new();
@@ -196,18 +196,18 @@ impl Tokens {
         Ok(Vec::new())
     }
 
-    /// Commands between `|`: each gets the value of the one before it as its last argument.
+    /// Parses commands separated by `|`. Each receives the previous value as its last argument.
     fn pipeline(&mut self) -> Result<Expression, String> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(format!("parentheses nest deeper than {DEPTH_MAX} levels"));
+            return Err(format!("parentheses are nested more than {DEPTH_MAX} levels deep"));
         }
         let mut value = self.command(None)?;
         let mut count = 0;
         while self.takes("|") {
             count += 1;
             if count > DEPTH_MAX {
-                return Err(format!("more than {DEPTH_MAX} functions follow each other"));
+                return Err(format!("a pipeline has more than {DEPTH_MAX} functions"));
             }
             value = self.command(Some(value))?;
         }
@@ -221,7 +221,7 @@ impl Tokens {
             _ => {
                 let value = self.operand()?;
                 let is_alone = before.is_none() && matches!(self.tokens.peek(), None | Some(Token::Sign(_)));
-                return if is_alone { Ok(value) } else { Err("a value that is no function has arguments".to_owned()) };
+                return if is_alone { Ok(value) } else { Err("cannot pass arguments to a value that is not a function".to_owned()) };
             }
         };
         let mut arguments = Vec::new();
@@ -233,7 +233,7 @@ impl Tokens {
     }
 
     fn operand(&mut self) -> Result<Expression, String> {
-        let mut value = match self.tokens.next().ok_or("an action has no value")? {
+        let mut value = match self.tokens.next().ok_or("missing value in action")? {
             Token::Dot => Expression::Dot,
             Token::Field { name, .. } => Expression::Field(Box::new(Expression::Dot), name),
             Token::Variable(name) => Expression::Variable(name),
@@ -248,17 +248,17 @@ impl Tokens {
             Token::Sign("(") => {
                 let value = self.pipeline()?;
                 if !self.takes(")") {
-                    return Err("a parenthesis is never closed".to_owned());
+                    return Err("missing closing )".to_owned());
                 }
                 value
             }
-            token @ Token::Sign(_) => return Err(format!("{} stands where a value is missing", write(&token))),
+            token @ Token::Sign(_) => return Err(format!("expected a value, found {}", write(&token))),
         };
         let mut depth = 0;
         while let Some(Token::Field { name, .. }) = self.tokens.next_if(|token| matches!(token, Token::Field { is_joined: true, .. })) {
             depth += 1;
             if depth > DEPTH_MAX {
-                return Err(format!("more than {DEPTH_MAX} names follow each other"));
+                return Err(format!("a field path has more than {DEPTH_MAX} names"));
             }
             value = Expression::Field(Box::new(value), name);
         }
@@ -285,7 +285,7 @@ fn call(name: &str, arguments: Vec<Expression>) -> Result<Expression, String> {
     }
     let regex = match arguments.first() {
         Some(Expression::Literal(Value::Text(text))) if function.takes_regex => Some(Regex::anywhere(text)?),
-        _ if function.takes_regex => return Err(format!("{name} needs its regular expression in quotes")),
+        _ if function.takes_regex => return Err(format!("{name} requires its regular expression as a quoted string")),
         _ => None,
     };
     Ok(Expression::Call { function, regex, arguments })

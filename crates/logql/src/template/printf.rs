@@ -1,11 +1,11 @@
-//! `printf`, as Go has it.
+//! Go's `printf`.
 
 use super::functions::TEXT_BYTES_MAX;
 use super::value::Value;
 use std::iter::Peekable;
 use std::str::Chars;
 
-/// How a value is written.
+/// The flags, width and precision of a format verb.
 #[derive(Default)]
 struct Form {
     is_left: bool,
@@ -15,7 +15,7 @@ struct Form {
     precision: Option<usize>,
 }
 
-/// Writes values into a format. A value that does not fit is written with a note, as in Go.
+/// Formats values. As in Go, a value that does not match its verb is printed with an error marker.
 pub(super) fn printf(format: &str, values: &[Value]) -> Result<String, String> {
     let mut output = String::new();
     let mut values = values.iter();
@@ -36,7 +36,7 @@ pub(super) fn printf(format: &str, values: &[Value]) -> Result<String, String> {
             form.precision = Some(number(&mut rest));
         }
         if form.width.max(form.precision.unwrap_or(0)) > 1_000 {
-            return Err("a width is more than 1000".to_owned());
+            return Err("the maximum width or precision is 1000".to_owned());
         }
         let text = match rest.next() {
             Some('%') => "%".to_owned(),
@@ -45,13 +45,13 @@ pub(super) fn printf(format: &str, values: &[Value]) -> Result<String, String> {
         };
         output.push_str(&text);
         if output.len() > TEXT_BYTES_MAX {
-            return Err("the text would be too long".to_owned());
+            return Err("the result would be too long".to_owned());
         }
     }
     Ok(output)
 }
 
-/// The digits that come next; 0 where there are none.
+/// Parses the next digits, or returns 0 if there are none.
 fn number(rest: &mut Peekable<Chars<'_>>) -> usize {
     let digits = std::iter::from_fn(|| rest.next_if(char::is_ascii_digit));
     digits.fold(0_usize, |number, digit| number.saturating_mul(10).saturating_add(digit as usize - '0' as usize))
@@ -89,7 +89,7 @@ fn write(verb: char, value: &Value, form: &Form) -> String {
     " ".repeat(missing) + &text
 }
 
-/// Go writes a sign and two digits at least.
+/// Go writes an exponent with a sign and at least two digits.
 fn with_exponent(text: &str) -> String {
     match text.split_once('e') {
         Some((digits, exponent)) => {

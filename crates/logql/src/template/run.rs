@@ -1,4 +1,4 @@
-//! A template with the labels of a line.
+//! Template execution on the labels of a line.
 
 use super::functions::Arguments;
 use super::parser::{Expression, Node};
@@ -6,13 +6,13 @@ use super::value::Value;
 use crate::line::Line;
 use std::ops::ControlFlow;
 
-/// What a template may do for one line: bytes that it makes, and steps. So loops and repetitions end.
+/// The work budget per line, in bytes produced plus steps. It guarantees that loops and repetitions terminate.
 const WORK_MAX: usize = 4 << 20;
 
 /// Renders nodes.
 pub(super) fn render(nodes: &[Node], line: &Line<'_>) -> Result<String, String> {
     let mut run = Run { line, output: String::new(), variables: Vec::new(), work: 0 };
-    // A break outside of a loop ends the text.
+    // A `break` outside a loop ends the output.
     let _ = run.nodes(nodes, None)?;
     Ok(run.output)
 }
@@ -24,11 +24,11 @@ struct Run<'r> {
     work: usize,
 }
 
-/// Whether a loop goes on; if not, whether it is left.
+/// Loop control: `Break(true)` is `break`, and `Break(false)` is `continue`.
 type Flow = ControlFlow<bool>;
 
 impl Run<'_> {
-    /// `dot` is what `.` means; the labels where it is `None`.
+    /// `dot` is the value of `.`; `None` means the labels.
     fn nodes(&mut self, nodes: &[Node], dot: Option<&Value>) -> Result<Flow, String> {
         let scope = self.variables.len();
         for node in nodes {
@@ -59,7 +59,7 @@ impl Run<'_> {
                 match place {
                     Some((_, old)) => *old = value,
                     None if *is_new => self.variables.push((name.clone(), value)),
-                    None => return Err(format!("there is no variable ${name}")),
+                    None => return Err(format!("undefined variable ${name}")),
                 }
             }
             Node::If { condition, name, is_with, then, otherwise } => {
@@ -79,7 +79,7 @@ impl Run<'_> {
                     Value::List(items) => (0..).map(Value::Int).zip(items).collect(),
                     Value::Map(members) => members.into_iter().map(|(name, value)| (Value::Text(name), value)).collect(),
                     Value::Nil => Vec::new(),
-                    other => return Err(format!("range goes over lists, not over {other}")),
+                    other => return Err(format!("range cannot iterate over {other}")),
                 };
                 if items.is_empty() {
                     return self.nodes(otherwise, dot);
@@ -111,7 +111,7 @@ impl Run<'_> {
 
     fn spend(&mut self, work: usize) -> Result<(), String> {
         self.work += work;
-        if self.work > WORK_MAX { Err("the template does too much for one line".to_owned()) } else { Ok(()) }
+        if self.work > WORK_MAX { Err("the template exceeds the work limit for one line".to_owned()) } else { Ok(()) }
     }
 
     fn value(&mut self, expression: &Expression, dot: Option<&Value>) -> Result<Value, String> {
@@ -121,11 +121,11 @@ impl Run<'_> {
             Expression::Variable(name) if name.is_empty() => self.labels(),
             Expression::Variable(name) => {
                 let found = self.variables.iter().rfind(|(other, _)| other == name);
-                found.map(|(_, value)| value.clone()).ok_or_else(|| format!("there is no variable ${name}"))?
+                found.map(|(_, value)| value.clone()).ok_or_else(|| format!("undefined variable ${name}"))?
             }
             Expression::Field(of, name) => self.field(of, name, dot)?,
             Expression::And(parts) | Expression::Or(parts) => {
-                // The first value that decides is the value of all.
+                // Short-circuit: the deciding value is the result.
                 let is_or = matches!(expression, Expression::Or(_));
                 let mut last = Value::Nil;
                 for part in parts {

@@ -1,4 +1,4 @@
-//! Values within a template, and how Go prints them.
+//! Template values, printed as in Go.
 
 use crate::line::Json;
 use jiff::Timestamp;
@@ -18,7 +18,7 @@ pub(super) enum Value {
 }
 
 impl Value {
-    /// Whether `if` takes it for true: it is neither nothing, nor zero, nor empty.
+    /// Whether `if` treats the value as true: it is not nil, zero or empty.
     pub(super) fn is_true(&self) -> bool {
         match self {
             Self::Nil => false,
@@ -32,7 +32,7 @@ impl Value {
         }
     }
 
-    /// As a whole number; 0 where it is none.
+    /// Converts to an integer, or 0 if that is not possible.
     pub(super) fn int(&self) -> i64 {
         match self {
             Self::Int(value) => *value,
@@ -42,7 +42,7 @@ impl Value {
         }
     }
 
-    /// As a number; 0 where it is none.
+    /// Converts to a float, or 0 if that is not possible.
     pub(super) fn float(&self) -> f64 {
         match self {
             Self::Float(value) => *value,
@@ -53,7 +53,7 @@ impl Value {
         }
     }
 
-    /// About how many bytes it takes.
+    /// Returns the approximate size in bytes.
     pub(super) fn size(&self) -> usize {
         match self {
             Self::Text(text) => text.len(),
@@ -69,7 +69,7 @@ impl From<&Json<'_>> for Value {
         match json {
             Json::Null => Self::Nil,
             Json::Bool(value) => Self::Bool(*value),
-            // All numbers of JSON are floats to Go.
+            // Go parses all JSON numbers as floats.
             Json::Number(text) => Self::Float(text.parse().unwrap_or(0.0)),
             Json::Text(text) => Self::Text(text.clone().into_owned()),
             Json::List(items, _) => Self::List(items.iter().map(Self::from).collect()),
@@ -105,7 +105,7 @@ impl fmt::Display for Value {
     }
 }
 
-/// The shortest text of a number, with an exponent where that is large.
+/// Formats a float in its shortest form, with an exponent if it is very large or small.
 fn write_float(value: f64) -> String {
     if value.is_infinite() {
         return if value > 0.0 { "+Inf".to_owned() } else { "-Inf".to_owned() };

@@ -1,4 +1,4 @@
-//! The functions of templates, by name.
+//! The registry of template functions.
 
 mod number;
 mod text;
@@ -8,10 +8,10 @@ use super::value::Value;
 use crate::line::Line;
 use crate::regex::Regex;
 
-/// The longest text that a function makes. Lines are shorter.
+/// Maximum size of a function's result. No log line is longer.
 pub(super) const TEXT_BYTES_MAX: usize = 1 << 20;
 
-/// A function with how many arguments it takes.
+/// A function and its minimum and maximum number of arguments.
 #[derive(Debug)]
 pub(super) struct Function {
     pub(super) name: &'static str,
@@ -24,7 +24,7 @@ pub(super) struct Function {
 
 type Run = fn(&Arguments<'_>) -> Result<Value, String>;
 
-/// What a function is called with.
+/// The arguments of a call.
 pub(super) struct Arguments<'a> {
     pub(super) values: &'a [Value],
     pub(super) regex: Option<&'a Regex>,
@@ -40,7 +40,7 @@ impl Arguments<'_> {
         self.values[index].int()
     }
 
-    /// A number of letters or of repetitions.
+    /// Returns an argument as a count of characters or repetitions.
     fn count(&self, index: usize) -> usize {
         usize::try_from(self.int(index)).unwrap_or(0)
     }
@@ -50,7 +50,7 @@ impl Arguments<'_> {
     }
 
     fn regex(&self) -> Result<&Regex, String> {
-        self.regex.ok_or_else(|| "there is no regular expression".to_owned())
+        self.regex.ok_or_else(|| "missing regular expression".to_owned())
     }
 }
 
@@ -62,12 +62,12 @@ const fn with_regex(name: &'static str, count: usize, run: Run) -> Function {
     Function { name, least: count, most: count, takes_regex: true, run }
 }
 
-/// The function of a name.
+/// Looks up a function by name.
 pub(super) fn find(name: &str) -> Result<&'static Function, String> {
     let all = [text::ALL, number::ALL, time::ALL];
     let found = all.into_iter().flatten().find(|function| function.name == name);
     found.ok_or_else(|| match name {
-        "now" => "the function now is not supported: an answer must not depend on when it is given".to_owned(),
-        _ => format!("there is no function {name}"),
+        "now" => "the function now is not supported: a result must not depend on when the query runs".to_owned(),
+        _ => format!("unknown function {name}"),
     })
 }

@@ -1,4 +1,4 @@
-//! Numbers and comparisons. Labels are texts: whoever computes with them gets the number that they hold, or 0.
+//! Arithmetic and comparison functions. Labels are strings, which arithmetic converts to a number, or to 0 if they are not numeric.
 
 use super::{Arguments, Function, function};
 use crate::template::value::Value;
@@ -46,10 +46,10 @@ pub(super) const ALL: &[Function] = &[
             (Value::Map(mut members), Value::Text(name)) => Ok(members.remove(name).unwrap_or(Value::Nil)),
             (Value::List(mut items), Value::Int(place)) => match usize::try_from(*place) {
                 Ok(place) if place < items.len() => Ok(items.swap_remove(place)),
-                _ => Err(format!("the list has no item {place}")),
+                _ => Err(format!("index {place} is out of range")),
             },
             (Value::Nil, _) => Ok(Value::Nil),
-            (other, key) => Err(format!("{other} has nothing under {key}")),
+            (other, key) => Err(format!("cannot index {other} with {key}")),
         })
     }),
 ];
@@ -57,14 +57,14 @@ pub(super) const ALL: &[Function] = &[
 fn ints(given: &Arguments<'_>, join: impl Fn(i64, i64) -> Option<i64>) -> Result<Value, String> {
     let mut numbers = (0..given.values.len()).map(|index| given.int(index));
     let first = numbers.next().unwrap_or(0);
-    numbers.try_fold(first, join).map(Value::Int).ok_or_else(|| "the result is no number".to_owned())
+    numbers.try_fold(first, join).map(Value::Int).ok_or_else(|| "integer overflow or division by zero".to_owned())
 }
 
 fn floats(given: &Arguments<'_>, join: impl Fn(f64, f64) -> f64) -> Value {
     Value::Float((0..given.values.len()).map(|index| given.float(index)).reduce(join).unwrap_or(0.0))
 }
 
-/// Rounds to so many digits; the third argument says from which part on it goes up.
+/// Rounds to a number of digits. The optional third argument is the threshold for rounding up.
 fn round(given: &Arguments<'_>) -> Result<Value, String> {
     let (value, factor) = (given.float(0), 10_f64.powi(given.int(1).clamp(-300, 300) as i32));
     let up_from = if given.values.len() > 2 { given.float(2) } else { 0.5 };
@@ -77,7 +77,7 @@ fn ordered(given: &Arguments<'_>, holds: impl Fn(Option<Ordering>) -> bool) -> R
     compare(&given.values[0], &given.values[1]).map(|ordering| Value::Bool(holds(ordering)))
 }
 
-/// As Go has it, a text is not compared with a number.
+/// As in Go, a string cannot be compared with a number.
 fn compare(left: &Value, right: &Value) -> Result<Option<Ordering>, String> {
     match (left, right) {
         (Value::Text(left), Value::Text(right)) => Ok(Some(left.cmp(right))),
@@ -87,6 +87,6 @@ fn compare(left: &Value, right: &Value) -> Result<Option<Ordering>, String> {
         (Value::Nil, Value::Nil) => Ok(Some(Ordering::Equal)),
         (Value::Nil, _) | (_, Value::Nil) => Ok(None),
         (Value::Int(_) | Value::Float(_), Value::Int(_) | Value::Float(_)) => Ok(left.float().partial_cmp(&right.float())),
-        _ => Err(format!("{left} and {right} are not compared: use int, float64 or a text in quotes")),
+        _ => Err(format!("cannot compare {left} and {right}: use int, float64 or a quoted string")),
     }
 }

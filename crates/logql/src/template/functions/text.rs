@@ -1,4 +1,4 @@
-//! Texts.
+//! String functions.
 
 use super::{Arguments, Function, TEXT_BYTES_MAX, function, with_regex};
 use crate::line::Json;
@@ -14,7 +14,7 @@ pub(super) const ALL: &[Function] = &[
     function("title", 1, 1, |given| text(title(&given.text(0)))),
     function("trim", 1, 1, |given| text(given.text(0).trim())),
     function("TrimSpace", 1, 1, |given| text(given.text(0).trim())),
-    // The older functions have the text first, the others last, so that it can come through a pipe.
+    // The older functions take the string first. The others take it last, so that it can be piped in.
     function("Trim", 2, 2, |given| text(given.text(0).trim_matches(|letter| given.text(1).contains(letter)))),
     function("TrimLeft", 2, 2, |given| text(given.text(0).trim_start_matches(|letter| given.text(1).contains(letter)))),
     function("TrimRight", 2, 2, |given| text(given.text(0).trim_end_matches(|letter| given.text(1).contains(letter)))),
@@ -68,10 +68,10 @@ pub(super) const ALL: &[Function] = &[
     }),
     with_regex("count", 2, |given| Ok(Value::Int(given.regex()?.compiled().find_iter(&given.text(1)).count() as i64))),
     function("b64enc", 1, 1, |given| text(base64(given.text(0).as_bytes()))),
-    function("b64dec", 1, 1, |given| from_base64(&given.text(0)).map_or_else(|| Err("the text is no base64".to_owned()), text)),
+    function("b64dec", 1, 1, |given| from_base64(&given.text(0)).map_or_else(|| Err("invalid base64".to_owned()), text)),
     function("urlencode", 1, 1, |given| text(url_encoded(&given.text(0)))),
     function("urlquery", 1, 1, |given| text(url_encoded(&given.text(0)))),
-    function("urldecode", 1, 1, |given| url_decoded(&given.text(0)).map_or_else(|| Err("a % has no two digits behind it".to_owned()), text)),
+    function("urldecode", 1, 1, |given| url_decoded(&given.text(0)).map_or_else(|| Err("% must be followed by two hexadecimal digits".to_owned()), text)),
     function("html", 1, 1, |given| {
         let escaped = |letter| match letter {
             '<' => "&lt;".to_owned(),
@@ -90,7 +90,7 @@ pub(super) const ALL: &[Function] = &[
     function("print", 0, 32, |given| {
         let mut all = String::new();
         for (index, value) in given.values.iter().enumerate() {
-            // Go puts spaces between values of which neither is a text.
+            // Go adds a space between two values if neither is a string.
             let is_apart = index > 0 && !matches!((&given.values[index - 1], value), (Value::Text(_), _) | (_, Value::Text(_)));
             all.push_str(if is_apart { " " } else { "" });
             all.push_str(&value.to_string());
@@ -106,10 +106,10 @@ fn text(text: impl Into<String>) -> Result<Value, String> {
 }
 
 fn is_short(bytes: usize) -> Result<(), String> {
-    if bytes > TEXT_BYTES_MAX { Err("the text would be too long".to_owned()) } else { Ok(()) }
+    if bytes > TEXT_BYTES_MAX { Err("the result would be too long".to_owned()) } else { Ok(()) }
 }
 
-/// The first bytes, cut between characters.
+/// Returns a prefix of at most `bytes` bytes that ends at a character boundary.
 fn first(text: &str, bytes: usize) -> &str {
     &text[..text.floor_char_boundary(bytes.min(text.len()))]
 }
@@ -126,7 +126,7 @@ fn without_suffix(all: &str, suffix: &str) -> Result<Value, String> {
     text(all.strip_suffix(suffix).unwrap_or(all))
 }
 
-/// Replaces the first `most` places, all where it is negative.
+/// Replaces the first `most` occurrences, or all if `most` is negative.
 fn replace(all: &str, old: &str, new: &str, most: i64) -> Result<Value, String> {
     let most = usize::try_from(most).unwrap_or(usize::MAX);
     let places = all.matches(old).take(most).count();

@@ -15,15 +15,15 @@ pub(super) const ALL: &[Function] = &[
     function("unixEpochNanos", 1, 1, |given| Ok(Value::Text(time(given, 0)?.as_nanosecond().to_string()))),
     function("unixToTime", 1, 1, |given| {
         let text = given.text(0);
-        let count: i128 = text.trim().parse().map_err(|_| format!("{text:?} is no number of seconds"))?;
-        // How many digits it has tells the unit: days, seconds, milliseconds, microseconds or nanoseconds.
+        let count: i128 = text.trim().parse().map_err(|_| format!("{text:?} is not a valid Unix timestamp"))?;
+        // The number of digits determines the unit: days, seconds, milliseconds, microseconds or nanoseconds.
         let unit_ns = match text.trim().len() {
             5 => 86_400_000_000_000,
             10 => 1_000_000_000,
             13 => 1_000_000,
             16 => 1_000,
             19 => 1,
-            _ => return Err(format!("{text:?} has neither 5 nor 10, 13, 16 or 19 digits")),
+            _ => return Err(format!("{text:?} must have 5, 10, 13, 16 or 19 digits")),
         };
         from_ns(count * unit_ns)
     }),
@@ -31,7 +31,7 @@ pub(super) const ALL: &[Function] = &[
     function("duration_seconds", 1, 1, seconds),
     function("bytes", 1, 1, |given| {
         let text = given.text(0);
-        parse_bytes(&text).map(|bytes| Value::Float(bytes as f64)).ok_or_else(|| format!("{text:?} is no size"))
+        parse_bytes(&text).map(|bytes| Value::Float(bytes as f64)).ok_or_else(|| format!("{text:?} is not a valid size"))
     }),
 ];
 
@@ -41,13 +41,13 @@ fn from_ns(ns: i128) -> Result<Value, String> {
 
 fn seconds(given: &Arguments<'_>) -> Result<Value, String> {
     let text = given.text(0);
-    parse_duration_ns(&text).map(|ns| Value::Float(ns as f64 / 1e9)).ok_or_else(|| format!("{text:?} is no duration"))
+    parse_duration_ns(&text).map(|ns| Value::Float(ns as f64 / 1e9)).ok_or_else(|| format!("{text:?} is not a valid duration"))
 }
 
 fn time(given: &Arguments<'_>, index: usize) -> Result<Timestamp, String> {
     match &given.values[index] {
         Value::Time(time) => Ok(*time),
         Value::Int(seconds) => Timestamp::from_second(*seconds).map_err(|error| error.to_string()),
-        other => Err(format!("{other} is no time: use toDate or unixToTime")),
+        other => Err(format!("{other} is not a time: use toDate or unixToTime")),
     }
 }
