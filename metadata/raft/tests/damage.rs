@@ -1,5 +1,5 @@
-//! Damage of a member's directory: every bit of every file flipped, and every file cut everywhere. The member refuses to start and names the file,
-//! or nothing is different.
+//! Corrupts a member's directory by flipping every bit and truncating at every offset of every file. The member must either fail to start and
+//! name the file, or show an unchanged state.
 
 use crate::support::create;
 use crate::support::stepped::{DIR, Files, disk_with, files, run, shown, shown_as, start_one, text, until_snapshot};
@@ -10,20 +10,20 @@ use siltstone_metadata_client::MetadataClient;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// A directory, and what a member shows that starts from it.
+/// A directory, and the state of a member that starts from it.
 struct Sample {
     files: Files,
     state: Manifest,
 }
 
-/// How often damage was refused, and how often it made no difference.
+/// How often the corruption was rejected, and how often it was harmless.
 #[derive(Clone, Copy, Default, Debug)]
 struct Counts {
     refused: u64,
     harmless: u64,
 }
 
-/// A member with a snapshot, a log behind it, and segments that were given up and are used again.
+/// A member with a snapshot, later log entries, and recycled WAL segments.
 fn sample() -> Sample {
     let disk = siltstone_disk::LossyDisk::new();
     run(async {
@@ -50,7 +50,7 @@ fn part(path: &Path) -> String {
     path.strip_prefix(DIR).unwrap().iter().next().unwrap().to_str().unwrap().to_owned()
 }
 
-/// Starts from the sample with one file changed. What is not refused is the sample's state, or what `is_legal` says.
+/// Starts from the sample with one file changed. If it starts, its state must be the sample's or satisfy `is_legal`.
 fn check(sample: &Sample, path: &Path, changed: Vec<u8>, counts: &mut Counts, is_legal: impl Fn(&Manifest) -> bool, what: impl Fn() -> String) {
     let mut files = sample.files.clone();
     files.insert(path.to_owned(), changed);
@@ -95,7 +95,7 @@ fn a_file_that_was_cut_anywhere_is_refused_with_its_name_or_makes_no_difference(
     for (path, bytes) in &sample.files {
         let counts = counts.entry(part(path)).or_default();
         for len in 0..bytes.len() {
-            // What a torn write leaves behind looks like a cut: what goes is the end of the log, in its order.
+            // A truncation looks like a torn write, so only a suffix of the log may be lost.
             let is_prefix = |found: &Manifest| {
                 let found: Vec<_> = found.names.keys().map(ToString::to_string).collect();
                 path == last_segment && found.iter().all(|name| names.contains(name)) && (0..=8).any(|kept| found.len() == kept)
@@ -117,7 +117,7 @@ fn a_file_that_is_missing_is_missed() {
         let mut files = sample.files.clone();
         files.remove(path);
         match shown(&disk_with(&files)) {
-            // A segment of the log of which all was given up; or the mark of a log that is there, which is made anew.
+            // A fully purged WAL segment, or the `used` marker of an existing log, which is recreated.
             Ok(found) => assert!(found == sample.state && ["wal", "used"].contains(&part(path).as_str()), "without {}", path.display()),
             Err(error) => {
                 let (text, place) = (text(&error), if part(path) == "wal" { path.parent().unwrap() } else { path });
@@ -129,7 +129,7 @@ fn a_file_that_is_missing_is_missed() {
     assert!(missed >= 2, "{missed}");
 }
 
-/// The records of the log are sound here, and what they carry is not.
+/// The WAL records are valid here, but their payloads are corrupt.
 #[test]
 fn every_flipped_bit_and_cut_of_a_value_in_the_log_is_refused() {
     let sample = sample();
@@ -161,14 +161,14 @@ fn every_flipped_bit_and_cut_of_a_value_in_the_log_is_refused() {
     assert!(["Vote", "Snapshot", "Purged", "Entry"].iter().all(|name| refused[*name] > 150), "{refused:?}");
 }
 
-/// A directory as version 1 of every format wrote it, but for its log.
+/// A directory in version 1 of every format, except for its log.
 fn sample_v1() -> Sample {
     let golden = include_str!("../../../crates/format/tests/golden/snapshot-v1.hex");
     let machine: Vec<u8> = golden.lines().flat_map(|line| bytes_of(line.split_once(' ').unwrap().1)).collect();
     let version = SnapshotRoot::decode(&bytes_of(golden.lines().next().unwrap().split_once(' ').unwrap().1)).unwrap().version().0;
     let member = include_str!("../src/storage/golden/v1.txt").lines().last().unwrap();
 
-    // (term, leader, index), as stored; the only member is number 3, as in the golden file.
+    // (term, leader, index), as stored. The only member has id 3, as in the golden file.
     let (last, members) = ((1_u64, 3_u64, version), (vec![BTreeSet::from([3_u64])], BTreeMap::from([(3_u64, "")])));
     let kind = |what, magic: &[u8; 4]| Kind { what, magic: *magic, version: 1 };
     let header = kind("snapshot file", b"SLrs").encode(&(Some(last), Some((1_u64, 3_u64, 0_u64)), members, "id")).unwrap();

@@ -1,4 +1,4 @@
-//! Directories that begin with a state: what a member makes of them, and of what every error and crash in making them leaves.
+//! Directories created from a state: starting a member on them, and recovering from every error and crash during their creation.
 
 use crate::support::stepped::{DIR, files};
 use crate::support::{create, names, parts, single_config, start_single};
@@ -23,7 +23,7 @@ fn member(node_id: u64) -> FirstMember {
     FirstMember { node_id, address: "127.0.0.1:1".to_owned(), directory: 77, term: 5 }
 }
 
-/// A group's state in a new life.
+/// A group's state in a new incarnation.
 async fn state() -> Machine {
     let node = start_single(&LossyDisk::new()).await.unwrap();
     for number in 0..5 {
@@ -36,7 +36,7 @@ async fn state() -> Machine {
     machine
 }
 
-/// The number of the first attempt; those that are repeated draw another one, and go on under this.
+/// The id of the first attempt. Retries draw another id but continue under this one.
 const ATTEMPT: u64 = 0x00c0_ffee;
 
 fn make(disk: &LossyDisk, machine: &Machine) -> Result<(), DirectoryError> {
@@ -55,8 +55,8 @@ async fn start(disk: &LossyDisk, config: NodeConfig) -> Result<MetadataNode, Sta
     MetadataNode::start(config, parts(disk, NoPeers, 1).0).await
 }
 
-/// What a disk holds after an attempt: nothing that a member would take for something, or the whole. Says whether it is the whole. What is not is
-/// made whole by the next attempt.
+/// Checks that an attempt left either a complete directory or one that no member starts on, and returns whether it is complete. The next attempt
+/// must complete it.
 async fn check_left(disk: &LossyDisk, machine: &Machine, what: &str) -> bool {
     if check_empty(disk, Path::new(DIR)).is_ok() {
         return false;
@@ -96,7 +96,7 @@ async fn a_member_goes_on_from_the_state_and_after_a_loss_of_power_too() {
     assert_eq!(create(&node, "new").await.unwrap().0, 1 << 22);
     node.shutdown().await;
 
-    // Neither its number nor its group are anybody else's, and a restart finds what was added.
+    // Its member id and group are fixed, and a restart finds the added data.
     let error = start(&disk, NodeConfig { node_id: 2, members: BTreeMap::new(), ..single_config() }).await.err().unwrap();
     assert!(matches!(error, StartError::WrongMember { found: 1, .. }), "{error}");
     let node = start(&disk.crash(2), NodeConfig { members: BTreeMap::new(), ..single_config() }).await.unwrap();
@@ -171,7 +171,7 @@ async fn a_directory_that_holds_something_is_refused_and_left_alone() {
     assert!(check_left(&disk, &machine, "what was there goes on").await);
 }
 
-/// The mark that a member leaves at its start is no leaving of an attempt, whatever else says that nobody finished.
+/// The marker written by a running member is not a leftover of an attempt, even if the directory is marked as unfinished.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_directory_on_which_a_member_ran_is_never_made_anew() {
     let machine = state().await;
@@ -188,7 +188,7 @@ async fn a_directory_on_which_a_member_ran_is_never_made_anew() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_survivor_is_read_from_snapshot_and_log_and_not_changed() {
     let disk = LossyDisk::new();
-    // One snapshot, which is done before the end.
+    // One snapshot, which completes before shutdown.
     let node = start(&disk, NodeConfig { snapshot_entries: 40, ..single_config() }).await.unwrap();
     for number in 0..40 {
         create(&node, &format!("n{number:02}")).await.unwrap();
@@ -213,7 +213,7 @@ async fn a_survivor_is_read_from_snapshot_and_log_and_not_changed() {
     assert_eq!(survivor.members, [(1, String::new(), true)]);
     assert_eq!(survivor.torn, None);
 
-    // A directory that lacks a part is refused for the same reason as at a start.
+    // A directory with a missing part is rejected with the same error as at startup.
     for (gone, reason) in [("member", "no member's directory"), ("wal", "its log is gone"), ("snapshots", "read snapshot file")] {
         let disk = disk.crash_image(1);
         let paths: Vec<_> = files(&disk).into_keys().filter(|path| path.starts_with(Path::new(DIR).join(gone))).collect();

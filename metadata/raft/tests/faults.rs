@@ -1,5 +1,5 @@
-//! Every single file operation fails once, while a member starts, takes a snapshot, gets one from a leader, and gives up its log: a clean refusal or
-//! a member that ends, and a next start that finds all that was acknowledged.
+//! Fails each file operation once while a member starts, takes a snapshot, installs one, and purges its log. The member must fail to start or
+//! exit cleanly, and the next start must find everything that was acknowledged.
 
 use crate::support::create;
 use crate::support::leader::{entries, follower_config, machine, snapshot};
@@ -21,7 +21,7 @@ const FAULTS: [Fault; 4] = [
     Fault { kind: FaultKind::NoSpace, takes_effect: true },
 ];
 
-/// How often the member ended, refused to start, and went on.
+/// How often the member exited, failed to start, or continued.
 #[derive(Clone, Copy, Default, Debug)]
 struct Counts {
     ended: u64,
@@ -29,7 +29,7 @@ struct Counts {
     went_on: u64,
 }
 
-/// A group of one with a snapshot and entries behind it.
+/// A single-member group with a snapshot and later entries.
 fn directory() -> Files {
     let disk = LossyDisk::new();
     run(async {
@@ -48,7 +48,7 @@ fn directory() -> Files {
     files(&disk)
 }
 
-/// What a member shows after a fault: on the same system, and after a loss of power.
+/// Checks a member's state after a fault, both with a plain restart and after a power loss.
 fn check_restarts(disk: &LossyDisk, is_legal: impl Fn(&Manifest) -> bool, what: &str) {
     let seeds = 0..3;
     for (number, disk) in seeds.map(|seed| disk.crash_image(seed)).chain([disk.clone()]).enumerate() {
@@ -126,7 +126,7 @@ fn an_error_at_any_operation_of_a_snapshot_and_the_purge_behind_it_loses_nothing
                 node.take_snapshot().await;
                 let snapshot = until_snapshot(&node, node.manifest().version.0).await;
                 let acknowledged = create(&node, "i").await.is_ok();
-                // Its end is noticed at the next look.
+                // The next supervisor check detects the failure.
                 tokio::time::sleep(Duration::from_secs(1)).await;
                 let status = node.status().await;
                 let given_up = status.purged_index.is_some()
@@ -140,7 +140,7 @@ fn an_error_at_any_operation_of_a_snapshot_and_the_purge_behind_it_loses_nothing
                 break;
             }
             if fatal == 0 {
-                // It was met while the member closed: then nobody waits any more.
+                // The fault hit during shutdown, when no caller is waiting.
                 assert!(acknowledged && snapshot, "{what}: an error that nobody heard of");
                 counts.went_on += 1;
             } else {
@@ -171,7 +171,7 @@ fn follower() -> Files {
     files(&disk)
 }
 
-/// What a follower has when it starts: the end of its log, and where its snapshot ends.
+/// Returns a follower's last log index and snapshot index.
 async fn held(node: &MetadataNode) -> (Option<u64>, Option<u64>) {
     let status = node.status().await;
     (status.last_index, status.snapshot_index)
@@ -191,7 +191,7 @@ fn an_error_at_any_operation_while_a_leaders_snapshot_is_installed_forgets_nothi
                 let node = node.unwrap();
                 disk.fail_operation(nth, fault);
                 let answer = node.handle(0, snapshot(9)).await;
-                // The purge behind it, and its own end, where Raft has ended.
+                // Wait for the purge that follows, or for the exit if Raft has stopped.
                 tokio::time::sleep(Duration::from_secs(1)).await;
                 node.shutdown().await;
                 (answer.is_ok(), fatal.load(Ordering::SeqCst))
@@ -218,7 +218,7 @@ fn an_error_at_any_operation_while_a_leaders_snapshot_is_installed_forgets_nothi
                         }
                         (Some(4), None) => {
                             assert!(!acknowledged, "{what}: WA-1");
-                            // What it acknowledged before is all there: a leader that goes on from it is not told of a conflict.
+                            // Everything acknowledged earlier is present, so a leader that continues from there sees no conflict.
                             let PeerResponse::Append(answer) = node.handle(0, entries(9)).await.unwrap() else { panic!("{what}") };
                             assert_eq!(answer, AppendEntriesResponse::Success, "{what}");
                             tokio::time::sleep(Duration::from_millis(100)).await;

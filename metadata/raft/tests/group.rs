@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-/// Every member shows these names, sooner or later.
+/// Waits until every member has these namespaces.
 async fn converge(group: &Group, wanted: &[&str]) {
     for node in group.nodes.values() {
         let mut manifests = node.watch();
@@ -40,7 +40,7 @@ async fn three_members_elect_replicate_and_survive_the_loss_of_one() {
     group.create("b").await;
     converge(&group, &["a", "b"]).await;
 
-    // It comes back after a loss of power with what was durable, and learns the rest from the log.
+    // It restarts after a power loss with its durable state, and catches up from the log.
     let disk = group.disks[&first].crash(7);
     group.disks.insert(first, disk);
     group.start_member(first).await;
@@ -61,13 +61,13 @@ async fn a_member_that_is_far_behind_gets_a_snapshot() {
     for name in &wanted {
         group.create(name).await;
     }
-    // An empty disk in its place would be another member in truth: this one only lags.
+    // With an empty disk it would be a different member. This one only lags.
     group.start_member(lagging).await;
     let wanted: Vec<&str> = wanted.iter().map(String::as_str).collect();
     converge(&group, &wanted).await;
     assert!(group.nodes[&lagging].raft().metrics().borrow().snapshot.is_some(), "it caught up by a snapshot");
 
-    // And it holds what it got.
+    // The installed state survives a crash.
     group.stop_member(lagging).await;
     let disk: LossyDisk = group.disks[&lagging].crash(3);
     group.disks.insert(lagging, disk);
@@ -78,7 +78,7 @@ async fn a_member_that_is_far_behind_gets_a_snapshot() {
     }
 }
 
-/// Counts the snapshots that a member sends, or tries to.
+/// Counts a member's attempts to send a snapshot.
 struct Counting(MemberTransport, Arc<AtomicUsize>);
 
 #[async_trait]
@@ -116,7 +116,7 @@ async fn no_snapshot_is_read_again_and_again_for_a_member_that_is_away() {
         assert!(Instant::now() < deadline, "what it lacks is not in the log any more");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    // Long enough for twenty tries, if each were a snapshot; another leader would begin with one.
+    // Long enough for twenty attempts if each sent a snapshot. A new leader would start with one.
     tokio::time::sleep(Duration::from_secs(2)).await;
     let tries = sent.load(Ordering::SeqCst);
     assert!(tries <= 3, "{tries} snapshots were read for nobody");
@@ -161,7 +161,7 @@ async fn a_leader_whose_disk_hangs_gives_up_and_the_others_go_on() {
     create(&group.nodes[&second], "after").await.unwrap();
     group.disks[&stalled].release_syncs();
     converge(&group, &["after"]).await;
-    // The others may have made it durable without the stalled disk: then it is there everywhere, and was acknowledged or not.
+    // The others may have committed it without the stalled disk. It then exists everywhere, whether or not it was acknowledged.
     let acknowledged = hanging.await.unwrap().is_ok();
     if acknowledged {
         converge(&group, &["hanging"]).await;
@@ -216,7 +216,7 @@ async fn a_member_that_was_cut_off_deposes_nobody_when_it_comes_back() {
     }
 }
 
-/// The leader alone looks at the object store. Whoever asks a follower, or follows one, must hear of it all the same.
+/// Only the leader checks the object store, but clients and watchers of a follower must learn of it too.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_members_say_why_their_leader_takes_in_nothing_more() {
     let group = Group::start().await;
@@ -224,7 +224,7 @@ async fn all_members_say_why_their_leader_takes_in_nothing_more() {
     for node in group.nodes.values() {
         let begun = Instant::now();
         while node.not_ready().await.as_deref() != Some("this group has been superseded") {
-            // Whoever leads finds it out by itself.
+            // Each leader detects it on its own.
             group.nodes.values().filter(|node| node.is_leader()).for_each(|node| node.supersede("this group has been superseded"));
             assert!(begun.elapsed() < Duration::from_secs(30), "it says {:?}", node.not_ready().await);
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -244,7 +244,7 @@ async fn a_leader_with_a_wrong_store_gives_the_lead_to_another_and_stands_no_mor
     group.nodes[&unfit].refuse_proposals("this is another group's store");
     let second = group.leader(Some(unfit)).await;
     create(&group.nodes[&second], "after").await.unwrap();
-    // Asked to stand by one that leaves, it does not.
+    // It does not campaign when a departing leader asks it to.
     let candidacies = || group.nodes[&unfit].metrics().snapshot().candidacies;
     let before = candidacies();
     let third = *group.nodes.keys().find(|id| **id != unfit && **id != second).unwrap();
@@ -256,7 +256,7 @@ async fn a_leader_with_a_wrong_store_gives_the_lead_to_another_and_stands_no_mor
     group.create("on-and-on").await;
     assert_eq!(group.nodes[&unfit].not_ready().await.as_deref(), Some("this is another group's store"));
 
-    // Where nobody is better, one leads on, and can be read.
+    // Without a better candidate, the leader stays and serves reads.
     group.nodes.values().for_each(|node| node.refuse_proposals("this is another group's store"));
     let silences = || group.nodes.values().map(|node| node.metrics().snapshot().silences).sum::<u64>();
     let (leader, before) = (group.leader(None).await, silences());
@@ -268,7 +268,7 @@ async fn a_leader_with_a_wrong_store_gives_the_lead_to_another_and_stands_no_mor
     }
 }
 
-/// One thread, so that all of them stand still at once, as on a machine that is paused.
+/// Uses one thread, so that all members pause together, as on a suspended host.
 #[tokio::test]
 async fn a_machine_that_stood_still_elects_nobody() {
     let group = Group::start().await;
@@ -312,7 +312,7 @@ async fn a_leader_acknowledges_nothing_that_only_others_have_and_it_has_not() {
     group.disks[&leader].hold_syncs();
     let node = group.nodes[&leader].clone();
     let pending = tokio::spawn(async move { create(&node, "pending").await });
-    // The followers have it soon. The leader would need a quarter of a second more to notice that its disk hangs.
+    // The followers get the entry quickly. The leader needs another 250 ms to notice that its disk hangs.
     tokio::time::sleep(Duration::from_millis(150)).await;
     assert!(!pending.is_finished(), "WA-1");
     let shown = group.nodes.values().filter(|node| names(node).contains(&"pending".to_owned())).count();
@@ -334,7 +334,7 @@ async fn a_leader_that_leaves_first_lets_its_successor_have_what_was_proposed() 
     others.iter().for_each(|id| group.disks[id].hold_syncs());
     let (pending, leaving) = (group.nodes[&leader].clone(), group.nodes[&leader].clone());
     let pending = tokio::spawn(async move { create(&pending, "pending").await });
-    // The entry is on its way, and a request for it is given up and made again every 100 ms.
+    // The entry is in flight, and its request times out and is retried every 100 ms.
     tokio::time::sleep(Duration::from_millis(20)).await;
     let stood = || others.iter().map(|id| group.nodes[id].metrics().snapshot().candidacies).sum::<u64>();
     let before = stood();
@@ -360,11 +360,11 @@ async fn a_leader_whose_hand_over_is_given_up_goes_on_to_lead() {
     let pending = group.nodes[&leader].clone();
     let pending = tokio::spawn(async move { create(&pending, "pending").await });
     tokio::time::sleep(Duration::from_millis(20)).await;
-    // No successor has the whole log. Whoever asked for one goes away.
+    // No successor has the whole log, and the caller cancels the transfer.
     assert!(tokio::time::timeout(Duration::from_millis(100), group.nodes[&leader].transfer_leadership()).await.is_err());
     others.iter().for_each(|id| group.disks[id].release_syncs());
     let _ = pending.await.unwrap();
-    // Whoever leads takes things in again, and nobody has to be restarted.
+    // The leader accepts proposals again, without any restart.
     group.create("after").await;
     assert_eq!(group.nodes[&group.leader(None).await].not_ready().await, None);
     converge(&group, &["after"]).await;
@@ -373,7 +373,7 @@ async fn a_leader_whose_hand_over_is_given_up_goes_on_to_lead() {
     }
 }
 
-/// A group on disks that can be slowed down. No snapshots, whose syncs would be slow too.
+/// A group on disks that can be slowed down. Snapshots are disabled, because their syncs would be slow too.
 async fn slowable(change: fn(NodeConfig) -> NodeConfig) -> (Group, BTreeMap<u64, Arc<DelaySwitch>>) {
     let (network, mut nodes, mut switches) = (InProcessNetwork::default(), BTreeMap::new(), BTreeMap::new());
     for id in 1..=3 {
@@ -391,7 +391,7 @@ async fn slowable(change: fn(NodeConfig) -> NodeConfig) -> (Group, BTreeMap<u64,
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_disk_stays_slow_gives_the_lead_to_a_better_one_if_there_is_one() {
-    // Each sync is a stall, and short enough that the others do not miss the leader.
+    // Each sync counts as a stall, but is too short to trigger an election.
     const SYNC: SyncDelay = SyncDelay::For(Duration::from_millis(500));
     let (group, switches) = slowable(|config| NodeConfig { election_ms_min: 1_600, election_ms_max: 2_400, ..config }).await;
     let slow = group.leader(None).await;
@@ -406,11 +406,11 @@ async fn a_leader_whose_disk_stays_slow_gives_the_lead_to_a_better_one_if_there_
     let second = group.leader(Some(slow)).await;
     group.create("with-a-good-disk").await;
 
-    // Among disks that are all slow, one lead after the other would help nobody.
+    // If all disks are slow, changing leaders would not help.
     switches.values().for_each(|switch| switch.set(SYNC));
     let before = group.nodes[&second].status().await;
     assert_eq!(before.leader, Some(second));
-    // The third stall makes it look for a better disk.
+    // The third stall triggers the search for a member with a better disk.
     for number in 0..6 {
         group.create(&format!("with-slow-disks-{number}")).await;
     }
@@ -426,7 +426,7 @@ async fn a_leader_whose_disk_stays_slow_gives_the_lead_to_a_better_one_if_there_
 async fn entries_are_counted_while_others_keep_coming_though_a_sync_takes_longer_than_a_heartbeat() {
     const SYNC: Duration = Duration::from_millis(150);
     for is_leader_slow in [true, false] {
-        // A busy machine is no reason to elect another.
+        // Long timeouts, so that a busy machine does not cause an election.
         let (group, switches) =
             slowable(|config| NodeConfig { election_ms_min: 2_000, election_ms_max: 3_000, stall_ms_yield: 2_000, ..config }).await;
         let leader = group.leader(None).await;
@@ -438,7 +438,7 @@ async fn entries_are_counted_while_others_keep_coming_though_a_sync_takes_longer
         let done = Arc::new(AtomicUsize::new(0));
         let mut proposals = Vec::new();
         let mut done_meanwhile = 0;
-        // Never a pause, and fewer than openraft sends at once: the end of what is sent moves on and on.
+        // Propose continuously, but fewer entries than openraft sends in one request, so that the end of each request keeps moving.
         for number in 0..200 {
             let (node, counter) = (group.nodes[&leader].clone(), done.clone());
             proposals.push(tokio::spawn(async move {

@@ -1,4 +1,4 @@
-//! Leases of epochs in groups that run (LE-1): who renews lives, who stops is fenced by the log, and a new leader waits.
+//! Epoch leases in running groups (LE-1): renewed epochs stay live, others are fenced through the log, and a new leader restarts all leases.
 
 use crate::support::{Group, parts, single_config};
 use siltstone_core::{BatchId, ChunkId, Epoch, NamespaceId, WriterId};
@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
-/// Short, and longer than three elections.
+/// Short, but longer than three election timeouts.
 const LEASE: Duration = Duration::from_secs(4);
 
 fn short(config: NodeConfig) -> NodeConfig {
@@ -24,7 +24,7 @@ async fn group() -> Group {
     Group::start_with(|id| short(Group::config(id))).await
 }
 
-/// Proposes to whoever leads until it is answered.
+/// Proposes to the current leader until it gets a reply.
 async fn apply(group: &Group, body: CommandBody) -> Reply {
     for _ in 0..1_000 {
         let leader = group.leader(None).await;
@@ -43,7 +43,7 @@ async fn register(group: &Group, name: &str) -> Epoch {
     }
 }
 
-/// Renews an epoch at whichever member takes it, until it is aborted.
+/// Renews an epoch with any member that accepts it, until the task is aborted.
 fn renewing(group: &Group, epoch: Epoch) -> JoinHandle<()> {
     let nodes: Vec<MetadataNode> = group.nodes.values().cloned().collect();
     tokio::spawn(async move {
@@ -58,7 +58,7 @@ fn renewing(group: &Group, epoch: Epoch) -> JoinHandle<()> {
     })
 }
 
-/// Waits until all members see that an epoch is over; when that was.
+/// Waits until all members see that an epoch has ended, and returns that time.
 async fn fenced(group: &Group, epoch: Epoch) -> Instant {
     for node in group.nodes.values() {
         let mut manifests = node.watch();
@@ -116,7 +116,7 @@ async fn a_new_leader_waits_one_lease_and_fences_nobody_who_renews() {
     let follower = *group.nodes.keys().find(|id| **id != leader).unwrap();
     assert!(matches!(group.nodes[&follower].renew(&[living]).await, Err(ClientError::Unavailable { .. })), "the leader alone keeps leases");
     let renewing = renewing(&group, living);
-    // Most of the dead one's lease is over when the lead is lost.
+    // Most of the dead holder's lease has elapsed when the leader stops.
     sleep(LEASE * 3 / 4).await;
     group.stop_member(group.leader(None).await).await;
     let changed = Instant::now();
@@ -138,7 +138,7 @@ async fn a_group_of_one_keeps_leases_too_and_a_restart_fences_nobody_early() {
     let (held, lost) = (keeper.hold(node.register_job("held").await.unwrap()), node.register_job("lost").await.unwrap());
     let mut manifests = node.watch();
     manifests.wait_for(|manifest| !manifest.epochs.contains_key(&lost)).await.unwrap();
-    // The keeper renews to its own process, at first a third of the usual lease apart.
+    // The keeper renews in-process, initially every third of the default lease.
     let epoch = held.epoch();
     drop(keeper);
     node.shutdown().await;
@@ -149,7 +149,7 @@ async fn a_group_of_one_keeps_leases_too_and_a_restart_fences_nobody_early() {
     assert!(lived && !held.is_over(), "it was renewed");
     let mut manifests = node.watch();
     manifests.wait_for(|manifest| !manifest.epochs.contains_key(&epoch)).await.unwrap();
-    // Its first look was a moment before `begun`.
+    // Its first check was just before `begun`.
     assert!(begun.elapsed() >= LEASE / 2, "a restart gives everybody a lease");
     node.shutdown().await;
 }

@@ -1,4 +1,4 @@
-//! Numbers that are never used again, and copies of a directory.
+//! Member ids are never reused, and copied directories are detected.
 
 use crate::support::{Group, create, parts};
 use openraft::ChangeMembers;
@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// Asks whoever leads, until the answer is not about who leads.
+/// Sends the request to the current leader, retrying on leadership errors.
 async fn add(group: &Group, id: u64, address: &str) -> Result<(), MembershipError> {
     for _ in 0..100 {
         let leader = group.leader(None).await;
@@ -34,7 +34,7 @@ async fn caught_up(group: &Group, id: u64) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removed_members_number_is_never_taken_again() {
     let mut group = Group::start().await;
-    // Before all members are known to read newer commands, snapshots have no room for removed numbers.
+    // Snapshots cannot store removed ids until the command version has been raised.
     let raised = async {
         while group.nodes[&group.leader(None).await].status().await.command_version < COMMAND_VERSION {
             sleep(Duration::from_millis(20)).await;
@@ -47,7 +47,7 @@ async fn a_removed_members_number_is_never_taken_again() {
     add(&group, 4, "member-4").await.unwrap();
     assert_eq!(add(&group, 4, "member-4").await, Ok(()), "repeated, it changes nothing");
 
-    // One does not hear of the removal but by a snapshot.
+    // One member only learns of the removal from a snapshot.
     let leader = group.leader(None).await;
     let lagging = *group.nodes.keys().find(|id| **id != leader).unwrap();
     group.stop_member(lagging).await;
@@ -74,7 +74,7 @@ async fn a_removed_members_number_is_never_taken_again() {
         caught_up(&group, id).await;
         assert_eq!(group.nodes[&id].status().await.removed, [4], "member {id}");
     }
-    // By another leader, and after a loss of power at all members.
+    // The same holds under another leader, and after a power loss on all members.
     let leader = group.hand_over().await;
     group.nodes[&leader].resume_after_transfer();
     refused(add(&group, 4, "member-4").await);
@@ -103,7 +103,7 @@ async fn a_copy_of_a_members_directory_gets_no_vote_and_ends() {
     let term = |group: &Group| group.nodes[&third].raft().metrics().borrow().current_term;
     let before = term(&group);
 
-    // The network knows the member, and nobody knows the copy: it can only speak.
+    // The network routes to the member, not the copy. The copy can only send.
     let disk = group.disks[&copied].crash_image(5);
     let (first_parts, fatal) = parts(&disk, group.network.member(copied), 99);
     let copy = MetadataNode::start(Group::config(copied), first_parts).await.unwrap();
@@ -115,7 +115,7 @@ async fn a_copy_of_a_members_directory_gets_no_vote_and_ends() {
     copy.shutdown().await;
     assert_eq!(term(&group), before, "it disturbed nobody");
 
-    // With the member away, the copy would make a quorum that knows less than was acknowledged. Nobody vouches for it.
+    // With the member down, the copy could form a quorum that lacks acknowledged entries. Its identity cannot be verified.
     group.stop_member(copied).await;
     let (second_parts, fatal) = parts(&disk, group.network.member(copied), 98);
     let copy = MetadataNode::start(Group::config(copied), second_parts).await.unwrap();
@@ -140,7 +140,7 @@ async fn a_leader_is_not_removed_while_it_leads_and_one_that_was_leads_nobody() 
     node.change_voters(&others).await.unwrap();
     let refused = node.remove_member(leader).await.unwrap_err();
     assert!(matches!(refused, MembershipError::Leads { .. }), "{refused}");
-    // By another way than this program's.
+    // Remove it through openraft directly, bypassing our checks.
     let removed = ChangeMembers::RemoveNodes(BTreeSet::from([leader]));
     node.raft().change_membership(removed, false).await.unwrap();
     group.leader(Some(leader)).await;
@@ -162,7 +162,7 @@ async fn a_change_of_voters_that_was_left_half_way_is_finished() {
     let others: Vec<u64> = group.nodes.keys().copied().filter(|id| *id != leader).collect();
     let raft = group.nodes[&leader].raft();
     let is_halfway = |metrics: &openraft::RaftMetrics<u64, openraft::BasicNode>| metrics.membership_config.membership().get_joint_config().len() > 1;
-    // The first step stays on its way until whoever wanted the change is gone.
+    // The joint configuration stays in flight until the caller has gone.
     others.iter().for_each(|id| group.disks[id].hold_syncs());
     let wanted = BTreeSet::from([leader, others[0]]);
     tokio::select! {
@@ -186,7 +186,7 @@ async fn a_change_of_voters_that_was_left_half_way_is_finished() {
     }
 }
 
-/// Hands the lead over until this member has it.
+/// Transfers leadership until this member has it.
 async fn lead_by(group: &Group, wanted: u64) {
     loop {
         let leader = group.leader(None).await;
@@ -208,7 +208,7 @@ async fn a_change_whose_outcome_raft_never_tells_holds_up_no_other() {
     let others: Vec<u64> = group.nodes.keys().copied().filter(|id| *id != leader).collect();
     let membership_at = |id: u64| *group.nodes[&id].raft().metrics().borrow().membership_config.log_id();
     let voters: BTreeSet<u64> = group.nodes.keys().copied().collect();
-    // The others have the change in their logs, and the leader is cut off before they can say so.
+    // The others have the change in their logs, and the leader is partitioned before they can acknowledge it.
     others.iter().for_each(|id| group.disks[id].hold_syncs());
     let (node, before) = (group.nodes[&leader].clone(), membership_at(leader));
     let same = voters.clone();
@@ -220,10 +220,10 @@ async fn a_change_whose_outcome_raft_never_tells_holds_up_no_other() {
     }
     group.network.set_isolated(leader, true);
     others.iter().for_each(|id| group.disks[id].release_syncs());
-    // It comes back to the old leader within a snapshot.
+    // The change returns to the old leader inside a snapshot.
     let second = group.leader(Some(leader)).await;
     for number in 0..40 {
-        // Whoever of the others leads by then.
+        // Use whichever of the others is the leader by then.
         while create(&group.nodes[&group.leader(Some(leader)).await], &format!("n{number}")).await.is_err() {}
     }
     let changed_at = membership_at(leader).map(|log_id| log_id.index);
@@ -248,14 +248,14 @@ async fn who_is_added_must_be_nobody_else() {
     let leader = group.leader(None).await;
     let emptied = *group.nodes.keys().find(|id| **id != leader).unwrap();
     group.stop_member(emptied).await;
-    // What an empty directory draws for itself is another number each time.
+    // An empty directory draws a different id each time.
     let (first_parts, _) = parts(&siltstone_disk::LossyDisk::new(), group.network.member(emptied), 97);
     let newcomer = MetadataNode::start(NodeConfig { members: BTreeMap::new(), ..Group::config(emptied) }, first_parts).await.unwrap();
     group.network.serve(emptied, newcomer.clone());
     let error = add(&group, emptied, &format!("member-{emptied}")).await.unwrap_err();
     assert!(matches!(error, MembershipError::Emptied { .. }), "it is a member, and this is not it: {error}");
 
-    // A group of one, at an address that somebody took for an empty member's.
+    // A single-member group, at an address mistaken for that of an empty member.
     let (mut parts, _) = parts(&siltstone_disk::LossyDisk::new(), group.network.member(4), 4);
     parts.incarnation = siltstone_core::Incarnation(0xdef);
     let single = NodeConfig { node_id: 4, members: BTreeMap::from([(4, String::new())]), ..NodeConfig::single() };
@@ -278,9 +278,9 @@ async fn a_member_that_was_removed_learns_it_and_ends() {
         let node = MetadataNode::start(NodeConfig { members: BTreeMap::new(), ..Group::config(id) }, parts).await.unwrap();
         group.network.serve(id, node.clone());
         add(&group, id, &format!("member-{id}")).await.unwrap();
-        // It must know its group, to be told by it.
+        // It must know its group's incarnation to trust the group's response.
         node.watch().wait_for(|manifest| manifest.incarnation != siltstone_core::Incarnation(0)).await.unwrap();
-        // Where it is cut off, the entry that removes it does not reach it.
+        // If it is partitioned, the entry that removes it does not reach it.
         group.network.set_isolated(id, is_cut_off);
         let leader = group.leader(None).await;
         group.nodes[&leader].remove_member(id).await.unwrap();

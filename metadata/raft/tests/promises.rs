@@ -1,4 +1,4 @@
-//! What a member may say, and when it must end.
+//! What a member may acknowledge, and when it must exit.
 
 use crate::support::create;
 use crate::support::leader::{entries, follower_config, log_id, machine, snapshot};
@@ -53,7 +53,7 @@ fn a_member_whose_raft_panics_ends() {
     });
 }
 
-/// Whether a candidate with these entries is promised the member's vote.
+/// Returns whether the member grants a pre-vote to a candidate with these entries.
 async fn is_promised(node: &MetadataNode, last: u64) -> bool {
     let candidate = Candidate { id: 3, address: "member-3".to_owned(), directory: 0, session: 0 };
     let plea = PeerRequest::PreVote(PreVote { last_log_id: Some(log_id(last)), candidate });
@@ -83,7 +83,7 @@ fn a_member_whose_disk_stalls_promises_no_vote() {
     });
 }
 
-/// Others that promise their votes, when they may answer.
+/// Peers that grant pre-votes once they are allowed to respond.
 #[derive(Clone)]
 struct Electors {
     asked: Arc<Notify>,
@@ -107,7 +107,7 @@ impl Transport for Electors {
     }
 }
 
-/// What another member says while this one means to stand.
+/// The message from another member while this one prepares to campaign.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Meanwhile {
     Nothing,
@@ -124,7 +124,7 @@ fn a_member_that_is_giving_its_vote_does_not_stand_against_it() {
             let node = start(&LossyDisk::new(), follower_config(), others.clone(), &steps).await.0.unwrap();
             node.handle(0, entries(4)).await.unwrap();
             others.asked.notified().await;
-            // It means to stand. Meanwhile another does, or was elected without it; and its vote takes a while to reach the disk.
+            // It is about to campaign when another member campaigns or has already been elected, and its vote is slow to become durable.
             steps.hold();
             let (voter, vote) = (node.clone(), Vote::new(2, 3));
             let vote = tokio::spawn(async move {

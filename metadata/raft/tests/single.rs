@@ -1,4 +1,4 @@
-//! A group of one: founding, restarts, snapshots, loss of power, failing disks.
+//! A single-member group: initialization, restarts, snapshots, power loss and disk failures.
 
 use crate::support::{create, names, parts, single_config, start_single};
 use siltstone_core::{ErrorKind, Incarnation};
@@ -58,13 +58,13 @@ async fn snapshots_purge_the_log_and_a_restart_begins_from_them() {
     let deadline = Instant::now() + Duration::from_secs(20);
     while node.wal_metrics().snapshot().segments_removed == 0 {
         assert!(Instant::now() < deadline, "nothing was purged");
-        // The first snapshot may have ended after the last command, and the next is begun by a command. This one changes nothing else.
+        // The first snapshot may have finished after the last command, and only a command triggers the next. This command changes nothing else.
         create(&node, "n00").await.unwrap();
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     node.shutdown().await;
     let snapshots = disk.list_dir(Path::new("/data/metadata/snapshots")).unwrap();
-    // A process that ends after a snapshot and before the removal of the one before leaves both; it never gathers more.
+    // A process that exits between a snapshot and the removal of the previous one leaves both, but never more.
     assert!((1..=2).contains(&snapshots.len()), "{snapshots:?}");
     for seed in 0..5 {
         let node = start_single(&disk.crash_image(seed)).await.unwrap();
@@ -94,7 +94,7 @@ async fn a_log_that_grows_large_is_bounded_by_snapshots() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn acknowledged_commands_survive_loss_of_power_at_any_operation() {
-    // The first operations are the founding; after them come commits, snapshots and purges.
+    // The first operations initialize the group. Commits, snapshots and purges follow.
     for point in (1..300).step_by(2) {
         let disk = LossyDisk::new();
         disk.arm_crash_after(point);
@@ -152,7 +152,7 @@ async fn a_hanging_disk_refuses_proposals_then_ends_the_process() {
         async move { create(&node, "a").await }
     });
     let refused = loop {
-        // A proposal that is taken in waits for the disk, so give each a moment only.
+        // An accepted proposal waits for the disk, so use a short timeout.
         match tokio::time::timeout(Duration::from_millis(20), create(&node, "b")).await {
             Ok(outcome) => break outcome.unwrap_err(),
             Err(_) => tokio::time::sleep(Duration::from_millis(10)).await,
@@ -171,12 +171,12 @@ async fn a_hanging_disk_refuses_proposals_then_ends_the_process() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_directory_that_lost_a_part_does_not_start() {
     let disk = LossyDisk::new();
-    // One snapshot, which is done before the end.
+    // One snapshot, which completes before shutdown.
     let node = MetadataNode::start(NodeConfig { snapshot_entries: 25, ..single_config() }, parts(&disk, NoPeers, 1).0).await.unwrap();
     for number in 0..30 {
         create(&node, &format!("n{number}")).await.unwrap();
     }
-    // It is taken beside the commands.
+    // The snapshot is taken concurrently with the commands.
     let has_snapshot = |metrics: &openraft::RaftMetrics<u64, openraft::BasicNode>| metrics.snapshot.is_some();
     tokio::time::timeout(Duration::from_secs(20), node.raft().metrics().wait_for(has_snapshot)).await.unwrap().unwrap();
     node.shutdown().await;
@@ -189,17 +189,17 @@ async fn a_directory_that_lost_a_part_does_not_start() {
 
     let without_log = disk.crash_image(1);
     remove_all(&without_log, &dir.join("wal"));
-    // A supervisor starts it again and again: a start that fails must leave no log for the next.
+    // A supervisor restarts it repeatedly, so a failed start must not leave a log behind.
     for attempt in 0..3 {
         assert!(matches!(start_single(&without_log).await.err(), Some(StartError::Lost { .. })), "WA-1: attempt {attempt}");
     }
     assert!(without_log.list_dir(&dir.join("wal")).unwrap().is_empty());
-    // Nor may one that somebody made.
+    // An externally created empty log is rejected too.
     drop(Wal::open(Arc::new(without_log.clone()), &dir.join("wal"), WalConfig::default(), |_| {}).unwrap());
     assert!(matches!(start_single(&without_log).await.err(), Some(StartError::Lost { .. })));
     assert!(!without_log.list_dir(&dir.join("snapshots")).unwrap().is_empty(), "they are all that is left");
 
-    // Nor one that somebody made where there was no snapshot yet.
+    // So is one created before there was any snapshot.
     let young = LossyDisk::new();
     let node = start_single(&young).await.unwrap();
     create(&node, "acknowledged").await.unwrap();

@@ -1,4 +1,4 @@
-//! Groups whose members run programs of different versions: what they use, whom they wait for, whom they refuse.
+//! Mixed-version groups: which command version they use, which members they wait for, and which they reject.
 
 use crate::support::{Group, create, names, parts, single_config};
 use siltstone_core::ErrorKind;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// The version before the one that brought settings: programs of it know none.
+/// The last command version without settings.
 const BEFORE: u16 = SETTINGS - 1;
 const SETTINGS: u16 = 2;
 
@@ -22,12 +22,12 @@ fn put(key: &str) -> CommandBody {
     CommandBody::PutSetting { key: key.to_owned(), value: Some(b"1".to_vec()), expected: None }
 }
 
-/// A group whose members read at most these versions.
+/// Starts a group whose members support up to these versions.
 async fn group(versions: [u16; 3]) -> Group {
     Group::start_with(|id| NodeConfig { command_version_max: versions[usize::try_from(id).unwrap() - 1], ..Group::config(id) }).await
 }
 
-/// Proposes to whoever leads until it is done or refused for its version.
+/// Proposes to the current leader until the command is applied or rejected for its version.
 async fn propose(group: &Group, body: &CommandBody) -> Result<Reply, String> {
     for _ in 0..200 {
         let leader = group.leader(None).await;
@@ -40,7 +40,7 @@ async fn propose(group: &Group, body: &CommandBody) -> Result<Reply, String> {
     panic!("neither done nor refused");
 }
 
-/// As [`propose`], until it is done.
+/// Like [`propose`], but retries until the command is applied.
 async fn propose_until_done(group: &Group, body: &CommandBody) -> Reply {
     let mut refused = String::new();
     for _ in 0..100 {
@@ -85,10 +85,10 @@ async fn a_group_with_one_older_member_uses_no_newer_commands_until_that_is_upgr
         assert!(group.nodes.values().all(|node| node.manifest().settings.is_empty()));
         assert_eq!(group.nodes[&group.leader(None).await].status().await.command_version, BEFORE);
 
-        // While it is away, nobody knows what it reads.
+        // While it is down, its version is unknown.
         group.stop_member(older).await;
         let reason = loop {
-            // What held it up a moment ago is told again for a while.
+            // The previous reason is cached for a while.
             let reason = propose(&group, &put("x")).await.unwrap_err();
             if !reason.contains("upgrade it") {
                 break reason;
@@ -98,7 +98,7 @@ async fn a_group_with_one_older_member_uses_no_newer_commands_until_that_is_upgr
         assert!(reason.contains(&format!("member {older} was not heard")), "{reason}");
         group.create("meanwhile").await;
 
-        // Upgraded, it reads what the others wrote before and after.
+        // After the upgrade, it reads what the others wrote before and after.
         group.start_member(older).await;
         assert!(set(&propose_until_done(&group, &put("x")).await));
         converge(&group, "x").await;
@@ -114,13 +114,13 @@ async fn newer_commands_go_on_without_a_member_that_was_asked_before() {
     assert!(set(&propose_until_done(&group, &put("a")).await));
     let first = group.leader(None).await;
     group.stop_member(first).await;
-    // The next leader knows from its log what the one that is gone reads.
+    // The next leader knows the stopped member's version from its log.
     assert!(set(&propose_until_done(&group, &put("b")).await));
     converge(&group, "b").await;
     end(group).await;
 }
 
-/// Reaches everybody until a leader has something for its followers; then member 3 is lost.
+/// Reaches all members until a leader has entries to replicate. Then member 3 is lost.
 struct LosesThird {
     inner: MemberTransport,
     is_lost: Arc<AtomicBool>,
@@ -133,7 +133,7 @@ impl Transport for LosesThird {
         if matches!(request, PeerRequest::Append(_)) {
             self.is_lost.store(true, Ordering::SeqCst);
         }
-        // It does not lead: lost as the first leader, it would take the beginning of the group with it.
+        // Member 3 must not become the first leader, or the bootstrap would be lost with it.
         let stands = self.from == 3 && matches!(request, PeerRequest::PreVote(_) | PeerRequest::Vote(_));
         if stands || (self.is_lost.load(Ordering::SeqCst) && (to.id == 3 || self.from == 3)) {
             return Err(TransportError::Refused { to: to.id, reason: "it is lost".to_owned() });
@@ -181,7 +181,7 @@ async fn an_older_program_does_not_start_where_newer_commands_were_written() {
         assert!(matches!(error, StartError::Newer { version: COMMAND_VERSION, version_max: BEFORE, .. }), "{error}");
         assert!(error.to_string().contains(place) && error.to_string().contains("start the newer program again"), "{error}");
         assert_eq!(error.kind(), ErrorKind::Unsupported);
-        // The newer program goes on where it was.
+        // The newer binary resumes where it left off.
         group.start_member(follower).await;
         assert!(set(&propose_until_done(&group, &put("after")).await));
         converge(&group, "after").await;
@@ -198,7 +198,7 @@ async fn a_member_that_was_given_an_older_program_while_it_was_away_ends_and_tak
         group.nodes[&left].resume_after_transfer();
     }
     let follower = 3 - group.leader(None).await;
-    // From now on it acknowledges nothing. It says what it reads, and the log comes to hold what it has not got.
+    // From now on it acknowledges nothing. It still reports its version, and the log gains entries that it does not have.
     group.disks[&follower].hold_syncs();
     let kept = group.disks[&follower].crash_image(1);
     group.stop_member(3).await;
@@ -218,7 +218,7 @@ async fn a_member_that_was_given_an_older_program_while_it_was_away_ends_and_tak
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     assert_eq!(fatal.load(Ordering::SeqCst), 1, "it ends");
-    // It has what it had, or less: that a quorum has it, it learns from messages that it may have refused for what else is in them.
+    // It has its earlier state or less, because the commit index arrives in messages that it may have rejected for their other content.
     assert!(node.manifest().settings.is_empty() && names(&node).iter().all(|name| name == "before"));
     assert!(set(&propose_until_done(&group, &put("y")).await), "the others go on");
     group.network.remove(follower);
@@ -237,7 +237,7 @@ async fn who_reads_less_than_the_log_holds_may_not_join_and_a_learner_that_reads
         network.serve(id, node.clone());
         node
     };
-    // As long as the log holds nothing newer, it may.
+    // An older member may join while the log has no newer commands.
     let older = start(&disk, 4, BEFORE).await;
     let leader = group.leader(None).await;
     group.nodes[&leader].add_learner(4, "member-4").await.unwrap();
@@ -255,7 +255,7 @@ async fn who_reads_less_than_the_log_holds_may_not_join_and_a_learner_that_reads
     group.nodes[&leader].remove_member(4).await.unwrap();
     assert!(set(&propose_until_done(&group, &put("x")).await));
 
-    // Now it may not, nor another.
+    // Now neither it nor another older member may join.
     older.shutdown().await;
     disk = LossyDisk::new();
     let older = start(&disk, 5, BEFORE).await;
@@ -298,7 +298,7 @@ async fn a_group_of_one_takes_newer_commands_at_once_and_reads_what_its_older_pr
     create(&older, "before").await.unwrap();
     let refused = older.propose(put("x")).await.unwrap_err();
     assert!(refused.to_string().contains(&format!("member 1 reads up to version {BEFORE}: upgrade it")), "{refused}");
-    // Nor does anybody talk it into more than it reads.
+    // It cannot be made to raise the version beyond what it supports.
     let raise = CommandBody::RaiseVersion { version: COMMAND_VERSION };
     assert!(matches!(older.propose(raise).await, Err(ClientError::Unavailable { .. })));
     older.shutdown().await;

@@ -1,4 +1,4 @@
-//! From a member's messages to a manifest: the follower's own machine. Pure: no network, no time.
+//! Applies a member's watch messages to a local state machine. Pure: no network, no clock.
 
 use crate::remote::error::FollowError;
 use bytes::BytesMut;
@@ -10,7 +10,7 @@ use siltstone_proto::metadata::v1 as pb;
 #[derive(Default)]
 pub(crate) struct Applier {
     machine: Machine,
-    /// A state on its way.
+    /// A partially received snapshot.
     incoming: Option<(CommitToken, BytesMut)>,
 }
 
@@ -19,23 +19,23 @@ impl Applier {
         self.machine.manifest()
     }
 
-    /// A connection was lost, and with it the rest of a state that was on its way.
+    /// Discards any partially received snapshot after a lost connection.
     pub(crate) fn reconnect(&mut self) {
         self.incoming = None;
     }
 
-    /// Whether a state is on its way.
+    /// Returns whether a snapshot is partially received.
     pub(crate) const fn is_receiving(&self) -> bool {
         self.incoming.is_some()
     }
 
-    /// Takes a piece of a state in. With the last one, the state's place and its bytes.
+    /// Adds a piece of a snapshot. After the last piece, returns the snapshot's commit token and bytes.
     pub(crate) fn piece(&mut self, piece: &pb::SnapshotPiece) -> Result<Option<(CommitToken, BytesMut)>, FollowError> {
         let token = piece.token.unwrap_or_default();
         let token = CommitToken { incarnation: Incarnation(token.incarnation), index: CommitIndex(token.index) };
         let (of, mut bytes) = self.incoming.take().unwrap_or_else(|| (token, BytesMut::new()));
         if of != token {
-            return Err(self.broken(format!("the pieces of a state are of {of} and of {token}")));
+            return Err(self.broken(format!("received pieces of two snapshots, {of} and {token}")));
         }
         bytes.extend_from_slice(&piece.bytes);
         if piece.is_last {
@@ -45,14 +45,14 @@ impl Applier {
         Ok(None)
     }
 
-    /// Takes a whole state over. An older one is passed over.
+    /// Installs a complete snapshot, unless it is older than the current state.
     pub(crate) fn install(&mut self, token: CommitToken, machine: Result<Machine, SnapshotError>) -> Result<(), FollowError> {
         let machine = machine.map_err(|source| match &source {
             SnapshotError::Envelope(error) if is_unknown(error) => FollowError::UnknownState { source },
             _ => self.broken(source.to_string()),
         })?;
         if machine.manifest().token() != token {
-            return Err(self.broken(format!("the state of {token} is of {}", machine.manifest().token())));
+            return Err(self.broken(format!("the snapshot sent for {token} contains {}", machine.manifest().token())));
         }
         let before = self.manifest().incarnation;
         if before != Incarnation(0) && before != token.incarnation {
@@ -64,8 +64,7 @@ impl Applier {
         Ok(())
     }
 
-    /// Applies what followed. Places that were applied before are passed over, a gap or an unknown command is an error, and
-    /// the places before it stay applied.
+    /// Applies deltas, skipping those already applied. A gap or an unknown command is an error; the deltas before it stay applied.
     pub(crate) fn deltas(&mut self, deltas: &[pb::Delta]) -> Result<(), FollowError> {
         for delta in deltas {
             let (index, version) = (CommitIndex(delta.index), self.manifest().version);
@@ -73,7 +72,7 @@ impl Applier {
                 continue;
             }
             if index.0 != version.0 + 1 {
-                return Err(self.broken(format!("place {index} came next")));
+                return Err(self.broken(format!("unexpectedly received log position {index} next")));
             }
             if delta.command.is_empty() {
                 self.machine.skip(index);
@@ -93,7 +92,7 @@ impl Applier {
     }
 }
 
-/// The bytes are whole, and not what this program knows.
+/// Returns whether the bytes are intact but in a format that this binary does not support.
 const fn is_unknown(error: &EnvelopeError) -> bool {
     matches!(error, EnvelopeError::Version { .. } | EnvelopeError::Payload { .. })
 }

@@ -49,7 +49,7 @@ fn a_command_of_a_newer_program_is_never_passed_over() {
     assert!(matches!(error, FollowError::UnknownCommand { index: CommitIndex(4), .. }), "{error}");
     assert!(error.is_final() && error.to_string().contains("update this program"));
     assert_eq!(applier.manifest().version, CommitIndex(3));
-    // Bytes that were changed on the way are another matter.
+    // Bytes corrupted in transit produce a different error.
     let mut broken = name("b").to_vec();
     *broken.last_mut().unwrap() ^= 1;
     assert!(!applier.deltas(&[delta(4, broken.into())]).unwrap_err().is_final());

@@ -1,4 +1,4 @@
-//! Calls that the leader alone takes, and what their failures mean.
+//! Calls to the leader, and classification of their failures.
 
 use crate::remote::lag::Wanted;
 use crate::remote::members::{Lane, Members};
@@ -17,23 +17,23 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-/// The longest pause between two rounds: a leader that was just elected is not kept waiting.
+/// The maximum pause between two rounds, so that a newly elected leader is found quickly.
 const ROUND_PAUSE_MAX: Duration = Duration::from_millis(200);
 
-/// What a failed call means.
+/// The classification of a failed call.
 enum Failure {
-    /// The member took nothing in.
+    /// The member did not accept the call.
     Refused { reason: String, leader: Option<String> },
-    /// The leader takes no command of that length, and no other would.
+    /// The command is too large for any leader.
     TooLong { reason: String },
     /// The command may be applied, now or later.
     Unknown { reason: String },
 }
 
-/// What a call does, and so whether another member may be asked after one whose answer was lost.
+/// Whether a call can be retried on another member after a lost response.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Effect {
-    /// It changes nothing, or nothing more when it is repeated.
+    /// Read-only or idempotent.
     Read,
     Change,
 }
@@ -46,7 +46,7 @@ impl Failure {
     }
 }
 
-/// Calls to the leader. Clones share what is known of it.
+/// Calls to the leader. Clones share the cached leader address.
 #[derive(Clone)]
 pub(crate) struct Calls {
     members: Arc<Members>,
@@ -72,7 +72,7 @@ impl Calls {
             Err(Failure::TooLong { reason }) => return Err(ClientError::TooLong { reason }),
             Err(Failure::Unknown { reason }) => return Err(unknown(format!("{name}: {reason}"))),
         };
-        let token = answer.token.ok_or_else(|| unknown(format!("{name}: the answer names no position")))?;
+        let token = answer.token.ok_or_else(|| unknown(format!("{name}: the response has no log position")))?;
         let reply = Reply::decode(&answer.reply).map_err(|error| unknown(format!("{name}: {error}")))?;
         self.wanted.raise(CommitIndex(token.index));
         Ok((CommitToken { incarnation: Incarnation(token.incarnation), index: CommitIndex(token.index) }, reply))
@@ -85,7 +85,7 @@ impl Calls {
         Ok(index)
     }
 
-    /// Repeated, a renewal does what it did before: another member may be asked.
+    /// A renewal is idempotent, so it can be retried on another member.
     pub(crate) async fn renew(&self, epochs: &[Epoch]) -> Result<Renewal, ClientError> {
         let request = pb::RenewLeasesRequest { epochs: epochs.iter().map(|epoch| epoch.0).collect() };
         let answer = self.at_leader(Effect::Read, |mut client| {
@@ -96,7 +96,7 @@ impl Calls {
         Ok(Renewal { over: over.into_iter().map(Epoch).collect(), lease: Duration::from_millis(lease_ms) })
     }
 
-    /// Asks members until one takes the call, or one may have taken in a change: then nobody else is asked.
+    /// Tries members until one accepts the call. Stops as soon as one may have accepted a change.
     async fn at_leader<C, F, T>(&self, effect: Effect, call: C) -> Result<T, Failure>
     where
         C: Fn(GroupClient<Channel>) -> F,
@@ -113,7 +113,7 @@ impl Calls {
                     continue;
                 }
                 let failure = match self.members.client(&address, Lane::Calls) {
-                    // A leader's address that is none: it was never sent.
+                    // The leader's address is invalid, so the call was never sent.
                     Err(error) => Failure::Refused { reason: error.to_string(), leader: None },
                     Ok(client) => match timeout(config.call_timeout(), call(client)).await {
                         Ok(Ok(answer)) => {
@@ -121,7 +121,7 @@ impl Calls {
                             return Ok(answer.into_inner());
                         }
                         Ok(Err(status)) => failure(&status),
-                        Err(_) => Failure::Unknown { reason: format!("no answer within {} ms", config.call_ms_max) },
+                        Err(_) => Failure::Unknown { reason: format!("no response within {} ms", config.call_ms_max) },
                     },
                 };
                 self.members.note_no_leader(&address);
@@ -149,8 +149,8 @@ impl Calls {
     }
 }
 
-/// Only what certainly changed nothing is a refusal: a call that was never sent, since no connection came about, or one that a member itself refused.
-/// A status that our own side made while a call was under way says nothing about the call's fate.
+/// A failure is only definite if the call was never sent because no connection was established, or if the member itself rejected it. A status
+/// generated locally during a call leaves the outcome unknown.
 fn failure(status: &Status) -> Failure {
     let reason = reason_of(status);
     if is_unsent(status) {
@@ -162,7 +162,7 @@ fn failure(status: &Status) -> Failure {
     match status.code() {
         Code::Unavailable if is_refusal => Failure::Refused { reason, leader },
         Code::OutOfRange if is_refusal => Failure::TooLong { reason },
-        // An older program that can't read the command, or one that does not have the service.
+        // An older binary that cannot decode the command, or one without this service.
         Code::InvalidArgument | Code::Unimplemented if is_members_word => Failure::Refused { reason, leader },
         code => Failure::Unknown { reason: format!("{code:?}: {reason}") },
     }

@@ -1,4 +1,4 @@
-//! The client.
+//! The remote metadata client.
 
 use crate::remote::applier::Applier;
 use crate::remote::calls::Calls;
@@ -24,11 +24,11 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-/// How long a member that has nothing to show may take to say why.
+/// The timeout for fetching the status of a member that provided no manifest.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A metadata group in other processes: its manifest is kept here by a machine of our own, which applies what the group has applied. Dropping it ends
-/// the following.
+/// A client for a metadata group in other processes. It replicates the manifest by applying the group's commands to a local state machine.
+/// Dropping it stops the replication.
 pub struct RemoteMetadata {
     members: Arc<Members>,
     calls: Calls,
@@ -40,8 +40,8 @@ pub struct RemoteMetadata {
 }
 
 impl RemoteMetadata {
-    /// Begins to follow a group; see [`RemoteMetadata::wait_ready`]. Clients of one group need different seeds, or they all come back at once after
-    /// it was away. Must run within a tokio runtime.
+    /// Starts following a group; see [`RemoteMetadata::wait_ready`]. Clients need different seeds, or they all reconnect at the same time after
+    /// an outage. Must be called within a tokio runtime.
     pub fn start(config: RemoteConfig, seed: u64) -> Result<Self, FollowError> {
         let call_timeout = config.call_timeout();
         let members = Arc::new(Members::new(config, seed)?);
@@ -60,10 +60,10 @@ impl RemoteMetadata {
         Ok(Self { calls: Calls::new(members.clone(), wanted), members, call_timeout, manifests, counts, end, task })
     }
 
-    /// Waits until there is a manifest to show.
+    /// Waits until a manifest is available.
     ///
     /// # Errors
-    /// [`FollowError::NotReady`] when time is up, with what each member says of itself; or the error that ended the following.
+    /// [`FollowError::NotReady`] with each member's status on timeout, or the error that stopped following.
     pub async fn wait_ready(&self, limit: Duration) -> Result<(), FollowError> {
         let mut manifests = self.manifests.clone();
         let ready = timeout(limit, manifests.wait_for(|manifest| manifest.incarnation != Incarnation(0))).await;
@@ -80,7 +80,7 @@ impl RemoteMetadata {
         Err(FollowError::NotReady { waited_ms: u64::try_from(limit.as_millis()).unwrap_or(u64::MAX), members })
     }
 
-    /// Why a member has nothing to show.
+    /// Returns the reason why a member has provided no manifest.
     async fn ask(&self, address: &str) -> String {
         let mut client = match self.members.client(address, Lane::Calls) {
             Ok(client) => client,
@@ -89,38 +89,38 @@ impl RemoteMetadata {
         match timeout(STATUS_TIMEOUT, client.status(pb::StatusRequest {})).await {
             Ok(Ok(answer)) => {
                 let status = answer.into_inner();
-                let reason = if status.not_ready.is_empty() { "it is ready, and its state is on its way" } else { &status.not_ready };
+                let reason = if status.not_ready.is_empty() { "it is ready, and its state is being transferred" } else { &status.not_ready };
                 format!("member {}: {reason}", status.node_id)
             }
             Ok(Err(status)) => reason_of(&status),
-            Err(_) => format!("no answer within {} ms", STATUS_TIMEOUT.as_millis()),
+            Err(_) => format!("no response within {} ms", STATUS_TIMEOUT.as_millis()),
         }
     }
 
-    /// The members that were named.
+    /// Returns the configured member addresses.
     #[must_use]
     pub fn addresses(&self) -> &[String] {
         &self.members.config().addresses
     }
 
-    /// How following goes.
+    /// Returns the current metrics.
     #[must_use]
     pub fn metrics(&self) -> FollowMetrics {
         self.counts.lock().snapshot(self.manifests.borrow().version)
     }
 
-    /// Why the group is followed no longer, if it is not: this program must be started again, or updated.
+    /// Returns the error that stopped following, if any. The process must then be restarted or upgraded.
     #[must_use]
     pub fn end(&self) -> Option<FollowError> {
         self.end.borrow().clone()
     }
 
-    /// Waits until the group is followed no longer, and tells why.
+    /// Waits until following stops, and returns the reason.
     pub async fn ended(&self) -> FollowError {
         let mut end = self.end.clone();
         match end.wait_for(Option::is_some).await.map(|end| end.clone()) {
             Ok(Some(end)) => end,
-            // The task was aborted: by whoever drops this, who then waits no more.
+            // The task is only aborted when `self` is dropped, and then no caller is waiting.
             _ => std::future::pending().await,
         }
     }
@@ -142,14 +142,14 @@ impl MetadataClient for RemoteMetadata {
         self.check_end()?;
         let unknown = |reason: String| ClientError::UnknownOutcome { reason };
         let (token, reply) = self.calls.propose(&body).await?;
-        // It is applied there; it must be here too before it is answered.
+        // The leader has applied the command. It must be applied locally too before returning.
         match timeout(self.call_timeout, self.wait_for(token.index)).await {
             Ok(Ok(manifest)) if manifest.incarnation == token.incarnation => Ok((token, reply)),
             Ok(Ok(manifest)) => {
-                Err(unknown(format!("it was applied by a group that lives as {:x}, not {:x}", token.incarnation.0, manifest.incarnation.0)))
+                Err(unknown(format!("it was applied by incarnation {:x}, not {:x}", token.incarnation.0, manifest.incarnation.0)))
             }
-            Ok(Err(error)) => Err(unknown(format!("it was applied as {token}, which is not shown here: {error}"))),
-            Err(_) => Err(unknown(format!("it was applied as {token}, which did not come here within {} ms", self.call_timeout.as_millis()))),
+            Ok(Err(error)) => Err(unknown(format!("it was applied as {token}, but is not visible in this process: {error}"))),
+            Err(_) => Err(unknown(format!("it was applied as {token}, but did not reach this process within {} ms", self.call_timeout.as_millis()))),
         }
     }
 

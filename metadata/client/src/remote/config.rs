@@ -1,36 +1,36 @@
-//! How a group is followed.
+//! Configuration of the remote metadata client.
 
 use siltstone_tls::ClientTls;
 use std::time::Duration;
 
-/// How a group is followed.
+/// Configuration of the remote metadata client.
 #[derive(Clone, Debug)]
 pub struct RemoteConfig {
-    /// Members, as `host:port`. One that answers is enough: the leader is found by asking.
+    /// Member addresses, as `host:port`. One reachable member is enough to discover the leader.
     pub addresses: Vec<String>,
-    /// TLS with a certificate of our own where members ask for one; none speaks in the clear.
+    /// TLS settings, with a client certificate if members require one. `None` uses plaintext.
     pub tls: Option<ClientTls>,
-    /// How long a connection may take to be made.
+    /// The connect timeout.
     pub connect_ms_max: u64,
-    /// How long one call waits for its answer. Members answer proposals within 10 s.
+    /// The timeout of one call. Members respond to proposals within 10 s.
     pub call_ms_max: u64,
-    /// How long a leader is looked for before a call is given up: an election, and some more.
+    /// How long a call searches for a leader before failing: a little more than one election.
     pub leader_ms_max: u64,
-    /// How long a member may take to say that it has come to our position; then another is followed.
+    /// How long a member may take to confirm that it has reached the client's log index, before the client switches to another.
     pub greeting_ms_max: u64,
-    /// How long a member that is followed may say nothing; it tells once a second that it is in touch with its group.
+    /// The idle timeout of the watch stream. A member that is in contact with its group sends a heartbeat every second.
     pub silence_ms_max: u64,
-    /// How long a member that is followed may lack what the leader has answered us with; then the leader is followed. Longer than members' silence
-    /// when they have nothing new to tell, which is a second.
+    /// How long the followed member may lack an index that the leader returned, before the client switches to the leader. It exceeds the stream's
+    /// one-second heartbeat interval.
     pub lag_ms_max: u64,
-    /// The first wait before a member is tried again; it doubles, and each wait is drawn from its upper half.
+    /// The initial backoff before retrying a member. It doubles each time, and each wait is drawn from its upper half.
     pub backoff_ms_min: u64,
-    /// The longest such wait.
+    /// The maximum backoff.
     pub backoff_ms_max: u64,
 }
 
 impl RemoteConfig {
-    /// The defaults of a group in one region.
+    /// Returns the defaults for a group within one region.
     #[must_use]
     pub fn new(addresses: Vec<String>) -> Self {
         Self {

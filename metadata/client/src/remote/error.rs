@@ -1,88 +1,89 @@
-//! Why a group is not followed.
+//! Errors following a metadata group.
 
 use siltstone_core::{CommitIndex, ErrorKind, Incarnation};
 use siltstone_format::{envelope::EnvelopeError, snapshot::SnapshotError};
 
-/// Why a group is not followed, or not by this member at this time.
+/// An error following a metadata group, either permanent or specific to one member.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum FollowError {
-    /// No addresses were given, or one of them is none.
-    #[error("follow the metadata group at {address:?}: {reason}")]
+    /// No address was given, or one is invalid.
+    #[error("failed to follow the metadata group at {address:?}: {reason}")]
     Address {
         /// The address.
         address: String,
-        /// What is wrong with it.
+        /// The cause.
         reason: String,
     },
-    /// Other work was begun under this group's earlier life, whose positions and ids mean nothing now.
+    /// The incarnation changed, so the log indexes and ids that this process holds are no longer valid.
     #[error(
-        "follow the metadata group: it now lives as incarnation {now:x}, not {before:x} (it was restored, or this is another group); start again",
+        "failed to follow the metadata group: its incarnation changed from {before:x} to {now:x} (it was restored, or this is another group); \
+         restart this process",
         now = .now.0, before = .before.0
     )]
     OtherIncarnation {
-        /// The life that was followed.
+        /// The incarnation that was being followed.
         before: Incarnation,
-        /// The life that was met.
+        /// The incarnation that was found.
         now: Incarnation,
     },
-    /// A newer program wrote this: passing over it would give a state that the group does not have.
-    #[error("follow the metadata group: log position {index} holds a command that this program does not know; update this program ({source})")]
+    /// A newer binary wrote this command. Skipping it would make the local state diverge.
+    #[error("failed to follow the metadata group: log position {index} has a command that this binary does not support; upgrade this binary ({source})")]
     UnknownCommand {
-        /// The place.
+        /// The log index.
         index: CommitIndex,
-        /// What is not known.
+        /// The decoding error.
         source: EnvelopeError,
     },
-    /// A newer program wrote this.
-    #[error("follow the metadata group: its state is in a form that this program does not know; update this program ({source})")]
+    /// A newer binary wrote this snapshot.
+    #[error("failed to follow the metadata group: its state has a format that this binary does not support; upgrade this binary ({source})")]
     UnknownState {
-        /// What is not known.
+        /// The decoding error.
         source: SnapshotError,
     },
-    /// A member sent what does not fit; another way there may do better.
-    #[error("follow the metadata group from position {position}: {detail}")]
+    /// A member sent inconsistent data. Another connection may succeed.
+    #[error("failed to follow the metadata group from position {position}: {detail}")]
     Broken {
-        /// The position that was reached.
+        /// The log index reached.
         position: CommitIndex,
-        /// What does not fit.
+        /// The inconsistency.
         detail: String,
     },
-    /// A member lags behind what the leader has answered.
-    #[error("follow metadata member {address}: it has applied {applied} and lacks {wanted}, which the leader has applied; is its disk slow?")]
+    /// A member lags behind an index that the leader returned.
+    #[error("metadata member {address} is lagging: it has applied {applied}, but the leader has applied {wanted}; is its disk slow?")]
     Lags {
         /// The member.
         address: String,
-        /// What it has applied, by its own word.
+        /// The applied index that it reported.
         applied: CommitIndex,
-        /// What it lacks.
+        /// The index that it lacks.
         wanted: CommitIndex,
     },
-    /// No member had a manifest to show in time.
-    #[error("follow the metadata group: no member had anything to show within {waited_ms} ms{}", lines(.members))]
+    /// No member provided a manifest in time.
+    #[error("failed to follow the metadata group: no member provided a manifest within {waited_ms} ms{}", lines(.members))]
     NotReady {
-        /// How long it was waited for.
+        /// The time spent waiting.
         waited_ms: u64,
-        /// The members by address, and what each of them says.
+        /// Each member's address and status.
         members: Vec<(String, String)>,
     },
-    /// A member is not reached, has ended, or has nothing to say.
-    #[error("follow metadata member {address}: {reason}")]
+    /// A member is unreachable, has stopped, or sends nothing.
+    #[error("failed to follow metadata member {address}: {reason}")]
     Lost {
         /// The member.
         address: String,
-        /// What is known of the cause.
+        /// The cause, as far as it is known.
         reason: String,
     },
 }
 
 impl FollowError {
-    /// Whether trying again with this program is of no use.
+    /// Returns whether retrying in this process is pointless.
     #[must_use]
     pub const fn is_final(&self) -> bool {
         matches!(self, Self::OtherIncarnation { .. } | Self::UnknownCommand { .. } | Self::UnknownState { .. } | Self::Address { .. })
     }
 
-    /// What the caller should do about it.
+    /// Returns the error category, which determines how the caller should react.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {

@@ -1,4 +1,4 @@
-//! The task that follows one member after another.
+//! The task that watches one member at a time and fails over to the next.
 
 use crate::remote::applier::Applier;
 use crate::remote::error::FollowError;
@@ -25,12 +25,12 @@ pub(crate) struct Follower {
     pub(crate) applier: Applier,
     pub(crate) manifests: watch::Sender<Manifest>,
     pub(crate) counts: Arc<Mutex<Counts>>,
-    /// Why following has ended for good.
+    /// The error that permanently stopped following.
     pub(crate) end: watch::Sender<Option<FollowError>>,
 }
 
 impl Follower {
-    /// Runs until it is aborted, or until this program can follow no longer.
+    /// Runs until it is aborted or hits a permanent error.
     pub(crate) async fn run(mut self) {
         let mut failures = 0;
         let mut next = VecDeque::new();
@@ -42,17 +42,17 @@ impl Follower {
             let before = self.applier.manifest().version;
             let Err(error) = self.follow(&address).await;
             if error.is_final() {
-                tracing::error!(%error, "the metadata group is followed no longer");
-                // Before the manifests' channel closes with this task.
+                tracing::error!(%error, "stopped following the metadata group");
+                // Publish the error before the manifest channel closes with this task.
                 self.end.send_replace(Some(error));
                 return;
             }
-            tracing::info!(%error, "another metadata member is followed");
+            tracing::info!(%error, "switching to another metadata member");
             self.note_loss(&error);
             if matches!(error, FollowError::Lags { .. })
                 && let Some(leader) = self.members.leader()
             {
-                // Of all members it alone surely has what is wanted.
+                // Only the leader is certain to have the wanted index.
                 next.push_front(leader);
             }
             failures = if self.applier.manifest().version > before { 0 } else { failures + 1 };
@@ -68,11 +68,11 @@ impl Follower {
         let from = Some(pb::CommitToken { incarnation: token.incarnation.0, index: token.index.0 });
         let mut client = self.members.client(address, Lane::Watch)?;
         let mut limit = Duration::from_millis(config.greeting_ms_max);
-        let stream = timeout(limit, client.watch(pb::WatchRequest { from })).await.map_err(|_| lost("it does not answer".to_owned()))?;
+        let stream = timeout(limit, client.watch(pb::WatchRequest { from })).await.map_err(|_| lost("it does not respond".to_owned()))?;
         let mut stream = stream.map_err(|status| lost(reason_of(&status)))?.into_inner();
         address.clone_into(&mut self.counts.lock().address);
         let mut lag = self.wanted.lag(Duration::from_millis(config.lag_ms_max));
-        // What this member has applied, by its own word.
+        // The applied index that this member last reported.
         let mut applied = token.index;
         loop {
             let message = tokio::select! {
@@ -81,8 +81,8 @@ impl Follower {
                     return Err(FollowError::Lags { address: address.to_owned(), applied, wanted });
                 }
             };
-            let message = message.map_err(|_| lost("it says nothing: it lags behind, or has lost touch with its group".to_owned()))?;
-            let message = message.map_err(|status| lost(reason_of(&status)))?.ok_or_else(|| lost("it ended the stream".to_owned()))?;
+            let message = message.map_err(|_| lost("no message received: it is lagging, or has lost contact with its group".to_owned()))?;
+            let message = message.map_err(|status| lost(reason_of(&status)))?.ok_or_else(|| lost("it closed the stream".to_owned()))?;
             limit = Duration::from_millis(config.silence_ms_max);
             applied = applied.max(self.take(message).await?);
             if self.applier.is_receiving() {
@@ -91,7 +91,7 @@ impl Follower {
         }
     }
 
-    /// Takes a message in, and shows what it brought; what the member has applied, as far as the message tells.
+    /// Applies a message and publishes the result. Returns the member's applied index, or 0 if the message has none.
     async fn take(&mut self, message: pb::WatchResponse) -> Result<CommitIndex, FollowError> {
         self.counts.lock().heard = Instant::now();
         match message.event {
@@ -109,11 +109,11 @@ impl Follower {
                 self.counts.lock().places += deltas.deltas.len() as u64;
                 let outcome = self.applier.deltas(&deltas.deltas);
                 self.note_member(CommitIndex(deltas.applied_index));
-                // Those before one that failed count.
+                // Publish the deltas that were applied before any failure.
                 self.show();
                 outcome.map(|()| CommitIndex(deltas.applied_index))
             }
-            // A newer member's message of another kind: whatever it tells, places are not passed over by it, or a gap shows.
+            // An unknown message type from a newer member. If it carried entries, the gap is detected later.
             None => Ok(CommitIndex(0)),
         }
     }
@@ -129,7 +129,7 @@ impl Follower {
         counts.member_index = index.max(counts.member_index);
     }
 
-    /// Shows the manifest, if it is newer than the one that is shown.
+    /// Publishes the manifest if it is newer than the published one.
     fn show(&self) {
         let manifest = self.applier.manifest();
         self.manifests.send_if_modified(|shown| {

@@ -1,24 +1,24 @@
-//! Whether the member that is followed lags behind what the leader has answered.
+//! Detects when the followed member lags behind the leader's responses.
 //!
-//! A member can be well in touch with its group and yet apply late, on a disk that is slow or stuck. Whoever waits here for what the leader has
-//! applied would wait for that member; then the leader itself is followed.
+//! A member with a slow or stuck disk can be in contact with its group and still apply entries late. Callers waiting for an index that the leader
+//! returned would then wait for that member, so the client switches to the leader.
 
 use siltstone_core::CommitIndex;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-/// The newest place that the leader has answered a call of ours with. Clones share it.
+/// The highest log index that the leader has returned to this client. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Wanted {
     index: watch::Sender<CommitIndex>,
 }
 
-/// How long a member has lacked what is wanted.
+/// Tracks how long a member has lacked the wanted index.
 pub(crate) struct Lag {
     wanted: watch::Receiver<CommitIndex>,
     limit: Duration,
-    /// A place that the member lacks, and when patience with it ends.
+    /// An index that the member lacks, and the deadline for it.
     lacking: Option<(CommitIndex, Instant)>,
 }
 
@@ -37,7 +37,7 @@ impl Wanted {
 }
 
 impl Lag {
-    /// Ends with a place that the member has lacked for too long, if it has applied no more than this. May be dropped and asked again.
+    /// Resolves with an index that the member has lacked for too long, given that it has applied up to `applied`. Cancel-safe.
     pub(crate) async fn too_long(&mut self, applied: CommitIndex) -> CommitIndex {
         loop {
             let wanted = *self.wanted.borrow_and_update();
@@ -49,14 +49,14 @@ impl Lag {
                     sleep_until(end).await;
                     return index;
                 }
-                // An error means that nobody is left who could want anything.
+                // An error means that all senders are gone, so the wanted index cannot rise.
                 None if self.wanted.changed().await.is_err() => std::future::pending().await,
                 None => {}
             }
         }
     }
 
-    /// Other things took their time: patience begins anew.
+    /// Restarts the deadline, because the time was spent on other work.
     pub(crate) fn begin_anew(&mut self) {
         self.lacking = None;
     }

@@ -1,4 +1,4 @@
-//! The ways to the members, and who leads as far as is known.
+//! Connections to the members, and the cached leader address.
 
 use crate::remote::config::RemoteConfig;
 use crate::remote::error::FollowError;
@@ -11,11 +11,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tonic::transport::{Channel, Endpoint};
 
-/// A member whose node is lost closes no connection. Together these are little more than an election, so that calls go on as soon as another leads.
+/// A member on a lost node does not close its connections. These two add up to just over one election, so calls resume soon after a failover.
 const PING_AFTER: Duration = Duration::from_millis(500);
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What a connection is for: a long state must not hold up the answers to calls.
+/// The purpose of a connection. Watches use their own, so that a large snapshot does not delay responses to calls.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Lane {
     Calls,
@@ -30,7 +30,7 @@ pub(crate) struct Members {
 struct State {
     channels: BTreeMap<(Lane, String), Channel>,
     leader: Option<String>,
-    /// It is asked last: it may be gone, and finding that out takes long.
+    /// Tried last, because it may be down and detecting that is slow.
     former_leader: Option<String>,
     random: StdRng,
 }
@@ -38,7 +38,7 @@ struct State {
 impl Members {
     pub(crate) fn new(config: RemoteConfig, seed: u64) -> Result<Self, FollowError> {
         if config.addresses.is_empty() {
-            return Err(FollowError::Address { address: String::new(), reason: "no member's address was given".to_owned() });
+            return Err(FollowError::Address { address: String::new(), reason: "no member address was given".to_owned() });
         }
         let state = State { channels: BTreeMap::new(), leader: None, former_leader: None, random: StdRng::seed_from_u64(seed) };
         let members = Self { config, state: Mutex::new(state) };
@@ -50,7 +50,7 @@ impl Members {
         &self.config
     }
 
-    /// A way to a member; the connection is made when it is used.
+    /// Returns a client for a member. It connects on first use.
     pub(crate) fn client(&self, address: &str, lane: Lane) -> Result<GroupClient<Channel>, FollowError> {
         let mut state = self.state.lock();
         let key = (lane, address.to_owned());
@@ -62,7 +62,7 @@ impl Members {
                     Some(tls) => tls.connect_lazy(endpoint),
                     None => endpoint.connect_lazy(),
                 };
-                // Members that are configured stay; of others only the leader was ever named.
+                // Retain the configured members. Any other address came from an earlier leader redirect.
                 state.channels.retain(|(_, known), _| self.config.addresses.contains(known));
                 state.channels.insert(key, channel.clone());
                 channel
@@ -72,9 +72,9 @@ impl Members {
     }
 
     fn endpoint(&self, address: &str) -> Result<Endpoint, FollowError> {
-        // Without it, a port would be guessed from the scheme.
+        // Without this check, the scheme's default port would be used.
         if address.contains('/') || address.rsplit_once(':').is_none_or(|(_, port)| port.parse::<u16>().is_err()) {
-            return Err(FollowError::Address { address: address.to_owned(), reason: "it is not HOST:PORT".to_owned() });
+            return Err(FollowError::Address { address: address.to_owned(), reason: "expected HOST:PORT".to_owned() });
         }
         let invalid = |error: tonic::transport::Error| FollowError::Address { address: address.to_owned(), reason: error.to_string() };
         let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(invalid)?;
@@ -86,7 +86,7 @@ impl Members {
             .keep_alive_while_idle(true))
     }
 
-    /// All members, from a random one on. For calls, which only the leader takes, the leader first; followers spread over all.
+    /// Returns all members, starting at a random one, which spreads watchers. For calls, the leader comes first.
     pub(crate) fn order(&self, lane: Lane) -> Vec<String> {
         let mut state = self.state.lock();
         let mut order = self.config.addresses.clone();
@@ -100,7 +100,7 @@ impl Members {
         order
     }
 
-    /// The leader's address, as far as is known.
+    /// Returns the leader's address, if known.
     pub(crate) fn leader(&self) -> Option<String> {
         self.state.lock().leader.clone()
     }
@@ -109,7 +109,7 @@ impl Members {
         self.state.lock().leader = Some(address.to_owned());
     }
 
-    /// A member turned out not to lead. What was learnt of another meanwhile stands.
+    /// Records that a member is not the leader. If another leader was learned in the meantime, it is kept.
     pub(crate) fn note_no_leader(&self, address: &str) {
         let mut state = self.state.lock();
         if state.leader.as_deref() == Some(address) {
@@ -117,7 +117,7 @@ impl Members {
         }
     }
 
-    /// The wait after this many failures in a row.
+    /// Returns the backoff after this many consecutive failures.
     pub(crate) fn backoff(&self, failures: u32) -> Duration {
         let longest = self.config.backoff_ms_min.saturating_mul(1 << failures.min(16)).min(self.config.backoff_ms_max).max(1);
         Duration::from_millis(self.state.lock().random.random_range(longest / 2..=longest))

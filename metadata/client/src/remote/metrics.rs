@@ -1,39 +1,39 @@
-//! How following goes.
+//! Metrics of following a group.
 
 use siltstone_core::CommitIndex;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How following goes.
+/// Metrics of following a group.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FollowMetrics {
-    /// The member that is followed.
+    /// The address of the followed member.
     pub address: String,
-    /// What that member had applied when it was last heard.
+    /// The applied index that the member last reported.
     pub member_index: CommitIndex,
-    /// What is applied here.
+    /// The locally applied index.
     pub index: CommitIndex,
-    /// How long it has said nothing.
+    /// The time since the member's last message.
     pub silence: Duration,
-    /// Whole states that were taken over.
+    /// Snapshots installed.
     pub states: u64,
-    /// Places of the log that came.
+    /// Log entries received.
     pub places: u64,
-    /// Connections that were lost or given up.
+    /// Connections lost or abandoned.
     pub reconnects: u64,
-    /// Why the last one was.
+    /// The reason for the last reconnect.
     pub last_error: Option<String>,
 }
 
 impl FollowMetrics {
-    /// Places of the log that this follower is behind its member.
+    /// Returns how many log entries this client is behind the followed member.
     #[must_use]
     pub const fn lag(&self) -> u64 {
         self.member_index.0.saturating_sub(self.index.0)
     }
 }
 
-/// What is counted.
+/// The live counters.
 pub(crate) struct Counts {
     pub(crate) address: String,
     pub(crate) member_index: CommitIndex,

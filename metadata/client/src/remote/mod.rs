@@ -1,12 +1,12 @@
-//! The metadata group as services in other processes see it: [`RemoteMetadata`], a `MetadataClient` over gRPC.
+//! The metadata client for services in other processes: [`RemoteMetadata`], a `MetadataClient` over gRPC.
 //!
 //! ```text
 //! member ──Watch──► follower ─► applier (own machine) ─► manifests
 //! leader ◄─Propose, ReadIndex── calls
 //! ```
-//! A follower never shows an older manifest after a newer one, whichever members it follows: a member that lags says nothing until it has come to the
-//! follower's position, and what is old in its messages is passed over. What is deliberately not here: retries of commands (only the caller knows),
-//! and the published snapshot on the object store.
+//! The client never returns an older manifest after a newer one, whichever member it follows: a lagging member sends nothing until it reaches the
+//! client's log index, and stale entries are skipped. Not handled here: retrying commands (only the caller knows whether that is safe), and the
+//! published snapshot in the object store.
 
 mod applier;
 mod calls;

@@ -1,12 +1,17 @@
-//! What a failed call is told as.
+//! Extracts the reason from a failed call's status.
 
 use std::error::Error;
 use tonic::Status;
 
-/// What members say around the reason of a refusal, and so do we.
-const AROUND: [(&str, &str); 2] = [("reach the metadata group: ", ""), ("give the metadata group a command: ", "; trying again changes nothing")];
+/// The prefix and suffix of `ClientError` messages, stripped because the caller adds them again. The last two are the wording of older members.
+const AROUND: [(&str, &str); 4] = [
+    ("failed to reach the metadata group: ", ""),
+    ("failed to submit a command to the metadata group: ", "; retrying will not help"),
+    ("reach the metadata group: ", ""),
+    ("give the metadata group a command: ", "; trying again changes nothing"),
+];
 
-/// What lies at the bottom of a status: what the system said where a connection failed, else the member's words.
+/// Returns the root cause of a status: the system error for a failed connection, otherwise the member's message.
 pub(crate) fn reason_of(status: &Status) -> String {
     let mut cause: Option<&(dyn Error + 'static)> = status.source();
     let mut innermost = None;

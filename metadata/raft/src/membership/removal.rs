@@ -1,9 +1,9 @@
-//! A member that was removed from the group notices it, and ends. Else it would wait for ever for a leader that does not speak to it any more.
+//! Makes a removed member exit. Otherwise it would wait forever for a leader that no longer contacts it.
 //!
-//! The entry that removes it may or may not reach it. So a member that hears no leader for long asks the others, who know the removed numbers for
-//! ever.
+//! The entry that removes it may never reach it. So a member that has not heard from a leader for a long time queries the others, which remember
+//! removed ids permanently.
 //!
-//! What is deliberately not here: removing a member (`change`).
+//! Not handled here: removing a member (`change`).
 
 use crate::error::FatalError;
 use crate::node::{Inner, Ticker};
@@ -12,13 +12,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 
-/// How often a member looks.
+/// The check interval.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// A group without faults has another leader after one or two election timeouts.
+/// Election timeouts to wait before querying the others. A healthy group elects a leader within one or two.
 const ELECTIONS: u32 = 4;
 
-/// Looks until the member is gone or the task is aborted.
+/// Checks periodically until the member is dropped or the task is aborted.
 pub(crate) fn spawn(inner: &Arc<Inner>) -> JoinHandle<()> {
     let mut ticker = Ticker::every(LOOK_EVERY, inner);
     tokio::spawn(async move {
@@ -39,7 +39,7 @@ impl Inner {
         if self.is_leader() || self.contacts.leader_silence() < ELECTIONS * self.config.election_timeout_max() {
             return false;
         }
-        // The members of another life may have the same numbers and addresses.
+        // Members of another incarnation may have the same ids and addresses.
         let own = self.manifests.borrow().incarnation;
         let hellos = self.ask_members().await;
         own != Incarnation(0)

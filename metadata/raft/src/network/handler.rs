@@ -1,4 +1,4 @@
-//! What a member answers to requests of the others. As a follower it acknowledges entries only once its own disk has them: see `storage::durable`.
+//! Handles requests from other members. A follower acknowledges entries only once they are durable; see `storage::durable`.
 
 use super::transport::{PeerRequest, PeerResponse, PreVote, SnapshotRequest};
 use crate::error_text::ErrorText;
@@ -11,28 +11,28 @@ use openraft::{ServerState, Snapshot};
 use std::sync::atomic::Ordering;
 use tokio::time::Instant;
 
-/// Why a member does not answer.
+/// An error handling a peer's request.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum PeerError {
-    /// It has ended or is ending.
-    #[error("answer as a metadata member: {reason}")]
+    /// The member has stopped or is stopping.
+    #[error("the metadata member has stopped: {reason}")]
     Ended {
-        /// What is known of the cause.
+        /// The cause, as far as it is known.
         reason: String,
     },
-    /// Its directory is not the one that the group means.
+    /// The member's directory is not the one registered in the membership.
     #[error(
-        "answer as metadata member {node_id}: the group knows this member by another directory, which was emptied or replaced; remove the member, and \
-         add an empty one under a new number"
+        "metadata member {node_id} is registered with another directory, which was emptied or replaced; remove the member, and add one with a new \
+         id and an empty directory"
     )]
     OtherDirectory {
-        /// Its number.
+        /// The member id.
         node_id: u64,
     },
 }
 
 impl Inner {
-    /// Answers a request that means a directory of this id (0: it does not say).
+    /// Handles a request meant for this directory id (0 if unspecified).
     pub(crate) async fn handle(&self, meant: u64, request: PeerRequest) -> Result<PeerResponse, PeerError> {
         if !matches!(request, PeerRequest::Hello { .. }) {
             self.check_directory(meant)?;
@@ -63,8 +63,8 @@ impl Inner {
             PeerRequest::Snapshot(SnapshotRequest { vote, meta, machine }) => {
                 let last = meta.last_log_id;
                 let answer = self.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: Box::new(machine) }).await.map_err(ended)?;
-                // Raft takes a snapshot of what it has applied for installed, and the leader takes the answer for an acknowledgement of the entries;
-                // but this member may have them in memory alone (WA-1).
+                // openraft treats a snapshot of already applied entries as installed, and the leader treats the response as an acknowledgement of
+                // those entries. But this member may only have them in memory (WA-1).
                 if answer.vote == vote {
                     self.contacts.heard_leader();
                     if let Some(last) = last {
@@ -76,7 +76,7 @@ impl Inner {
         }
     }
 
-    /// Refuses what is meant for another directory under this member's number.
+    /// Rejects a request meant for another directory with this member id.
     pub(crate) fn check_directory(&self, meant: u64) -> Result<(), PeerError> {
         if self.admission.takes_part(meant) {
             return Ok(());
@@ -84,8 +84,8 @@ impl Inner {
         let node_id = self.config.node_id;
         let (meant, directory) = (format!("{meant:016x}"), format!("{:016x}", self.admission.directory));
         if let Some(lasts) = self.admission.refusals.lock().note((), &meant, Instant::now().into_std()) {
-            let help = "this one was emptied or replaced: remove the member, and start one with a new number on an empty directory";
-            tracing::error!(node_id, meant, directory, lasts_s = lasts.as_secs(), help, "the group means another directory");
+            let help = "this directory was emptied or replaced: remove the member, and start one with a new id and an empty directory";
+            tracing::error!(node_id, meant, directory, lasts_s = lasts.as_secs(), help, "the group expects another directory");
         }
         Err(PeerError::OtherDirectory { node_id })
     }
@@ -93,7 +93,7 @@ impl Inner {
     async fn append_entries(&self, request: AppendEntriesRequest<RaftTypes>) -> Result<AppendEntriesResponse<u64>, PeerError> {
         let (vote, before) = (request.vote, request.prev_log_id);
         let last = request.entries.last().map(|entry| entry.log_id).or(before);
-        // The first of a new leader: this member's vote for it goes to the disk.
+        // The first request from a new leader makes this member persist a vote for it.
         let is_new = self.log_store.vote().map_err(ended)? != Some(vote);
         let gate = if is_new { Some(self.contacts.vote_gate().await) } else { None };
         let answer = self.raft.append_entries(request).await.map_err(ended)?;
@@ -103,8 +103,8 @@ impl Inner {
         drop(gate);
         let Some(acknowledged) = acknowledged(last, &answer) else { return Ok(answer) };
         let durable = self.log_store.until_durable_part(before, acknowledged, self.config.part_timeout_follower()).await.map_err(ended)?;
-        // While it waited, this member may have given its vote to another, whose leader may have cut these entries off. The acknowledgement would
-        // then count for entries that are not there. With the same vote, nobody else had a say in the log.
+        // During the wait, this member may have voted for another leader, which may have truncated these entries. The acknowledgement would then
+        // count for missing entries. If the vote is unchanged, no other leader has modified the log.
         match self.log_store.vote() {
             Ok(Some(now)) if now != vote => Ok(AppendEntriesResponse::HigherVote(now)),
             Ok(_) if durable == acknowledged => Ok(answer),
@@ -113,19 +113,19 @@ impl Inner {
         }
     }
 
-    /// Waits until this member's disk has an entry that its log holds, and all before it.
+    /// Waits until an entry in this member's log, and all entries before it, are durable.
     async fn until_durable(&self, last: LogId) -> Result<(), PeerError> {
         let durable = self.log_store.durable().wait(last.index).await;
         durable.map_err(|_| PeerError::Ended { reason: "its log has failed".to_owned() })
     }
 
-    /// Whether a vote for this candidate would be given, as far as it can be known without the vote.
+    /// Returns whether this member would vote for the candidate, without changing any state.
     fn would_vote(&self, request: &PreVote) -> Result<bool, PeerError> {
         let leads = self.raft.metrics().borrow().state == ServerState::Leader && !self.contacts.is_silent();
         let has_leader = self.contacts.leader_silence() < self.config.election_timeout_min() || (leads && self.has_quorum());
         let own = self.log_store.last_log_id().map_err(ended)?;
-        // A vote must be on the disk before it counts: while the disk stalls there is none to give, and a promise of it would let one stand who
-        // cannot win, against one who can.
+        // A vote only counts once it is durable, so a member with a stalled disk cannot vote. Granting the pre-vote anyway would let a candidate
+        // that cannot win compete with one that can.
         let can_vote = !self.is_stalled.load(Ordering::Acquire);
         Ok(can_vote && !has_leader && request.last_log_id >= own)
     }

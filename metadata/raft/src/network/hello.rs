@@ -1,19 +1,20 @@
-//! Members ask each other who they are: before a group begins, before one is added, gets the lead or a vote, and when no leader is heard for long.
+//! The hello exchange, in which members identify themselves. It is used at bootstrap, before a join, leadership transfer or vote, and after a
+//! long time without a leader.
 //!
-//! What is deliberately not here: what follows from an answer.
+//! Not handled here: acting on a response.
 
 use super::transport::{Hello, Peer, PeerRequest, PeerResponse};
 use crate::membership::Phase;
 use crate::node::Inner;
 use std::time::Duration;
 
-/// How long one answer is waited for.
+/// The timeout of one hello request.
 pub(crate) const HELLO_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Inner {
-    /// Who this member is, for the one of this number (0: none says).
+    /// Returns this member's hello response for the member `asker` (0 if unspecified).
     pub(crate) async fn hello(&self, asker: u64) -> Hello {
-        // An error means that Raft has ended: then nothing lives here.
+        // An error means that Raft has stopped, which counts as uninitialized.
         let lives = self.raft.is_initialized().await.unwrap_or(false);
         let phase = if lives { Phase::Lives } else { *self.admission.phase.lock() };
         let Inner { config, admission, .. } = self;
@@ -31,7 +32,7 @@ impl Inner {
         }
     }
 
-    /// Asks a member who it is.
+    /// Sends a hello request to a member.
     pub(crate) async fn ask_hello(&self, peer: &Peer) -> Option<Hello> {
         match tokio::time::timeout(HELLO_TIMEOUT, self.transport.call(peer, PeerRequest::Hello { from: self.config.node_id })).await {
             Ok(Ok(PeerResponse::Hello(hello))) => self.admission.is_expected(peer, &hello).then_some(hello),
@@ -39,7 +40,7 @@ impl Inner {
         }
     }
 
-    /// Asks all other members who they are; `None` for those that do not answer.
+    /// Sends a hello request to all other members. The response is `None` for unreachable ones.
     pub(crate) async fn ask_members(&self) -> Vec<(Peer, Option<Hello>)> {
         let membership = self.raft.metrics().borrow().membership_config.clone();
         let others = membership.membership().nodes().filter(|(id, _)| **id != self.config.node_id);
@@ -47,7 +48,7 @@ impl Inner {
             let peer = Peer::from_text(*id, &node.addr);
             async move {
                 let hello = self.ask_hello(&peer).await;
-                // Another directory under its number is no member.
+                // A process with the right id but another directory is not the member.
                 let hello = hello.filter(|hello| peer.directory == 0 || hello.directory == 0 || hello.directory == peer.directory);
                 (peer, hello)
             }

@@ -1,4 +1,4 @@
-//! Members of one process that reach each other by calls: for tests.
+//! An in-process network of members, for tests.
 
 use super::transport::{Peer, PeerRequest, PeerResponse, Transport, TransportError};
 use crate::node::MetadataNode;
@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Members of one process. Clones share it.
+/// An in-process network of members. Clones share it.
 #[derive(Clone, Default)]
 pub struct InProcessNetwork {
     hub: Arc<Mutex<Hub>>,
@@ -16,7 +16,7 @@ pub struct InProcessNetwork {
 #[derive(Default)]
 struct Hub {
     members: BTreeMap<u64, MetadataNode>,
-    /// Members that reach nobody and are reached by nobody.
+    /// Members that are partitioned from all others.
     isolated: BTreeSet<u64>,
 }
 
@@ -28,23 +28,23 @@ pub struct MemberTransport {
 }
 
 impl InProcessNetwork {
-    /// A member's end.
+    /// Returns a member's transport.
     #[must_use]
     pub fn member(&self, node_id: u64) -> MemberTransport {
         MemberTransport { hub: self.hub.clone(), from: node_id }
     }
 
-    /// Lets a member be reached.
+    /// Makes a member reachable.
     pub fn serve(&self, node_id: u64, node: MetadataNode) {
         self.hub.lock().members.insert(node_id, node);
     }
 
-    /// A member is gone.
+    /// Removes a member from the network.
     pub fn remove(&self, node_id: u64) {
         self.hub.lock().members.remove(&node_id);
     }
 
-    /// Cuts a member off, or heals the cut.
+    /// Partitions a member from the others, or heals the partition.
     pub fn set_isolated(&self, node_id: u64, isolated: bool) {
         let mut hub = self.hub.lock();
         if isolated {
@@ -60,7 +60,7 @@ impl MemberTransport {
         let hub = self.hub.lock();
         let is_cut = hub.isolated.contains(&self.from) || hub.isolated.contains(&to.id);
         let member = hub.members.get(&to.id).filter(|_| !is_cut).cloned();
-        member.ok_or_else(|| TransportError::Unreachable { to: to.id, address: to.address.clone(), reason: "it is cut off".to_owned() })
+        member.ok_or_else(|| TransportError::Unreachable { to: to.id, address: to.address.clone(), reason: "it is partitioned".to_owned() })
     }
 }
 
@@ -68,7 +68,7 @@ impl MemberTransport {
 impl Transport for MemberTransport {
     async fn call(&self, to: &Peer, request: PeerRequest) -> Result<PeerResponse, TransportError> {
         let answer = self.reach(to)?.handle(to.directory, request).await;
-        // A cut that fell meanwhile loses the answer.
+        // A partition that started during the call drops the response.
         self.reach(to)?;
         answer.map_err(|error| TransportError::Refused { to: to.id, reason: error.to_string() })
     }

@@ -1,6 +1,6 @@
-//! How members talk to each other: the messages, the trait of what carries them, openraft's calls on top of it, and the answers.
+//! Communication between members: message types, the transport trait, openraft's network on top of it, and request handling.
 //!
-//! What is deliberately not here: a transport between processes. That is gRPC, in `siltstone-metadata-serve`; `wire` gives it plain values and bytes.
+//! The transport between processes is gRPC, in `siltstone-metadata-serve`. `wire` converts messages to plain values and bytes for it.
 
 mod handler;
 mod hello;

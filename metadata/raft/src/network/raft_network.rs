@@ -18,21 +18,21 @@ use tokio::time::Instant;
 
 type RpcError = RPCError<u64, BasicNode, RaftError<u64>>;
 
-/// So many pauses are made after a member refused a snapshot, as one with another directory does until a person acts.
+/// Backoff periods to wait after a member rejects a snapshot. A member with the wrong directory rejects them until an administrator intervenes.
 const BACKOFFS_REFUSED: u32 = 10;
 
-/// A member's ways to all others.
+/// Creates a member's connections to its peers.
 pub(crate) struct Network {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) log_store: LogStore,
     pub(crate) contacts: Arc<Contacts>,
-    /// How long nothing is sent to a member that was not reached.
+    /// How long to wait before retrying an unreachable member.
     pub(crate) backoff: Duration,
-    /// How long after a request an answer to all of it is waited for, rather than to a part.
+    /// How long after a request to wait for all of its entries to be durable, before counting only a prefix.
     pub(crate) patience: Duration,
 }
 
-/// The way to one member.
+/// The connection to one peer.
 pub(crate) struct PeerNetwork {
     peer: Peer,
     transport: Arc<dyn Transport>,
@@ -58,14 +58,15 @@ impl RaftNetworkFactory<RaftTypes> for Network {
 }
 
 impl PeerNetwork {
-    /// This member's vote, if it is another one by now.
+    /// Returns this member's current vote if it differs from `vote`.
     #[allow(clippy::result_large_err, reason = "the error type is openraft's")]
     fn newer_vote(&self, vote: &Vote<u64>) -> Result<Option<Vote<u64>>, RpcError> {
         let now = self.log_store.vote().map_err(|error| network_error(&io::Error::other(error)))?;
         Ok(now.filter(|now| now != vote))
     }
 
-    /// Waits until the member, which did not take a snapshot, may take one: for a while if it refused, and until it answers as whom the group means.
+    /// After a failed snapshot transfer, waits until the peer responds with the expected directory id. Pauses longer first if it rejected the
+    /// snapshot.
     async fn until_it_answers<C>(&self, own_id: u64, error: &TransportError, mut cancel: C) -> Result<(), ReplicationClosed>
     where
         C: Future<Output = ReplicationClosed> + Unpin,
@@ -97,8 +98,8 @@ impl RaftNetwork<RaftTypes> for PeerNetwork {
         if self.contacts.is_silent() {
             return Err(leads_no_more().into());
         }
-        // CP-1: openraft lets the replication of an earlier lead go on until somebody refuses it. The entries were read a moment ago: if the next
-        // leader had cut the log by then, they follow other entries than the request says. With the same vote now, it had not.
+        // CP-1: openraft keeps replicating for an earlier term until a peer rejects it. If the next leader truncated the log before these entries
+        // were read, they do not follow the request's previous log id. An unchanged vote proves that it did not.
         let vote = request.vote;
         if let Some(newer) = self.newer_vote(&vote)? {
             return Ok(AppendEntriesResponse::HigherVote(newer));
@@ -117,7 +118,7 @@ impl RaftNetwork<RaftTypes> for PeerNetwork {
         let patience = self.patience.saturating_sub(sent.elapsed());
         match self.log_store.until_durable_part(before, acknowledged, patience).await {
             Ok(durable) if durable == acknowledged => Ok(answer),
-            // The part was read from the log as it is now.
+            // The prefix was read from the current log, so check the vote again.
             Ok(part) => Ok(match self.newer_vote(&vote)? {
                 Some(newer) => AppendEntriesResponse::HigherVote(newer),
                 None => AppendEntriesResponse::PartialSuccess(Some(part)),
@@ -156,7 +157,7 @@ impl RaftNetwork<RaftTypes> for PeerNetwork {
             Ok(PeerResponse::Snapshot(answer)) => Ok(answer),
             Ok(other) => Err(failed(&unexpected(&other))),
             Err(error) => {
-                // Raft reads the snapshot anew for each try, and applies nothing meanwhile.
+                // openraft rereads the snapshot for each attempt and applies nothing in the meantime.
                 self.until_it_answers(vote.leader_id.node_id, &error, cancel).await?;
                 Err(Unreachable::new(&error).into())
             }
@@ -168,13 +169,13 @@ impl RaftNetwork<RaftTypes> for PeerNetwork {
     }
 }
 
-/// Raft pauses before it sends to an unreachable member again, and after no other error. One that refuses, refuses the next as well.
+/// openraft only backs off after `Unreachable`. A peer that rejects one request rejects the next too, so every error maps to it.
 fn rpc_error(error: TransportError) -> RpcError {
     Unreachable::new(&error).into()
 }
 
 fn leads_no_more() -> Unreachable {
-    Unreachable::new(&io::Error::other("this member leads no more"))
+    Unreachable::new(&io::Error::other("this member is no longer the leader"))
 }
 
 fn network_error(error: &io::Error) -> NetworkError {
@@ -190,5 +191,5 @@ fn unexpected(answer: &PeerResponse) -> io::Error {
         PeerResponse::Snapshot(_) => "Snapshot",
         PeerResponse::Hello(_) => "Hello",
     };
-    io::Error::new(io::ErrorKind::InvalidData, format!("the answer {kind} is to another question"))
+    io::Error::new(io::ErrorKind::InvalidData, format!("unexpected response type {kind}"))
 }

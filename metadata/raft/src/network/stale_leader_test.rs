@@ -1,4 +1,4 @@
-//! What replication of a leader that was replaced may still send: nothing, and never entries after a gap.
+//! A deposed leader's replication must send nothing, and in particular no entries after a gap.
 
 use super::raft_network::Network;
 use super::transport::{Peer, PeerRequest, PeerResponse, Transport, TransportError};
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// A follower that takes everything.
+/// A follower that accepts everything.
 #[derive(Default)]
 struct Follower {
     asked: AtomicUsize,
@@ -56,7 +56,7 @@ async fn a_former_leader_sends_nothing_more() {
 
     log_store.save_vote(&Vote::new_committed(5, 1)).await.unwrap();
     assert_eq!(peer.append_entries(request(), option()).await.unwrap(), AppendEntriesResponse::Success);
-    // Its replication is not told that another leads, and would send what that other's log holds.
+    // The replication task is not notified of the new leader, and would send entries from that leader's log.
     log_store.save_vote(&Vote::new(6, 3)).await.unwrap();
     assert_eq!(peer.append_entries(request(), option()).await.unwrap(), AppendEntriesResponse::HigherVote(Vote::new(6, 3)));
     assert_eq!(follower.asked.load(Ordering::SeqCst), 1);

@@ -1,7 +1,6 @@
-//! What members say to each other, and the trait of what carries it.
+//! Messages between members, and the transport trait.
 //!
-//! What is deliberately not here: when something is said (`raft_network`, `hello`, `election`), what is answered (`handler`), and bytes on a wire
-//! (`wire`).
+//! Not handled here: when messages are sent (`raft_network`, `hello`, `election`), request handling (`handler`), and the wire form (`wire`).
 
 use crate::membership::Phase;
 use crate::types::{LogId, RaftTypes, SnapshotBytes, SnapshotMeta};
@@ -10,32 +9,32 @@ use openraft::Vote;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse};
 use siltstone_core::Incarnation;
 
-/// A way to the other members.
+/// A transport to the other members.
 ///
-/// To ensure correctness, an implementation delivers a request at most as often as it was sent and unchanged, and gives an answer only to its own
-/// request. It may lose, delay and reorder both. A call that is dropped may still be delivered. It sets no time limit of its own: callers drop calls.
+/// An implementation must deliver each request unchanged and at most once, and match each response to its own request. It may lose, delay and
+/// reorder both. A dropped call may still be delivered. It applies no timeout of its own; callers drop calls instead.
 #[async_trait]
 pub trait Transport: Send + Sync + 'static {
-    /// Sends a request to a member and waits for its answer.
+    /// Sends a request to a member and waits for the response.
     ///
     /// # Errors
-    /// [`TransportError`]; whether the request was delivered is not known then.
+    /// After a [`TransportError`], it is unknown whether the request was delivered.
     async fn call(&self, to: &Peer, request: PeerRequest) -> Result<PeerResponse, TransportError>;
 }
 
-/// A member as others reach it.
+/// The identity and address of a member.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Peer {
-    /// Its number in the group.
+    /// Its member id.
     pub id: u64,
-    /// Where it listens, as the membership says.
+    /// Its address in the membership.
     pub address: String,
-    /// The id of the directory that the membership means; 0 where it does not say.
+    /// Its directory id in the membership, or 0 if none is recorded.
     pub directory: u64,
 }
 
 impl Peer {
-    /// A member from how the membership names it: its address, and behind a number sign the id of its directory in hexadecimal digits.
+    /// Parses a membership entry: the address, optionally followed by `#` and the directory id in hexadecimal.
     #[must_use]
     pub fn from_text(id: u64, text: &str) -> Self {
         let parts = text.rsplit_once('#').and_then(|(address, directory)| Some((address, u64::from_str_radix(directory, 16).ok()?)));
@@ -43,137 +42,137 @@ impl Peer {
         Self { id, address: address.to_owned(), directory }
     }
 
-    /// How the membership names it.
+    /// Formats the membership entry.
     #[must_use]
     pub fn to_text(&self) -> String {
         if self.directory == 0 { self.address.clone() } else { format!("{}#{:016x}", self.address, self.directory) }
     }
 }
 
-/// Who a member says that it is.
+/// A member's description of itself.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Hello {
-    /// Its number.
+    /// Its member id.
     pub node_id: u64,
-    /// The id of its directory.
+    /// Its directory id.
     pub directory: u64,
-    /// How far it has come.
+    /// Its bootstrap phase.
     pub phase: Phase,
-    /// The newest version of commands that it reads.
+    /// The newest command version that it supports.
     pub command_version: u16,
-    /// Its process: a number that is drawn anew at each start; 0 from members of earlier versions.
+    /// A random id drawn at each process start. Older versions send 0.
     pub session: u64,
-    /// The life of its group; 0 where it knows none yet, and from members of earlier versions.
+    /// Its group's incarnation. 0 if it is not known yet, or from older versions.
     pub incarnation: Incarnation,
-    /// Its disk stalled lately: it is no good leader.
+    /// Its disk stalled recently, which makes it a poor leader.
     pub is_disk_slow: bool,
-    /// It knows that who asks was removed from this group.
+    /// It knows that the requesting member was removed from this group.
     pub is_asker_removed: bool,
-    /// Why it takes in no more proposals, if it does not: its group was superseded.
+    /// The reason why it rejects proposals, if its group was superseded.
     pub refusal: Option<String>,
-    /// It takes in no proposals as a leader: its object store is another group's.
+    /// It would reject proposals as leader, because its object store belongs to another group.
     pub is_unfit: bool,
 }
 
-/// What a member asks of another.
+/// A request from one member to another.
 #[derive(Clone, Debug)]
 pub enum PeerRequest {
-    /// A leader's entries, or that it lives.
+    /// Log entries or a heartbeat from the leader.
     Append(AppendEntriesRequest<RaftTypes>),
-    /// A candidate's plea for a vote.
+    /// A vote request from a candidate.
     Vote(VoteRequest<u64>),
-    /// Whether a vote would be given: nothing changes by it.
+    /// A pre-vote request. It changes no state.
     PreVote(PreVote),
-    /// A leader that hands its lead over asks its successor to stand for election.
+    /// Tells the successor in a leadership transfer to start an election (`TimeoutNow` in Raft).
     Campaign,
-    /// A leader's state, for a member that is too far behind for entries.
+    /// A snapshot, for a member that is too far behind to catch up from the log.
     Snapshot(SnapshotRequest),
-    /// Who are you? Asked of members of a new group, of those that are to be added or to lead, and by those that hear no leader for long.
+    /// Requests the member's identity. Sent at bootstrap, before a join or leadership transfer, and after a long time without a leader.
     Hello {
-        /// The number of who asks; 0 from members of earlier versions.
+        /// The sender's member id. Older versions send 0.
         from: u64,
     },
 }
 
-/// A plea for a vote to come.
+/// A pre-vote request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PreVote {
-    /// The end of the candidate's log.
+    /// The candidate's last log id.
     pub last_log_id: Option<LogId>,
-    /// Who asks.
+    /// The candidate's identity.
     pub candidate: Candidate,
 }
 
-/// Who asks for votes. Others find out at its address whether it is the member that the group means, or runs on a copy of that one's directory.
+/// A candidate's identity. Voters call its address to check that it is the legitimate member and not a copy of its directory.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Candidate {
-    /// Its number.
+    /// Its member id.
     pub id: u64,
-    /// Where the group reaches it, as its own log has it.
+    /// Its address, according to its own log.
     pub address: String,
-    /// The id of its directory.
+    /// Its directory id.
     pub directory: u64,
-    /// Its process; 0 from members of earlier versions, of whom nothing is found out.
+    /// Its session id. Older versions send 0 and are not verified.
     pub session: u64,
 }
 
-/// A snapshot on its way.
+/// A request to install a snapshot.
 #[derive(Clone, Debug)]
 pub struct SnapshotRequest {
-    /// The leader's.
+    /// The leader's vote.
     pub vote: Vote<u64>,
-    /// What Raft knows of it.
+    /// The snapshot's Raft metadata.
     pub meta: SnapshotMeta,
-    /// The machine.
+    /// The snapshot's payload.
     pub machine: SnapshotBytes,
 }
 
-/// The answers, in the order of the requests.
+/// Responses, in the same order as the requests.
 #[derive(PartialEq, Eq, Debug)]
 pub enum PeerResponse {
-    /// To entries: they are durable where it says success.
+    /// The response to an append. Success means that the entries are durable.
     Append(AppendEntriesResponse<u64>),
-    /// To a plea.
+    /// The response to a vote request.
     Vote(VoteResponse<u64>),
-    /// Whether a vote would be given.
+    /// The response to a pre-vote request.
     PreVote {
-        /// It would.
+        /// The member would grant its vote.
         is_granted: bool,
-        /// Another process answers at the candidate's address, on a copy of its directory.
+        /// Another process is running at the candidate's address on a copy of its directory.
         is_copy: bool,
     },
-    /// It will stand.
+    /// The member will start an election.
     Campaign,
-    /// To a snapshot: it is durable and installed unless the vote is another.
+    /// The response to a snapshot. It is durable and installed unless the returned vote differs.
     Snapshot(SnapshotResponse<u64>),
-    /// Who it is.
+    /// The member's identity.
     Hello(Hello),
 }
 
-/// Why there is no answer.
+/// An error calling a member.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum TransportError {
-    /// The member is not there, or is not reached.
-    #[error("reach metadata member {to} at {address}: {reason}")]
+    /// The member is down or unreachable.
+    #[error("failed to reach metadata member {to} at {address}: {reason}")]
     Unreachable {
-        /// Its number.
+        /// Its member id.
         to: u64,
-        /// Where it was looked for.
+        /// The address that was tried.
         address: String,
-        /// What is known of the cause.
+        /// The cause, as far as it is known.
         reason: String,
     },
-    /// The member was reached and does not answer the question.
-    #[error("ask metadata member {to}: {reason}")]
+    /// The member was reached but rejected the request.
+    #[error("metadata member {to} rejected the request: {reason}")]
     Refused {
-        /// Its number.
+        /// Its member id.
         to: u64,
-        /// What it said.
+        /// The reason it gave.
         reason: String,
     },
 }
 
-/// The transport of a group of one.
+/// The transport of a single-member group.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoPeers;
 
@@ -181,6 +180,6 @@ pub struct NoPeers;
 impl Transport for NoPeers {
     async fn call(&self, to: &Peer, _: PeerRequest) -> Result<PeerResponse, TransportError> {
         let (to, address) = (to.id, to.address.clone());
-        Err(TransportError::Unreachable { to, address, reason: "this process is a group of one".to_owned() })
+        Err(TransportError::Unreachable { to, address, reason: "this process runs a single-member group".to_owned() })
     }
 }

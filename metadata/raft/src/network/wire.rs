@@ -1,7 +1,6 @@
-//! What members say to each other in plain values and stored forms, for a transport that carries bytes.
+//! Peer messages as plain values and encoded bytes, for use by a network transport.
 //!
-//! Entries and what is known of a snapshot travel in the form in which they are stored, which has checksums. What is deliberately not here: the
-//! protocol that carries these values.
+//! Entries and snapshot metadata are sent in their on-disk encoding, which has checksums. Not handled here: the protocol that carries them.
 
 use super::transport::{Candidate, Hello, PeerRequest, PeerResponse, PreVote, SnapshotRequest};
 use crate::storage::{decode_entry, decode_snapshot_file, encode_entry, encode_snapshot_file};
@@ -11,23 +10,23 @@ use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotRespon
 use openraft::{CommittedLeaderId, Vote};
 use siltstone_format::envelope::EnvelopeError;
 
-/// A place in the log.
+/// A log id.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct WireLogId {
     /// The leader's term.
     pub term: u64,
-    /// The leader.
+    /// The leader's id.
     pub leader: u64,
-    /// The place.
+    /// The log index.
     pub index: u64,
 }
 
-/// A leader, or a candidate where it is not committed.
+/// A vote for a leader, or for a candidate if it is not committed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct WireVote {
-    /// Its term.
+    /// The term.
     pub term: u64,
-    /// Its number.
+    /// The member that is voted for.
     pub node: u64,
     /// A quorum has granted it.
     pub committed: bool,
@@ -36,45 +35,45 @@ pub struct WireVote {
 /// A [`PeerRequest`] on the wire.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum WireRequest {
-    /// A leader's entries.
+    /// Log entries from the leader.
     Append {
-        /// The leader's.
+        /// The leader's vote.
         vote: WireVote,
-        /// The entry before the first.
+        /// The log id before the first entry.
         previous: Option<WireLogId>,
-        /// The leader's committed entry.
+        /// The leader's commit index, as a log id.
         committed: Option<WireLogId>,
-        /// Entries in their stored form.
+        /// The encoded entries.
         entries: Vec<Bytes>,
     },
-    /// A plea for a vote.
+    /// A vote request.
     Vote {
-        /// The candidate's.
+        /// The candidate's vote.
         vote: WireVote,
-        /// The end of its log.
+        /// The candidate's last log id.
         last: Option<WireLogId>,
     },
-    /// A plea for a vote to come.
+    /// A pre-vote request.
     PreVote {
-        /// The end of the candidate's log.
+        /// The candidate's last log id.
         last: Option<WireLogId>,
-        /// Who asks.
+        /// The candidate's identity.
         candidate: Candidate,
     },
-    /// Stand for election.
+    /// A request to start an election.
     Campaign,
     /// A snapshot.
     Snapshot {
-        /// The leader's.
+        /// The leader's vote.
         vote: WireVote,
-        /// What Raft knows of it, in its stored form.
+        /// The encoded snapshot metadata.
         meta: Bytes,
-        /// The machine.
+        /// The encoded state machine.
         machine: Bytes,
     },
-    /// Who are you?
+    /// A request for the member's identity.
     Hello {
-        /// The number of who asks.
+        /// The sender's member id.
         from: u64,
     },
 }
@@ -84,44 +83,44 @@ pub enum WireRequest {
 pub enum WireResponse {
     /// All entries are durable.
     Appended,
-    /// The entries up to this one are.
+    /// The entries up to this one are durable.
     AppendedPartly(Option<WireLogId>),
-    /// Another leads or stands.
+    /// The follower has seen a higher vote.
     AppendHigherVote(WireVote),
-    /// The entry before the first is another here.
+    /// The follower's log does not match the previous log id.
     AppendConflict,
-    /// To a plea.
+    /// The response to a vote request.
     Vote {
-        /// The vote that holds here.
+        /// The voter's current vote.
         vote: WireVote,
-        /// It is the candidate's.
+        /// The vote was granted.
         is_granted: bool,
-        /// The end of this member's log.
+        /// The voter's last log id.
         last: Option<WireLogId>,
     },
-    /// To a plea for a vote to come.
+    /// The response to a pre-vote request.
     PreVote {
-        /// It would be granted.
+        /// The vote would be granted.
         is_granted: bool,
-        /// The candidate is a copy.
+        /// The candidate runs on a copy of the member's directory.
         is_copy: bool,
     },
-    /// It will stand.
+    /// The member will start an election.
     Campaign,
-    /// To a snapshot.
+    /// The response to a snapshot.
     Snapshot {
-        /// The vote that holds here.
+        /// The follower's current vote.
         vote: WireVote,
     },
-    /// Who it is.
+    /// The member's identity.
     Hello(Hello),
 }
 
 impl PeerRequest {
-    /// The form on the wire.
+    /// Converts the request to its wire form.
     ///
     /// # Errors
-    /// [`EnvelopeError::TooLong`] past 4 GiB.
+    /// [`EnvelopeError::TooLong`] if an encoding exceeds 4 GiB.
     pub fn to_wire(&self) -> Result<WireRequest, EnvelopeError> {
         Ok(match self {
             Self::Append(request) => WireRequest::Append {

@@ -1,6 +1,6 @@
-//! One running member of the group: the handle that others hold, and the state that all its tasks share.
+//! A running member: its public handle, and the state that its tasks share.
 //!
-//! What is deliberately not here: storage, elections, membership and leases. Their folders add to [`Inner`] what they do with a running member.
+//! Storage, elections, membership and leases are in their own modules, which add methods to [`Inner`].
 
 mod propose;
 mod readiness;
@@ -43,16 +43,16 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-/// How often [`MetadataNode::wait_ready`] looks.
+/// The polling interval of [`MetadataNode::wait_ready`].
 const READY_POLL: Duration = Duration::from_millis(5);
 
-/// One running member. Clones are handles on the same member.
+/// A running member. Clones are handles to the same member.
 #[derive(Clone)]
 pub struct MetadataNode {
     pub(crate) inner: Arc<Inner>,
 }
 
-/// What the handle and the supervisor share.
+/// State shared by the handle and the background tasks.
 pub(crate) struct Inner {
     pub(crate) config: NodeConfig,
     pub(crate) raft: Raft,
@@ -63,28 +63,28 @@ pub(crate) struct Inner {
     pub(crate) contacts: Arc<Contacts>,
     pub(crate) metrics: NodeMetrics,
     pub(crate) manifests: watch::Receiver<Manifest>,
-    /// The numbers of members that were removed.
+    /// The ids of removed members.
     pub(crate) removed: watch::Receiver<Arc<BTreeSet<u64>>>,
     pub(crate) feed: Feed,
     pub(crate) versions: CommandVersions,
     pub(crate) expiry: LeaseExpiry,
     pub(crate) incarnation: Incarnation,
     pub(crate) fatal: Arc<Fatal>,
-    /// The disk stalls: no new proposals, no lead.
+    /// Set while the disk is stalled. The member then neither accepts proposals nor leads.
     pub(crate) is_stalled: AtomicBool,
-    /// When it stalled lately.
+    /// Recent disk stalls.
     pub(crate) stalls: DiskStalls,
-    /// The member gives up the lead because it was told to: no new proposals, no candidacy.
+    /// Set during a leadership transfer. The member then neither accepts proposals nor campaigns.
     pub(crate) is_transferring_lead: AtomicBool,
-    /// The successor has the whole log, while this member hands its lead over: it says nothing more as a leader.
+    /// Set once the successor in a transfer has caught up. The member then stops sending messages as leader.
     pub(crate) is_handing_over: AtomicBool,
-    /// Held while the membership changes.
+    /// Held during a membership change.
     pub(crate) change_gate: Arc<tokio::sync::Mutex<()>>,
-    /// Held while it gives up the lead.
+    /// Held during a leadership transfer.
     pub(crate) transfer_gate: tokio::sync::Mutex<()>,
-    /// A leader that hands its lead over wants this member to stand for election.
+    /// Set when the leader asks this member to campaign as part of a leadership transfer.
     pub(crate) is_asked_to_campaign: AtomicBool,
-    /// Why no proposals are taken in any more.
+    /// The reason why this member permanently rejects proposals.
     pub(crate) refusal: OnceLock<Refusal>,
     pub(crate) blocking: Blocking,
     clock: Arc<dyn Clock>,
@@ -92,21 +92,21 @@ pub(crate) struct Inner {
 }
 
 impl MetadataNode {
-    /// Starts a member from what its directory holds, or as a member of a new group. A group of one is ready when this returns; of several
-    /// members, see [`MetadataNode::wait_ready`]. Must run within a tokio runtime.
+    /// Starts a member from its directory, or as a member of a new group. A single-member group is ready when this returns; otherwise see
+    /// [`MetadataNode::wait_ready`]. Must be called within a tokio runtime.
     ///
     /// # Errors
-    /// [`StartError`]; nothing is left running then.
+    /// On [`StartError`], nothing is left running.
     pub fn start(config: NodeConfig, parts: NodeParts) -> BoxFuture<'static, Result<Self, StartError>> {
-        // Boxed, so that it is compiled here once: an `async fn` is compiled anew in every crate that awaits it, and this one with all of Raft.
+        // Boxed so that it is compiled once. An `async fn` is compiled again in every crate that awaits it, and this one pulls in all of openraft.
         Box::pin(Self::start_here(config, parts))
     }
 
-    /// Waits until the group lives. A leader has then applied all that was committed before the call; a follower knows its leader, and
-    /// callers that need more wait for a commit.
+    /// Waits until the group is ready. A leader has then applied everything committed before the call. A follower only knows its leader; callers
+    /// that need more must wait for a commit.
     ///
     /// # Errors
-    /// [`StartError::NotReady`], at once when the member has failed.
+    /// [`StartError::NotReady`] on timeout, or immediately if the member has failed.
     pub async fn wait_ready(&self, timeout: Duration) -> Result<(), StartError> {
         let started = Instant::now();
         loop {
@@ -122,62 +122,62 @@ impl MetadataNode {
         }
     }
 
-    /// Ends the member: what it acknowledged is durable already. Idempotent.
+    /// Stops the member. Everything it acknowledged is already durable. Idempotent.
     pub async fn shutdown(&self) {
         self.inner.fatal.disarm();
         for task in self.inner.tasks.lock().drain(..) {
             task.abort();
         }
-        // An error means that Raft's task panicked: it is down as well then.
+        // An error means that the Raft task panicked, so it has stopped anyway.
         let _ = self.inner.raft.shutdown().await;
         let wal = self.inner.wal.clone();
-        // It cannot be refused; were the runtime shutting down, dropping the log would close it.
+        // This only fails if the runtime is shutting down, in which case dropping the log closes it.
         let _ = self.inner.blocking.run(move || wal.close()).await;
     }
 
-    /// Hands the lead, if this member has it, to the member with the longest log, so that the group need not find out by waiting. Returns whether
-    /// another leads in the end. No proposals are taken in meanwhile, nor afterwards until [`MetadataNode::resume_after_transfer`] is called.
-    /// Dropped before it is done, it leaves the member as it was.
+    /// If this member is the leader, transfers leadership to the member with the longest log, which avoids an election timeout. Returns whether
+    /// another member is now the leader. Proposals are rejected during the transfer and afterwards, until [`MetadataNode::resume_after_transfer`]
+    /// is called. Dropping the future early leaves the member as it was.
     pub async fn transfer_leadership(&self) -> bool {
         self.inner.transfer_leadership().await
     }
 
-    /// Takes in proposals and stands for election again, after [`MetadataNode::transfer_leadership`].
+    /// Resumes accepting proposals and campaigning after [`MetadataNode::transfer_leadership`].
     pub fn resume_after_transfer(&self) {
         self.inner.resume_after_transfer();
     }
 
-    /// Answers another member: the serving side of a [`Transport`]. `directory` is [`Peer::directory`](crate::Peer) as the other one meant it.
+    /// Handles a peer's request: the server side of a [`Transport`]. `directory` is the [`Peer::directory`](crate::Peer) that the sender expects.
     pub async fn handle(&self, directory: u64, request: PeerRequest) -> Result<PeerResponse, PeerError> {
         self.inner.handle(directory, request).await
     }
 
-    /// Refuses what is meant for another directory, as [`MetadataNode::handle`] does, before the whole of a long request is there.
+    /// Rejects a request meant for another directory, like [`MetadataNode::handle`], but before a large request has been fully received.
     pub fn check_directory(&self, directory: u64) -> Result<(), PeerError> {
         self.inner.check_directory(directory)
     }
 
-    /// What this member applied after a position, and what it will apply, without a gap.
+    /// Returns a gapless stream of the entries applied after `position`, including future ones.
     ///
     /// # Errors
-    /// [`FeedError::TooFarBehind`]: take [the manifest](siltstone_metadata_client::MetadataClient::manifest) first, and follow from its version.
+    /// On [`FeedError::TooFarBehind`], load [the manifest](siltstone_metadata_client::MetadataClient::manifest) and follow from its version.
     pub fn deltas_from(&self, position: CommitIndex) -> Result<Deltas, FeedError> {
         self.inner.feed.deltas_from(position)
     }
 
-    /// Whether this member has word of the group: it leads and a quorum answers, or it hears its leader. What it shows is fresh then.
+    /// Returns whether this member is a leader with a responsive quorum, or a follower that hears from its leader. If so, its state is fresh.
     #[must_use]
     pub fn is_in_touch(&self) -> bool {
         self.inner.is_in_touch()
     }
 
-    /// The member's Raft, for what looks at it from outside.
+    /// Returns the member's openraft instance, for inspection.
     #[must_use]
     pub fn raft(&self) -> &openraft::Raft<RaftTypes> {
         &self.inner.raft
     }
 
-    /// Whether this member leads the group, as far as it knows.
+    /// Returns whether this member believes that it is the leader.
     #[must_use]
     pub fn is_leader(&self) -> bool {
         self.inner.is_leader()
@@ -189,7 +189,7 @@ impl MetadataNode {
         &self.inner.metrics
     }
 
-    /// Leases of epochs that run at this member (none unless it leads), and how many it has seen run out.
+    /// Returns the number of active epoch leases (0 unless this member is the leader) and the number that it has seen expire.
     #[must_use]
     pub fn leases(&self) -> (u64, u64) {
         self.inner.expiry.counts()
@@ -203,17 +203,17 @@ impl MetadataNode {
 }
 
 impl Inner {
-    /// Why the member has ended, if it has.
+    /// Returns the reason why the member has stopped, if it has.
     pub(crate) fn end(&self) -> Option<String> {
         let failure = self.wal.failure().map(|error| with_causes(&error));
         failure.or_else(|| self.raft_end())
     }
 
-    /// Why Raft has ended, if it has. Its task tells of an error, but not of a panic: then only its metrics have no source any more.
+    /// Returns the reason why Raft has stopped, if it has. Its task reports errors but not panics; a panic only closes the metrics channel.
     pub(crate) fn raft_end(&self) -> Option<String> {
         let metrics = self.raft.metrics();
         let told = metrics.borrow().running_state.as_ref().err().map(ErrorText::error_text);
-        told.or_else(|| metrics.has_changed().is_err().then(|| "its task has panicked".to_owned()))
+        told.or_else(|| metrics.has_changed().is_err().then(|| "the Raft task panicked".to_owned()))
     }
 
     pub(crate) async fn read_index_within(&self, limit: Duration) -> Result<CommitIndex, ClientError> {
@@ -221,11 +221,11 @@ impl Inner {
         match tokio::time::timeout(limit, self.raft.get_read_log_id()).await {
             Ok(Ok((read, _))) => Ok(CommitIndex(read.map_or(0, |log_id| log_id.index))),
             Ok(Err(error)) => Err(unavailable(error.error_text())),
-            Err(_) => Err(unavailable("no quorum answered in time".to_owned())),
+            Err(_) => Err(unavailable("timed out waiting for a quorum".to_owned())),
         }
     }
 
-    /// Whether a quorum answered this leader lately.
+    /// Returns whether a quorum responded to this leader recently.
     pub(crate) fn has_quorum(&self) -> bool {
         let membership = self.raft.metrics().borrow().membership_config.clone();
         self.contacts.has_quorum(self.config.node_id, membership.membership(), self.config.election_timeout_max())
@@ -238,14 +238,14 @@ impl Inner {
         }
     }
 
-    /// Whether this member leads. One that led and was removed keeps its vote for itself for ever, and leads nobody.
+    /// Returns whether this member is the leader. A removed leader keeps its vote for itself forever, so the vote alone is not enough.
     pub(crate) fn is_leader(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();
         metrics.state == ServerState::Leader && metrics.current_leader == Some(self.config.node_id)
     }
 
-    /// Who else leads, as far as this member knows.
+    /// Returns the known leader, unless it is this member.
     pub(crate) fn other_leader(&self) -> Option<u64> {
         self.raft.metrics().borrow().current_leader.filter(|leader| *leader != self.config.node_id)
     }

@@ -1,7 +1,6 @@
-//! Commands on their way into the log, and the member as a [`MetadataClient`].
+//! Proposes commands, and implements [`MetadataClient`] for the member.
 //!
-//! What is deliberately not here: finding the leader. A member that does not lead refuses the command, and `siltstone-metadata-remote` asks the next
-//! one.
+//! Not handled here: finding the leader. A follower rejects the command, and `siltstone-metadata-remote` tries the next member.
 
 use super::{Inner, MetadataNode};
 use crate::error_text::ErrorText;
@@ -36,7 +35,7 @@ impl Inner {
         self.write(body).await
     }
 
-    /// Whether this member takes commands in. What it refuses changes nothing and never will.
+    /// Checks that this member accepts commands. A command rejected here has no effect and never will.
     pub(crate) fn check_accepts_proposals(&self) -> Result<(), ClientError> {
         let unavailable = |reason: String| ClientError::Unavailable { reason };
         if let Some(reason) = self.end() {
@@ -46,25 +45,25 @@ impl Inner {
             return Err(unavailable(refusal.reason.clone()));
         }
         if self.is_stalled.load(Ordering::Acquire) {
-            return Err(unavailable("the disk of the group's leader does not answer".to_owned()));
+            return Err(unavailable("the leader's disk is stalled".to_owned()));
         }
         if self.is_transferring_lead.load(Ordering::Acquire) {
-            return Err(unavailable("this member is giving up the lead".to_owned()));
+            return Err(unavailable("this member is transferring leadership".to_owned()));
         }
-        // Before the command is handed over this is certain. Afterwards Raft's own answer "not the leader" may be about a command that
-        // was in the log for a while, and that another member may still bring to life.
+        // "Not the leader" is only a definite failure before the command is handed to Raft. Afterwards, the command may already have been
+        // appended, and another member may still commit it.
         if !self.is_leader() {
             return Err(unavailable(
-                self.other_leader().map_or_else(|| "the group has no leader".to_owned(), |id| format!("member {id} leads the group")),
+                self.other_leader().map_or_else(|| "the group has no leader".to_owned(), |id| format!("member {id} is the leader")),
             ));
         }
         if self.contacts.is_silent() {
-            return Err(unavailable("no quorum of the group answers its leader".to_owned()));
+            return Err(unavailable("the leader cannot reach a quorum".to_owned()));
         }
         Ok(())
     }
 
-    /// Hands a command to Raft, whatever its version.
+    /// Submits a command to Raft without checking its version.
     pub(crate) async fn write(&self, body: CommandBody) -> Result<(CommitToken, Reply), ClientError> {
         let unavailable = |reason: String| ClientError::Unavailable { reason };
         let unknown = |reason: String| ClientError::UnknownOutcome { reason };
@@ -73,12 +72,12 @@ impl Inner {
         let proposal = Proposal::new(Command { proposed_at_ms: self.clock.now_ms(), body }).map_err(|error| unavailable(error.to_string()))?;
         if proposal.encoded().len() + ENTRY_OVERHEAD_BYTES > self.config.command_bytes_max() {
             let (bytes, bytes_max) = (proposal.encoded().len(), self.config.command_bytes_max());
-            return Err(ClientError::TooLong { reason: format!("{name} has {bytes} bytes, and the log takes up to {bytes_max}") });
+            return Err(ClientError::TooLong { reason: format!("{name} is {bytes} bytes, but the limit for a log entry is {bytes_max}") });
         }
         match tokio::time::timeout(self.config.propose_timeout(), self.raft.client_write(proposal)).await {
             Ok(Ok(written)) => {
                 let Applied(reply) = written.data;
-                let reply = reply.ok_or_else(|| unknown(format!("Raft gave no reply to {name}")))?;
+                let reply = reply.ok_or_else(|| unknown(format!("Raft returned no reply to {name}")))?;
                 let incarnation = self.manifests.borrow().incarnation;
                 Ok((CommitToken { incarnation, index: CommitIndex(written.log_id.index) }, reply))
             }

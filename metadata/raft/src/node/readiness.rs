@@ -1,6 +1,6 @@
-//! Whether a member can serve, and why not.
+//! Determines whether a member is ready to serve, and the reason if it is not.
 //!
-//! What is deliberately not here: who asks (probes, `status`), and metrics.
+//! Not handled here: the callers (probes, `status`), and metrics.
 
 use super::Inner;
 use siltstone_core::Incarnation;
@@ -14,7 +14,7 @@ pub(crate) enum Readiness {
 }
 
 impl Inner {
-    /// Why the member is not ready, if it is not.
+    /// Returns the reason why the member is not ready, if any.
     pub(crate) async fn not_ready(&self) -> Option<String> {
         match self.readiness().await {
             Readiness::Ready => None,
@@ -34,15 +34,15 @@ impl Inner {
             return not_yet("the group has no leader");
         }
         if self.manifests.borrow().incarnation == Incarnation(0) {
-            return not_yet("the group is not founded");
+            return not_yet("the group is not initialized");
         }
         if !self.is_leader() {
-            return if self.is_in_touch() { Readiness::Ready } else { not_yet("no leader is heard") };
+            return if self.is_in_touch() { Readiness::Ready } else { not_yet("no contact with a leader") };
         }
         if self.is_transferring_lead.load(Ordering::Acquire) {
-            return not_yet("this member is giving up the lead");
+            return not_yet("this member is transferring leadership");
         }
-        // Who asks for the state of a group without a quorum wants to hear of it soon.
+        // Use a short timeout, so that a status request reports a lost quorum quickly.
         match self.read_index_within(self.config.election_timeout_max()).await {
             Ok(index) if self.manifests.borrow().version >= index => Readiness::Ready,
             Ok(_) => not_yet("the log is being applied"),

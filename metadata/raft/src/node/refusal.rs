@@ -1,10 +1,10 @@
-//! Why a running member takes in no more proposals. Once it refuses, it does so until its process ends.
+//! Permanent rejection of proposals. Once a member starts rejecting them, it does so until its process exits.
 //!
-//! There are two causes. A later life of the group, restored or recovered, has taken its place: that holds for every member, so followers ask their
-//! leader whether it is so, all say the same to people and probes, and whoever leads next knows it already. Or this member alone was given another
-//! group's object store: then it hands the lead to another member, and stands for election no more.
+//! There are two causes. First, a restored or recovered incarnation has superseded the group. That applies to every member, so followers poll the
+//! leader for it; all members then report the same status, and the next leader already knows. Second, only this member was configured with
+//! another group's object store. It then transfers leadership and stops campaigning.
 //!
-//! What is deliberately not here: looking at the object store, by which the leader finds out (`siltstone-metadata-publish`).
+//! Not handled here: the object store checks by which the leader detects this (`siltstone-metadata-publish`).
 
 use super::ticker::Ticker;
 use super::{Inner, MetadataNode};
@@ -14,18 +14,18 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 
-/// How often a follower asks: as often as a leader looks.
+/// How often a follower polls the leader. This matches the leader's own check interval.
 const ASK_EVERY: Duration = Duration::from_secs(2);
 
-/// Why a member takes in no more proposals.
+/// The reason why a member permanently rejects proposals.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Refusal {
     pub(crate) reason: String,
-    /// The group was superseded, so it holds for every member.
+    /// The group was superseded, so this applies to every member.
     pub(crate) is_of_group: bool,
 }
 
-/// Asks until the member knows a reason, is gone, or the task is aborted.
+/// Polls the leader until the member has a reason to reject proposals, is dropped, or the task is aborted.
 pub(crate) fn spawn(inner: &Arc<Inner>) -> JoinHandle<()> {
     let mut ticker = Ticker::every(ASK_EVERY, inner);
     tokio::spawn(async move {
@@ -46,12 +46,12 @@ impl Inner {
         let membership = self.raft.metrics().borrow().membership_config.clone();
         let peer = Peer::from_text(leader, &membership.membership().get_node(&leader)?.addr);
         let own = self.manifests.borrow().incarnation;
-        // The members of another life may have the same numbers and addresses.
+        // Members of another incarnation may have the same ids and addresses.
         let hello = self.ask_hello(&peer).await.filter(|hello| own != Incarnation(0) && hello.incarnation == own)?;
         hello.refusal
     }
 
-    /// Whether the group could go on under another leader.
+    /// Returns whether only this member rejects proposals, so that the group could continue under another leader.
     pub(crate) fn is_unfit_to_lead(&self) -> bool {
         self.refusal.get().is_some_and(|refusal| !refusal.is_of_group)
     }
@@ -59,28 +59,28 @@ impl Inner {
     fn refuse(&self, refusal: Refusal) {
         let reason = refusal.reason.clone();
         if self.refusal.set(refusal).is_ok() {
-            tracing::error!(reason, "this metadata member takes in no more proposals");
+            tracing::error!(reason, "this metadata member no longer accepts proposals");
         }
     }
 
-    /// What is told to members that ask.
+    /// Returns the group-wide reason, which is reported to other members.
     pub(crate) fn refusal_of_group(&self) -> Option<String> {
         self.refusal.get().filter(|refusal| refusal.is_of_group).map(|refusal| refusal.reason.clone())
     }
 }
 
 impl MetadataNode {
-    /// Takes in no more proposals from now on, and says why: this member has no right to what it would decide about. Its log stays as it is.
+    /// Permanently rejects proposals with this reason, because this member's group does not own its object store. The log is left unchanged.
     pub fn refuse_proposals(&self, reason: &str) {
         self.inner.refuse(Refusal { reason: reason.to_owned(), is_of_group: false });
     }
 
-    /// As [`MetadataNode::refuse_proposals`], since a later life of the group took its place: members that follow this one learn it from here.
+    /// Like [`MetadataNode::refuse_proposals`], for a group superseded by a later incarnation. Followers learn the reason from this member.
     pub fn supersede(&self, reason: &str) {
         self.inner.refuse(Refusal { reason: reason.to_owned(), is_of_group: true });
     }
 
-    /// Why this member takes in no more proposals, whoever leads; `None` where nothing speaks against it.
+    /// Returns the reason why this member permanently rejects proposals, if any.
     #[must_use]
     pub fn refusal(&self) -> Option<String> {
         self.inner.refusal.get().map(|refusal| refusal.reason.clone())

@@ -1,6 +1,6 @@
-//! How a member starts: its directory is checked and opened, then Raft begins, then the member's own tasks.
+//! Member startup: checks and opens the directory, starts Raft, then starts the background tasks.
 //!
-//! What is deliberately not here: how several members begin a new group (`membership::bootstrap`).
+//! Not handled here: bootstrapping a multi-member group (`membership::bootstrap`).
 
 use super::supervisor::{Fatal, Supervisor};
 use super::{Inner, MetadataNode, refusal};
@@ -24,7 +24,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// How long [`MetadataNode::start`] waits for a group of one to be ready: replaying a log takes seconds at most.
+/// How long [`MetadataNode::start`] waits for a single-member group to be ready. Replaying a log takes seconds at most.
 const SINGLE_READY_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl MetadataNode {
@@ -34,7 +34,7 @@ impl MetadataNode {
         let fatal = Arc::new(Fatal::new(on_fatal));
         let (node_id, wal_config, feed, on_wal_fatal) = (config.node_id, config.wal, config.feed_bounds(), fatal.clone());
         let version_max = config.command_version_max;
-        // The members of a new group must see each other before any of them has a directory.
+        // The members of a new group must see each other before any of them persists a directory id.
         let (drawn, waits) = (RandomIds::new(seed), config.members.len() > 1);
         let (noted, log_blocking) = (Arc::new(Durable::default()), blocking.clone());
         let opened = blocking.run(move || {
@@ -107,15 +107,15 @@ impl MetadataNode {
 
     async fn begin(&self, seed: u64) -> Result<(), StartError> {
         let Inner { config, raft, .. } = self.inner.as_ref();
-        // Raft's task answers only once it has read what is stored: the status tells of that from here on.
+        // The Raft task only responds after reading its storage, so the status reflects the stored state from here on.
         let is_initialized = raft.is_initialized().await.map_err(|error| StartError::Raft { reason: error.error_text() })?;
-        // A group of one may have grown since it was begun.
+        // A group that started with one member may have grown since.
         let is_alone = raft.metrics().borrow().membership_config.membership().voter_ids().eq([config.node_id]);
         let is_single = config.members.len() == 1 && (is_alone || !is_initialized);
         if is_single && !is_initialized {
             let members: BTreeMap<u64, BasicNode> = config.members.iter().map(|(id, addr)| (*id, BasicNode { addr: addr.clone() })).collect();
             match raft.initialize(members).await {
-                // The group lives already.
+                // `NotAllowed` means that the group is already initialized.
                 Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
                 Err(error) => return Err(StartError::Raft { reason: error.error_text() }),
             }
@@ -126,10 +126,10 @@ impl MetadataNode {
         self.inner.tasks.lock().extend([Supervisor::spawn(&self.inner), Elector::spawn(&self.inner, seed), CommandVersions::spawn(&self.inner)]);
         self.inner.tasks.lock().extend([LeaseExpiry::spawn(&self.inner), removal::spawn(&self.inner), refusal::spawn(&self.inner)]);
         if is_single {
-            // Nobody else can be leader, so there is no reason to wait for a timeout. An error shows in the wait.
+            // No other member can be the leader, so skip the election timeout. Any error surfaces in the wait below.
             let _ = raft.trigger().elect().await;
             self.wait_ready(SINGLE_READY_TIMEOUT).await?;
-            // Nobody else is to be asked. Where it fails, the first newer command tells why.
+            // There are no other members to query. If this fails, the first newer command reports the reason.
             let _ = self.inner.raise_version().await;
         }
         Ok(())
@@ -140,12 +140,12 @@ fn raft_config(config: &NodeConfig) -> Result<openraft::Config, StartError> {
     let raft = openraft::Config {
         cluster_name: "siltstone".to_owned(),
         heartbeat_interval: config.heartbeat_ms,
-        // The elector starts elections. What is left of these is the time that a vote may take, and how long a member refuses its vote while it
-        // hears a leader: the shortest election timeout both.
+        // The elector starts elections. openraft still uses these values as the vote timeout, and as the time after hearing from a leader during
+        // which a member denies votes. Both should be the minimum election timeout.
         enable_elect: false,
         election_timeout_min: config.election_ms_min,
         election_timeout_max: config.election_ms_min + 1,
-        // A snapshot travels whole, so its time grows with the manifest.
+        // A snapshot is sent as a whole, so the transfer time grows with the manifest.
         install_snapshot_timeout: 60_000,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_entries),
         max_in_snapshot_log_to_keep: config.log_entries_kept,

@@ -1,4 +1,4 @@
-//! The status of a member and its group, for people and metrics.
+//! The status of a member and its group, for status output and metrics.
 
 use super::{Inner, MetadataNode};
 use crate::network::Peer;
@@ -6,75 +6,75 @@ use openraft::ServerState;
 use siltstone_core::Incarnation;
 use std::time::Duration;
 
-/// How a member and its group do.
+/// The status of a member and its group.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupStatus {
-    /// This member.
+    /// This member's id.
     pub node_id: u64,
-    /// The life of the group.
+    /// The group's incarnation.
     pub incarnation: Incarnation,
     /// The newest term that this member knows.
     pub term: u64,
-    /// The leader as this member knows it.
+    /// The leader, if this member knows it.
     pub leader: Option<u64>,
-    /// What this member is.
+    /// This member's role.
     pub role: Role,
-    /// The end of its log.
+    /// Its last log index.
     pub last_index: Option<u64>,
-    /// The last place that it has applied.
+    /// Its last applied index.
     pub applied_index: Option<u64>,
-    /// The last place that its newest snapshot covers.
+    /// The last index in its newest snapshot.
     pub snapshot_index: Option<u64>,
-    /// The last place that its log has given up.
+    /// The last index purged from its log.
     pub purged_index: Option<u64>,
-    /// All members, by number.
+    /// All members, sorted by id.
     pub members: Vec<MemberStatus>,
-    /// The numbers of members that were removed, as of what this member has applied.
+    /// The ids of removed members, as of this member's applied index.
     pub removed: Vec<u64>,
-    /// A change of the membership is under way: two sets of voters decide.
+    /// A joint-consensus membership change is in progress.
     pub is_changing: bool,
-    /// The newest version of commands that the group's log may hold, as far as this member has applied it.
+    /// The newest command version that the log may contain, as of this member's applied index.
     pub command_version: u16,
-    /// The newest that this member reads.
+    /// The newest command version that this member supports.
     pub command_version_max: u16,
-    /// How long the disk's operation in flight has taken.
+    /// The duration of the disk operation in flight.
     pub stall: Duration,
-    /// Why it is not ready, if it is not.
+    /// The reason why the member is not ready, if any.
     pub not_ready: Option<String>,
 }
 
-/// What a member is.
+/// A member's Raft role.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Role {
-    /// It leads.
+    /// The leader.
     Leader,
-    /// It follows, and has a vote.
+    /// A voting follower.
     Follower,
-    /// It stands for election.
+    /// A candidate in an election.
     Candidate,
-    /// It has no vote.
+    /// A non-voting member.
     Learner,
-    /// It has ended.
+    /// The member has stopped.
     Ended,
 }
 
 /// A member of the group.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct MemberStatus {
-    /// Its number.
+    /// Its member id.
     pub id: u64,
-    /// Where it is reached.
+    /// Its address.
     pub address: String,
-    /// Whether it has a vote.
+    /// Whether it is a voter.
     pub is_voter: bool,
-    /// On the leader: the last entry that it is known to have.
+    /// On the leader: the member's match index, the last entry known to be replicated to it.
     pub matched_index: Option<u64>,
-    /// On the leader: how long ago it was heard.
+    /// On the leader: the time since the last contact with the member.
     pub heard: Option<Duration>,
 }
 
 impl Role {
-    /// For tables and metric labels.
+    /// Returns the name used in tables and metric labels.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -88,7 +88,7 @@ impl Role {
 }
 
 impl MetadataNode {
-    /// Where the leader is reached, as far as this member knows.
+    /// Returns the leader's address, if this member knows it.
     #[must_use]
     pub fn leader_address(&self) -> Option<String> {
         let metrics = self.inner.raft.metrics().borrow().clone();
@@ -96,12 +96,12 @@ impl MetadataNode {
         metrics.membership_config.membership().get_node(&leader).map(|node| Peer::from_text(leader, &node.addr).address)
     }
 
-    /// Why this member is not ready, if it is not: a group without a leader, a log that is still being applied, an end.
+    /// Returns the reason why this member is not ready, if any. For example, there is no leader, the log is still being applied, or it has stopped.
     pub async fn not_ready(&self) -> Option<String> {
         self.inner.not_ready().await
     }
 
-    /// How this member and its group do.
+    /// Returns the status of this member and its group.
     pub async fn status(&self) -> GroupStatus {
         let not_ready = self.inner.not_ready().await;
         self.inner.status(not_ready)

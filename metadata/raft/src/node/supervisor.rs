@@ -1,9 +1,8 @@
-//! Watches a running member: its disk, Raft's end, a new group that has no incarnation yet, changes of members that were left half-way, and the size
-//! of the log.
+//! Supervises a running member: disk stalls, Raft shutdown, initializing a new group, interrupted membership changes, and log size.
 //!
-//! A leader's heartbeats do not wait for its disk, so one whose disk hangs could keep the lead for ever. Three limits bound that. After 100 ms the
-//! log counts the stall in a metric; after [`stall_ms_yield`](crate::NodeConfig::stall_ms_yield) the elector silences a leader; after
-//! [`stall_ms_fatal`](crate::NodeConfig::stall_ms_fatal) the process ends.
+//! Heartbeats do not wait for the disk, so a leader with a hung disk could stay leader forever. Three limits prevent that. After 100 ms, the log
+//! counts the stall in a metric. After [`stall_ms_yield`](crate::NodeConfig::stall_ms_yield), the elector stops the leader's heartbeats. After
+//! [`stall_ms_fatal`](crate::NodeConfig::stall_ms_fatal), the process exits.
 
 use super::Inner;
 use super::ticker::Ticker;
@@ -18,13 +17,13 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-/// How often the supervisor looks: an eighth of the stall at which a leader falls silent.
+/// The check interval: one eighth of the stall after which a leader stops its heartbeats.
 const TICK: Duration = Duration::from_millis(50);
 
-/// How often a leader that should not lead tries to give up the lead.
+/// How often an ineligible leader retries the leadership transfer.
 const TRANSFER_EVERY: Duration = Duration::from_secs(10);
 
-/// Tells once that the process must end.
+/// Reports a fatal error at most once.
 pub(crate) struct Fatal(Mutex<Option<OnFatal>>);
 
 impl Fatal {
@@ -35,29 +34,29 @@ impl Fatal {
     pub(crate) fn report(&self, error: &FatalError) {
         let on_fatal = self.0.lock().take();
         if let Some(on_fatal) = on_fatal {
-            tracing::error!(error = with_causes(error), "the metadata member must end");
+            tracing::error!(error = with_causes(error), "fatal error; the metadata member must exit");
             on_fatal(error);
         }
     }
 
-    /// The member ends by itself: nothing that happens from now on is fatal.
+    /// Ignores all later errors, because the member is shutting down.
     pub(crate) fn disarm(&self) {
         self.0.lock().take();
     }
 }
 
 pub(crate) struct Supervisor {
-    /// The leader that was seen last.
+    /// The last known leader.
     leader: Option<u64>,
-    /// The log's size at which the next snapshot is asked for.
+    /// The log size that triggers the next snapshot.
     snapshot_at_bytes: usize,
     stalls: Troubles<()>,
-    /// When this leader, which is unfit, last tried to give up the lead.
+    /// When this leader, being ineligible, last tried to transfer leadership.
     unfit_transfer: Option<Instant>,
 }
 
 impl Supervisor {
-    /// Runs until the member is gone or the task is aborted.
+    /// Runs until the member is dropped or the task is aborted.
     pub(crate) fn spawn(inner: &Arc<Inner>) -> JoinHandle<()> {
         let snapshot_at_bytes = inner.config.snapshot_log_bytes;
         let mut supervisor = Self { leader: None, snapshot_at_bytes, stalls: Troubles::default(), unfit_transfer: None };
@@ -89,29 +88,29 @@ impl Supervisor {
             self.leader = leader;
         }
         if inner.is_leader() && inner.manifests.borrow().incarnation == Incarnation(0) {
-            // A failure is tried again at the next tick; a repetition changes nothing.
+            // A failure is retried at the next tick. The command is idempotent.
             if let Err(error) = inner.propose(CommandBody::FoundGroup { incarnation: inner.incarnation }).await {
-                tracing::info!(%error, "found the metadata group");
+                tracing::info!(%error, "failed to initialize the metadata group");
             }
         }
         inner.finish_change();
         self.bound_log(inner).await;
     }
 
-    /// Asks for a snapshot when the log has grown large, and again each time that it has grown as much once more: a snapshot leaves some
-    /// entries in the log, which may be large by themselves.
+    /// Triggers a snapshot when the log exceeds its size limit, and again each time it grows by that much. A snapshot leaves some entries in the
+    /// log, and those alone may exceed the limit.
     async fn bound_log(&mut self, inner: &Inner) {
         let (bytes, limit) = (inner.wal.payload_bytes(), inner.config.snapshot_log_bytes);
         if bytes >= self.snapshot_at_bytes {
             self.snapshot_at_bytes = bytes.saturating_add(limit);
-            // An error means that Raft has stopped, which the next look reports.
+            // An error means that Raft has stopped, which the next check reports.
             let _ = inner.raft.trigger().snapshot().await;
         } else if bytes < limit {
             self.snapshot_at_bytes = limit;
         }
     }
 
-    /// Whether a stall begins.
+    /// Updates the stall state, and returns whether a new stall has started.
     fn watch_disk(&mut self, inner: &Inner) -> bool {
         let stall = inner.wal.metrics().stall().unwrap_or_default();
         if stall >= Duration::from_millis(inner.config.stall_ms_fatal) {
@@ -121,10 +120,10 @@ impl Supervisor {
         let was_stalled = inner.is_stalled.swap(is_stalled, Ordering::AcqRel);
         if is_stalled {
             if self.stalls.note((), "", now).is_some() {
-                tracing::warn!(stall_ms = stall.as_millis(), "the disk stalls: this member falls silent if it leads, and does not campaign");
+                tracing::warn!(stall_ms = stall.as_millis(), "the disk is stalled; this member stops sending heartbeats if it is the leader, and does not campaign");
             }
         } else if let Some(lasted) = self.stalls.end(&(), now) {
-            tracing::warn!(lasted_ms = lasted.as_millis(), "the disk answers again");
+            tracing::warn!(lasted_ms = lasted.as_millis(), "the disk has recovered");
         }
         let begins = is_stalled && !was_stalled;
         if begins {

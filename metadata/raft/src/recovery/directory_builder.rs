@@ -1,13 +1,12 @@
-//! Makes a member's directory so that it is whole or counts as unfinished, wherever it breaks off.
+//! Creates a member's directory crash-safely: after any interruption it is either complete or marked as unfinished.
 //!
-//! A file says that the directory is unfinished; it is written first and removed last, and no member starts while it is there. It holds the number of
-//! the attempt. Whoever claims an object store for the new group does so under that number, so an attempt that broke off after its claim is known
-//! when it is repeated, and simply goes on.
+//! The marker file is written first and removed last, and no member starts while it exists. It contains the attempt's id. The object store is
+//! claimed under that id, so an attempt that was interrupted after its claim is recognized on retry and resumes.
 //!
 //! ```text
-//! unfinished ─► what the directory is to hold (`first_member`) ─► the claim ─► unfinished goes
+//! write the marker ─► write the contents (`first_member`) ─► claim the store ─► remove the marker
 //! ```
-//! What is deliberately not here: the claim, and who else might use the directory (`siltstone_disk::lock_dir`).
+//! Not handled here: the claim, and locking the directory (`siltstone_disk::lock_dir`).
 
 use super::first_member::{DirectoryError, check_empty, failed};
 use crate::error::StartError;
@@ -17,66 +16,65 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Says that a directory is being made, or was not finished.
+/// Marks a directory that is being created or was left unfinished.
 const UNFINISHED_FILE: &str = "unfinished";
 const UNFINISHED_TEXT: &str = "a metadata member's directory that is being made; if nobody is making it, run the same command again\nattempt ";
 
-/// A directory that is being made.
+/// A member directory under construction.
 pub struct DirectoryBuilder {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) dir: PathBuf,
     number: u64,
 }
 
-/// Looks at a directory that is to be made: empty or not there, or with what an earlier attempt left. Returns that one's number, where it noted one.
-/// Changes nothing.
+/// Checks that a directory is missing, empty, or left by an earlier attempt. Returns that attempt's id, if it recorded one. Read-only.
 ///
 /// # Errors
-/// [`DirectoryError::NotEmpty`] where it holds anything else.
+/// [`DirectoryError::NotEmpty`] if it contains anything else.
 pub fn earlier_attempt(disk: &dyn Disk, dir: &Path) -> Result<Option<u64>, DirectoryError> {
     match disk.stat(&dir.join(UNFINISHED_FILE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => check_empty(disk, dir).map(|()| None),
-        Err(error) => Err(failed("look into", dir)(error)),
+        Err(error) => Err(failed("inspect", dir)(error)),
         Ok(_) => {
             check_left(disk, dir)?;
-            read(disk, dir).map_err(failed("read what is unfinished in", dir))
+            read(disk, dir).map_err(failed("read the `unfinished` marker in", dir))
         }
     }
 }
 
 impl DirectoryBuilder {
-    /// Begins to make a directory, or goes on with one that an earlier attempt left: under that one's number, or this one where there is none. Blocks
-    /// on the disk.
+    /// Starts creating a directory, or resumes an earlier attempt. Uses the earlier attempt's id if there is one, and `number` otherwise.
+    /// Performs blocking I/O.
     pub fn begin(disk: Arc<dyn Disk>, dir: &Path, number: u64) -> Result<Self, DirectoryError> {
         let number = earlier_attempt(disk.as_ref(), dir)?.unwrap_or(number);
-        note(disk.as_ref(), dir, number).map_err(failed("begin the directory", dir))?;
-        remove_left(disk.as_ref(), dir).map_err(failed("remove what an earlier attempt left in", dir))?;
+        note(disk.as_ref(), dir, number).map_err(failed("initialize the directory", dir))?;
+        remove_left(disk.as_ref(), dir).map_err(failed("remove the files of an earlier attempt in", dir))?;
         Ok(Self { disk, dir: dir.to_owned(), number })
     }
 
-    /// Its number: that of the first attempt at this directory.
+    /// Returns the id of the first attempt at this directory.
     #[must_use]
     pub const fn number(&self) -> u64 {
         self.number
     }
 
-    /// Finishes the directory: a member starts on it from now on. Blocks on the disk.
+    /// Removes the marker, so that a member can start on the directory. Performs blocking I/O.
     pub fn finish(self) -> Result<(), DirectoryError> {
         let finished = self.disk.remove_file(&self.dir.join(UNFINISHED_FILE)).and_then(|()| self.disk.sync_dir(&self.dir));
         finished.map_err(failed("finish the directory", &self.dir))
     }
 }
 
-/// That a directory was not left unfinished.
+/// Checks that a directory was not left unfinished.
 pub(crate) fn check_finished(disk: &dyn Disk, dir: &Path) -> Result<(), StartError> {
     match disk.stat(&dir.join(UNFINISHED_FILE)) {
         Ok(_) => Err(StartError::Unfinished { path: dir.to_owned() }),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(StartError::io("look into", dir, error)),
+        Err(error) => Err(StartError::io("inspect", dir, error)),
     }
 }
 
-/// That an unfinished directory holds nothing but what attempts write. A member that started on it once has left a mark of its own.
+/// Checks that an unfinished directory only contains files that attempts write. A member that once ran on it would have left its own marker.
 fn check_left(disk: &dyn Disk, dir: &Path) -> Result<(), DirectoryError> {
     let member_temporary = format!("{MEMBER_FILE}.tmp");
     let ours = ["LOCK", "lost+found", UNFINISHED_FILE, LOG_DIR, SNAPSHOT_DIR, MEMBER_FILE, &member_temporary];
@@ -87,7 +85,7 @@ fn check_left(disk: &dyn Disk, dir: &Path) -> Result<(), DirectoryError> {
     }
 }
 
-/// Writes the number, durably. What is under way is noted again: after an error nobody knows what the disk holds.
+/// Persists the attempt id. An existing marker is rewritten, because the disk's contents are unknown after an error.
 fn note(disk: &dyn Disk, dir: &Path, number: u64) -> io::Result<()> {
     create_dir_durable(disk, dir)?;
     let path = dir.join(UNFINISHED_FILE);
@@ -102,7 +100,7 @@ fn note(disk: &dyn Disk, dir: &Path, number: u64) -> io::Result<()> {
     disk.sync_dir(dir)
 }
 
-/// The number that was noted; `None` where the file was not written to its end, and so nothing was claimed under its number.
+/// Reads the attempt id. Returns `None` if the file is incomplete, in which case nothing was claimed under that id.
 fn read(disk: &dyn Disk, dir: &Path) -> io::Result<Option<u64>> {
     let file = disk.open_read(&dir.join(UNFINISHED_FILE))?;
     let wanted = UNFINISHED_TEXT.len() + 17;

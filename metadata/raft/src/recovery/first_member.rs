@@ -1,10 +1,9 @@
-//! What the directory of the first member of a restored or recovered group holds: it begins with a state instead of an empty log.
+//! Writes the directory of a restored or recovered group's first member, which starts from a snapshot instead of an empty log.
 //!
 //! ```text
 //! snapshot ─► log: vote, pointer to the snapshot, purge up to it ─► member
 //! ```
-//! What is deliberately not here: what makes it whole or none (`directory_builder`), and where the state comes from (`surviving_member`, the object
-//! store).
+//! Not handled here: atomicity (`directory_builder`), and where the state comes from (`surviving_member` or the object store).
 
 use super::directory_builder::DirectoryBuilder;
 use crate::membership::write_identity;
@@ -22,56 +21,56 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
 
-/// What may stand in a directory that holds nothing: the lock of who looks at it, and what a file system makes by itself.
+/// Entries allowed in an otherwise empty directory: the caller's lock file, and one that file systems create.
 const NOTHING: [&str; 2] = ["LOCK", "lost+found"];
 
-/// The only member of a group, to begin with.
+/// The initial, only member of a group.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FirstMember {
-    /// Its number.
+    /// Its member id.
     pub node_id: u64,
-    /// Where it will be reached.
+    /// Its address.
     pub address: String,
-    /// The directory's id: a random number, not 0.
+    /// Its directory id: a non-zero random number.
     pub directory: u64,
-    /// The term in which its log begins: above every term that the state's own log has seen, where there was one.
+    /// The first term of its log. It must exceed every term in the log that the state came from, if any.
     pub term: u64,
 }
 
-/// Why a directory is not made.
+/// An error creating a member's directory.
 #[derive(Debug, thiserror::Error)]
 pub enum DirectoryError {
-    /// It holds something.
-    #[error("make the metadata member's directory {}: it holds {found}; choose one that is empty or not there", path.display())]
+    /// The directory is not empty.
+    #[error("failed to create the metadata member's directory {}: it contains {found}; choose an empty or new directory", path.display())]
     NotEmpty {
         /// The directory.
         path: PathBuf,
-        /// A name in it.
+        /// The name of one entry in it.
         found: String,
     },
     /// A file operation failed.
-    #[error("{verb} {}: {source}; mend the cause and run the same command again", path.display())]
+    #[error("failed to {verb} {}: {source}; fix the cause and run the same command again", path.display())]
     Io {
-        /// What was tried.
+        /// The operation.
         verb: &'static str,
         /// The directory.
         path: PathBuf,
-        /// What the disk said.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The log is not written.
-    #[error("write the log of the metadata member")]
+    /// The log could not be written.
+    #[error("failed to write the log of the metadata member")]
     Log(#[from] WalError),
-    /// A record does not fit.
-    #[error("encode the log of the metadata member")]
+    /// A record could not be encoded.
+    #[error("failed to encode the log of the metadata member")]
     Record(#[from] EnvelopeError),
-    /// The state does not fit.
-    #[error("encode the state of the metadata group")]
+    /// The state could not be encoded.
+    #[error("failed to encode the state of the metadata group")]
     State(#[from] SnapshotError),
 }
 
 impl DirectoryError {
-    /// What the caller should do about it.
+    /// Returns the error category, which determines how the caller should react.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -88,10 +87,10 @@ impl DirectoryError {
     }
 }
 
-/// Whether a directory holds nothing, or is not there.
+/// Checks that a directory is empty or missing.
 ///
 /// # Errors
-/// [`DirectoryError::NotEmpty`] where it holds something, [`DirectoryError::Io`] where it can't be looked at.
+/// [`DirectoryError::NotEmpty`] if it has contents, [`DirectoryError::Io`] if it cannot be listed.
 pub fn check_empty(disk: &dyn Disk, dir: &Path) -> Result<(), DirectoryError> {
     let entries = match disk.list_dir(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -104,17 +103,17 @@ pub fn check_empty(disk: &dyn Disk, dir: &Path) -> Result<(), DirectoryError> {
 }
 
 impl DirectoryBuilder {
-    /// Fills the directory of a member that alone has a group, which goes on from this state. Blocks on the disk.
+    /// Writes the directory of a single-member group that continues from this state. Performs blocking I/O.
     ///
-    /// The machine stands at a position of its own, which no entry of another log has: see [`Machine::begin_life`].
+    /// The state machine must be at a log index of its own, which no entry of another log has; see [`Machine::begin_life`].
     ///
     /// # Errors
-    /// [`DirectoryError`]; the next attempt begins anew.
+    /// After a [`DirectoryError`], the next attempt starts over.
     pub fn fill(&self, member: &FirstMember, machine: &Machine) -> Result<(), DirectoryError> {
         let Self { disk, dir, .. } = self;
         let last = LogId::new(CommittedLeaderId::new(member.term, member.node_id), machine.manifest().version.0);
         let meta = SnapshotMeta { last_log_id: Some(last), last_membership: membership(member, last), snapshot_id: format!("first-{}", last.index) };
-        // A state that has former lives is not read by programs before this one, so none of them may join.
+        // Older binaries cannot read a state with earlier incarnations, so they must not join.
         let content = SnapshotBytes { machine: machine.snapshot()?.into(), command_version: COMMAND_VERSION, ..SnapshotBytes::default() };
         let pointer = write_first(disk.clone(), &dir.join(SNAPSHOT_DIR), &meta, &content).map_err(failed("write the snapshot in", dir))?;
         write_log(disk, dir, |wal, done| {
@@ -135,18 +134,18 @@ fn membership(member: &FirstMember, at: LogId) -> Membership {
     Membership::new(Some(at), openraft::Membership::new(vec![BTreeSet::from([member.node_id])], nodes))
 }
 
-/// Makes a log, changes it, and waits until all of that is durable. Without a thread, as nothing else is to be done meanwhile.
+/// Creates a log, applies `change`, and waits until it is durable. Uses no writer thread, since there is nothing else to do.
 fn write_log<F>(disk: &Arc<dyn Disk>, dir: &Path, change: F) -> Result<(), DirectoryError>
 where
     F: FnOnce(&Wal, [Done; 3]) -> Result<(), DirectoryError>,
 {
-    // A failure is told to whoever waits.
+    // Failures are reported through the completion callbacks.
     let parts = WalParts::new(disk.clone(), &dir.join(LOG_DIR), WalConfig::default(), |_| {});
     let (wal, stepper, _) = Wal::open_stepped(parts, || {})?;
     let (sender, outcomes) = mpsc::channel();
     let done = [(); 3].map(|()| {
         let sender = sender.clone();
-        // The receiver lives until all have been told.
+        // The receiver outlives all callbacks.
         Box::new(move |outcome: Result<(), WalError>| drop(sender.send(outcome))) as Done
     });
     drop(sender);

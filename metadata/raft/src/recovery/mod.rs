@@ -1,8 +1,8 @@
-//! A new first member for a group that has lost its quorum or all its members: its directory is made from a backup, or from what one surviving member
-//! still has. No member runs meanwhile.
+//! Offline recovery of a group that lost its quorum or all of its members. Creates a new first member's directory from a backup or from one
+//! surviving member.
 //!
-//! What is deliberately not here: backups and who owns the object store (`siltstone-metadata-publish`), the commands that people type
-//! (`cli/metadata`), and how a member restarts on its own directory (`node::start`).
+//! Not handled here: backups and store ownership (`siltstone-metadata-publish`), the CLI commands (`cli/metadata`), and a normal restart
+//! (`node::start`).
 
 mod directory_builder;
 mod first_member;

@@ -1,10 +1,10 @@
-//! What one member's directory holds of its group, read without changing it: for a group whose other members are lost for good.
+//! Reads the group's state from one member's directory without modifying it, for a group whose other members are permanently lost.
 //!
-//! All of its log is taken, not only what is known to be committed. A member learns of a commit after its leader does, so its last entries may well
-//! have been acknowledged: to leave them out could lose what was promised (AK-1). An entry that was never committed is one whose proposer has not
-//! learned the outcome, and must expect both. What the others acknowledged without this member is lost, and nothing here can tell how much that is.
+//! The whole log is applied, not only the entries known to be committed. A follower learns of commits after the leader, so its last entries may
+//! have been acknowledged, and dropping them could violate AK-1. The proposer of an uncommitted entry saw an unknown outcome and must handle
+//! either case. Entries that the others committed without this member are lost, and their number cannot be determined here.
 //!
-//! What is deliberately not here: the new life (`Machine::begin_life`), its directory (`first_member`), and who holds the lock.
+//! Not handled here: the new incarnation (`Machine::begin_life`), its directory (`first_member`), and locking.
 
 use super::directory_builder::check_finished;
 use crate::error::StartError;
@@ -21,39 +21,39 @@ use siltstone_wal::{ReadLog, Slot};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// What a member's directory holds of its group.
+/// The group's state as read from a member's directory.
 #[derive(Debug)]
 pub struct SurvivingMember {
-    /// The member's number.
+    /// The member id.
     pub node_id: u64,
     /// The group's state after the last entry of its log.
     pub machine: Machine,
-    /// The last entry's position.
+    /// The last entry's log index.
     pub index: u64,
     /// The last entry's term.
     pub term: u64,
-    /// The newest term that the member had heard of.
+    /// The newest term that the member had seen.
     pub term_seen: u64,
-    /// Up to here entries are known to be committed; more may be.
+    /// The known commit index. Later entries may be committed too.
     pub committed_index: Option<u64>,
-    /// The members that the group had, by number: number, address, whether it had a vote.
+    /// The group's members, sorted by id: id, address, and whether it was a voter.
     pub members: Vec<(u64, String, bool)>,
-    /// A file whose torn end was left out, and how many bytes that is. Nothing of it was acknowledged.
+    /// The file whose torn tail was skipped, and the tail's length in bytes. None of it was acknowledged.
     pub torn: Option<(PathBuf, u64)>,
 }
 
-/// Reads a member's directory. Nobody may write to it meanwhile. Blocks on the disk.
+/// Reads a member's directory, which must not be written concurrently. Performs blocking I/O.
 ///
 /// # Errors
-/// [`StartError`] where a member would not start on it either.
+/// [`StartError`] if a member could not start on this directory either.
 pub fn read_surviving_member(disk: &dyn Disk, dir: &Path) -> Result<SurvivingMember, StartError> {
     check_finished(disk, dir)?;
     let lost = |what| StartError::Lost { path: dir.to_owned(), what };
-    let identity = read_identity(disk, dir)?.ok_or_else(|| lost("it is no member's directory, or that of a member that never took part"))?;
+    let identity = read_identity(disk, dir)?.ok_or_else(|| lost("it is not a member's directory, or the member never participated"))?;
     let wal = dir.join(LOG_DIR);
     let is_gone = disk.stat(&wal).is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
     let log = if is_gone { None } else { ReadLog::open(disk, &wal)? };
-    let log = log.ok_or_else(|| lost("its log is gone"))?;
+    let log = log.ok_or_else(|| lost("its log is missing"))?;
     let purged = log.purged().map(|(purged, _)| purged);
     let newest = read_newest(disk, &dir.join(SNAPSHOT_DIR), log.get(Slot::Snapshot), purged, COMMAND_VERSION)?;
     let (mut machine, mut last, mut membership) = match newest {
@@ -61,7 +61,7 @@ pub fn read_surviving_member(disk: &dyn Disk, dir: &Path) -> Result<SurvivingMem
         Some((_, newest)) => (newest.machine, newest.meta.last_log_id, newest.meta.last_membership),
     };
     if machine.manifest().version.0 > last.map_or(0, |last| last.index) {
-        return Err(lost("its snapshot's state is of a later position than the snapshot"));
+        return Err(lost("the state in its snapshot is newer than the snapshot's log position"));
     }
     for (index, payload) in log.entries() {
         let entry = decode_entry(&payload).map_err(StartError::record(&wal))?;
@@ -69,10 +69,10 @@ pub fn read_surviving_member(disk: &dyn Disk, dir: &Path) -> Result<SurvivingMem
             continue;
         }
         if entry.log_id.index != index || index != last.map_or(0, |last| last.index + 1) {
-            return Err(lost("its log does not go on where its snapshot ends"));
+            return Err(lost("its log does not continue where its snapshot ends"));
         }
         match &entry.payload {
-            // The machine stands at position 0 before the first entry, which is the founding membership.
+            // Index 0 is the initial membership entry. The state machine starts at that index.
             EntryPayload::Normal(_) if index == 0 => return Err(lost("its log begins with a command")),
             EntryPayload::Normal(proposal) => drop(machine.apply(CommitIndex(index), proposal.command())),
             EntryPayload::Membership(members) => membership = Membership::new(Some(entry.log_id), members.clone()),
@@ -83,7 +83,7 @@ pub fn read_surviving_member(disk: &dyn Disk, dir: &Path) -> Result<SurvivingMem
         }
         last = Some(entry.log_id);
     }
-    let last = last.ok_or_else(|| lost("its log is empty: this member never heard of its group"))?;
+    let last = last.ok_or_else(|| lost("its log is empty: this member never received an entry from its group"))?;
     let vote = log.get(Slot::Vote).map(|vote| decode_vote(&vote)).transpose().map_err(StartError::record(&wal))?;
     let committed = log.get(Slot::Committed).map(|committed| decode_log_id(&committed)).transpose().map_err(StartError::record(&wal))?;
     let voters: Vec<u64> = membership.voter_ids().collect();

@@ -1,4 +1,4 @@
-//! openraft's own suite for storage, on the simulated disk.
+//! Runs openraft's storage conformance suite on the simulated disk.
 
 use super::durable::Durable;
 use super::log_store::LogStore;
@@ -23,7 +23,7 @@ impl StoreBuilder<RaftTypes, LogStore, StateMachine> for Builder {
         let wal = Arc::new(Wal::open(disk.clone(), Path::new("/wal"), config, |_| {}).unwrap().0);
         let (snapshots, newest) = SnapshotStore::open(disk, "/snapshots".into(), wal.clone(), Blocking::Threads, COMMAND_VERSION).unwrap();
         let durable = Arc::new(Durable::default());
-        // No member of the suite's memberships: its votes come back as they were kept.
+        // Use an id outside the suite's memberships, so that votes are read back unchanged.
         let node_id = u64::MAX;
         Ok((
             (),

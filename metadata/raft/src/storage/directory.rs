@@ -1,20 +1,19 @@
-//! The names in a member's directory, and how its small files are read and written.
+//! File names in a member's directory, and helpers for reading and writing small files.
 //!
-//! What is deliberately not here: what the files hold (`encoding`), and the marks `used` and `unfinished`, whose modules keep their names to
-//! themselves.
+//! Not handled here: file contents (`encoding`), and the `used` and `unfinished` markers, which their own modules define.
 
 use bytes::Bytes;
 use siltstone_disk::{Disk, create_dir_durable};
 use std::io;
 use std::path::Path;
 
-/// Where the member's log lies, in its directory.
+/// The subdirectory for the log.
 pub(crate) const LOG_DIR: &str = "wal";
 
-/// Where its snapshots lie.
+/// The subdirectory for snapshots.
 pub(crate) const SNAPSHOT_DIR: &str = "snapshots";
 
-/// Says who a member is, and that its log was made: a directory with this file but without a log has lost it.
+/// Identifies the member and proves that its log was created. A directory with this file but no log has lost the log.
 pub(crate) const MEMBER_FILE: &str = "member";
 
 pub(crate) fn read_file(disk: &dyn Disk, path: &Path) -> io::Result<Bytes> {
@@ -23,7 +22,7 @@ pub(crate) fn read_file(disk: &dyn Disk, path: &Path) -> io::Result<Bytes> {
     Ok(file.read_exact_at(0, len)?.into())
 }
 
-/// Writes a small file of the member's directory, durably: whole, or not at all.
+/// Writes a small file in the member's directory, atomically and durably.
 pub(crate) fn write_whole(disk: &dyn Disk, dir: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
     let (path, temporary) = (dir.join(name), dir.join(format!("{name}.tmp")));
     match disk.remove_file(&temporary) {

@@ -1,4 +1,4 @@
-//! What a member's files hold, in words: for people who look for the cause of something. Nothing is opened for writing.
+//! Describes a member's files as text, for troubleshooting. Read-only.
 
 use super::directory::read_file;
 use super::encoding::{SnapshotPointer, decode_entry, decode_log_id, decode_snapshot_file, decode_vote};
@@ -11,7 +11,7 @@ use std::fmt::Display;
 use std::io;
 use std::path::Path;
 
-/// What a record of the log says. `kind` is as `siltstone_wal::DumpedRecord` names it.
+/// Describes a log record. `kind` is the name used by `siltstone_wal::DumpedRecord`.
 #[must_use]
 pub fn describe_record(kind: &str, payload: &Bytes) -> String {
     match kind {
@@ -27,7 +27,7 @@ pub fn describe_record(kind: &str, payload: &Bytes) -> String {
             }
         })),
         "vote" => or_reason(decode_vote(payload).map(|vote| {
-            let state = if vote.committed { "leads" } else { "stands" };
+            let state = if vote.committed { "is the leader" } else { "is a candidate" };
             format!("term {}: member {} {state}", vote.leader_id.term, vote.leader_id.node_id)
         })),
         "committed" | "purge" => or_reason(decode_log_id(payload).map(|log_id| format!("up to {} of term {}", log_id.index, log_id.leader_id.term))),
@@ -36,10 +36,10 @@ pub fn describe_record(kind: &str, payload: &Bytes) -> String {
     }
 }
 
-/// What a snapshot file says.
+/// Describes a snapshot file.
 ///
 /// # Errors
-/// The file is not read. What is wrong with its content is part of the description.
+/// If the file cannot be read. Problems with its content are reported in the description.
 pub fn describe_snapshot(disk: &dyn Disk, path: &Path) -> io::Result<String> {
     let bytes = read_file(disk, path)?;
     Ok(or_reason(decode_snapshot_file(&bytes).map(|(meta, SnapshotBytes { machine, command_version, removed })| {
@@ -51,7 +51,7 @@ pub fn describe_snapshot(disk: &dyn Disk, path: &Path) -> io::Result<String> {
                 let manifest = machine.manifest();
                 let shards = SnapshotRoot::decode(&root_of(manifest)).map_or(0, |root| root.shards().len());
                 format!(
-                    "incarnation {:016x} (life {}), {} namespaces, {} objects, {} settings, {} rows, {shards} shards",
+                    "incarnation {:016x} (number {}), {} namespaces, {} objects, {} settings, {} rows, {shards} shards",
                     manifest.incarnation.0,
                     manifest.lives.number(),
                     manifest.namespaces.size(),
@@ -63,7 +63,7 @@ pub fn describe_snapshot(disk: &dyn Disk, path: &Path) -> io::Result<String> {
         };
         let removed = removed.iter().map(|id| format!(" {id}")).collect::<String>();
         let removed = if removed.is_empty() { removed } else { format!(", removed{removed}") };
-        format!("{place}, commands of version {command_version}, members {nodes}{removed}, machine of {} bytes: {state}", machine.len())
+        format!("{place}, commands of version {command_version}, members {nodes}{removed}, state machine of {} bytes: {state}", machine.len())
     })))
 }
 

@@ -1,11 +1,10 @@
-//! Which entries of the log are durable, and whether this member alone makes a quorum.
+//! Tracks which log entries are durable, and whether this member is a quorum by itself.
 //!
-//! openraft 0.9 waits for each append within its one task. Where it needs others for a quorum anyway, the log store tells it at once that an
-//! append is done, and what leaves the member waits here instead: a follower's acknowledgement on its way out, and on the leader every follower's
-//! acknowledgement on its way in. So whatever openraft takes for a quorum is a durable one (WA-1), the members' disks work side by side, and no
-//! heartbeat waits for a disk.
+//! openraft 0.9 waits for each append inside its single task. If a quorum needs other members anyway, the log store reports appends as complete
+//! immediately, and acknowledgements wait here instead: a follower's on the way out, and on the leader, every follower's on the way in. So any
+//! quorum that openraft sees is durable (WA-1), the members' disks work in parallel, and no heartbeat waits for a disk.
 //!
-//! What is deliberately not here: votes, which openraft waits for, and the log itself.
+//! Not handled here: votes, which openraft waits for, and the log itself.
 
 use crate::types::{LogId, Membership};
 use openraft::raft::AppendEntriesResponse;
@@ -13,7 +12,7 @@ use parking_lot::Mutex;
 use std::collections::VecDeque;
 use tokio::sync::oneshot;
 
-/// Appends on their way to the disk. They are numbered in the order of the log.
+/// Appends that are not durable yet, numbered in log order.
 #[derive(Default, Debug)]
 pub(crate) struct Durable {
     state: Mutex<State>,
@@ -22,11 +21,11 @@ pub(crate) struct Durable {
 #[derive(Default, Debug)]
 struct State {
     next_sequence: u64,
-    /// Oldest first; their entries ascend.
+    /// Oldest first, with ascending indexes.
     in_flight: VecDeque<InFlight>,
-    /// Those who wait, and for the append of which number. A few at most: one or two for each other member.
+    /// Waiters and the sequence number of the append that each waits for. There are at most one or two per peer.
     waiting: Vec<(u64, oneshot::Sender<Result<(), LogFailed>>)>,
-    /// The log failed: nothing more becomes durable.
+    /// The log failed, so nothing more becomes durable.
     has_failed: bool,
     quorums: Quorums,
 }
@@ -37,18 +36,18 @@ struct InFlight {
     first_index: u64,
 }
 
-/// The memberships that may hold, by their place in the log: the newest does, and the one before it again when it is cut off.
+/// The memberships that may be in effect, by log index: the newest, and the previous one in case the newest is truncated.
 #[derive(Default, Debug)]
 struct Quorums {
-    /// Ascending; whether a quorum needs another member.
+    /// Ascending by index. The flag is whether a quorum needs another member.
     by_index: VecDeque<(Option<u64>, bool)>,
 }
 
-/// The log has failed: what was waited for never becomes durable.
+/// The log has failed, so the awaited entries will never be durable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct LogFailed;
 
-/// The last entry for which an answer vouches, to a request whose last entry (or the one before its first) this is.
+/// Returns the last entry that a response acknowledges. `last` is the request's last entry, or its previous log id if it has no entries.
 pub(crate) const fn acknowledged(last: Option<LogId>, answer: &AppendEntriesResponse<u64>) -> Option<LogId> {
     match answer {
         AppendEntriesResponse::Success => last,
@@ -58,7 +57,7 @@ pub(crate) const fn acknowledged(last: Option<LogId>, answer: &AppendEntriesResp
 }
 
 impl Durable {
-    /// An append begins. Its number is to be given to [`Durable::complete`].
+    /// Starts tracking an append. Pass the returned sequence number to [`Durable::complete`].
     pub(crate) fn begin(&self, first_index: u64) -> u64 {
         let mut state = self.state.lock();
         let sequence = state.next_sequence;
@@ -67,7 +66,7 @@ impl Durable {
         sequence
     }
 
-    /// An append is durable, and with it all before it; or the log failed.
+    /// Marks an append and all earlier ones as durable, or the log as failed.
     pub(crate) fn complete(&self, sequence: u64, is_durable: bool) {
         let mut state = self.state.lock();
         if is_durable {
@@ -78,15 +77,15 @@ impl Durable {
         state.has_failed |= !is_durable;
         let (has_failed, outcome) = (state.has_failed, if is_durable { Ok(()) } else { Err(LogFailed) });
         let released: Vec<_> = state.waiting.extract_if(.., |(awaited, _)| *awaited <= sequence || has_failed).collect();
-        // Woken outside of the lock, which they take next.
+        // Wake the waiters outside the lock, which they take next.
         drop(state);
         for (awaited, waiter) in released {
-            // Nobody waits any more where the receiver is gone.
+            // A dropped receiver means that the waiter has given up.
             let _ = waiter.send(if awaited <= sequence { outcome } else { Err(LogFailed) });
         }
     }
 
-    /// The entries from `index` on are cut off.
+    /// Records that the entries from `index` on were truncated.
     pub(crate) fn truncate(&self, index: u64) {
         let mut state = self.state.lock();
         while state.in_flight.back().is_some_and(|append| append.first_index >= index) {
@@ -95,7 +94,7 @@ impl Durable {
         state.quorums.truncate(index);
     }
 
-    /// Waits until the entries up to and with `index`, as the log holds them now, are durable.
+    /// Waits until the current entries up to and including `index` are durable.
     pub(crate) async fn wait(&self, index: u64) -> Result<(), LogFailed> {
         let released = {
             let mut state = self.state.lock();
@@ -109,23 +108,23 @@ impl Durable {
             state.waiting.push((awaited, sender));
             released
         };
-        // The sender lives as long as `self`, or was sent through.
+        // The sender either sends or lives as long as `self`.
         released.await.unwrap_or(Err(LogFailed))
     }
 
-    /// The first entry of the oldest append that is on its way to the disk; `None` where none is.
+    /// Returns the first index of the oldest append in flight, if any.
     pub(crate) fn oldest_in_flight(&self) -> Option<u64> {
         self.state.lock().in_flight.front().map(|append| append.first_index)
     }
 
-    /// A membership stands in the log, or in the snapshot before it.
+    /// Records a membership from the log or the snapshot.
     pub(crate) fn note_membership(&self, membership: &Membership) {
         let index = membership.log_id().map(|log_id| log_id.index);
         let needs_others = membership.membership().get_joint_config().iter().any(|voters| voters.len() > 1);
         self.state.lock().quorums.note(index, needs_others);
     }
 
-    /// Whether every quorum of the newest membership holds another member than this.
+    /// Returns whether every quorum of the newest membership includes another member.
     pub(crate) fn needs_others(&self) -> bool {
         self.state.lock().quorums.by_index.back().is_some_and(|(_, needs_others)| *needs_others)
     }
@@ -136,7 +135,7 @@ impl Quorums {
         self.by_index.retain(|(noted, _)| *noted != index);
         let place = self.by_index.partition_point(|(noted, _)| *noted < index);
         self.by_index.insert(place, (index, needs_others));
-        // Raft allows one membership that is not committed, so that the newest or the one before it holds.
+        // Raft allows at most one uncommitted membership, so only the last two can be in effect.
         while self.by_index.len() > 2 {
             self.by_index.pop_front();
         }

@@ -64,7 +64,7 @@ fn the_newest_membership_that_stands_decides_whether_others_are_needed() {
     assert!(!durable.needs_others());
     durable.note_membership(&membership(8, &[&[1], &[1, 2, 3]]));
     durable.note_membership(&membership(9, &[&[1, 2, 3]]));
-    // Told again, as after a restart.
+    // Recorded again, as after a restart.
     durable.note_membership(&membership(8, &[&[1], &[1, 2, 3]]));
     assert!(durable.needs_others());
     durable.note_membership(&membership(12, &[&[1]]));

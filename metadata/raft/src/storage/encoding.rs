@@ -1,7 +1,6 @@
-//! The stored form of what Raft itself keeps: log entries, votes, log ids, snapshot files and their pointer. `docs/formats/raft.md` is the
-//! description for people.
+//! The on-disk encoding of Raft's data: log entries, votes, log ids, snapshot files and the snapshot pointer. See `docs/formats/raft.md`.
 //!
-//! Own structures, not openraft's: what lies on disk must not change with a library.
+//! These are our own types instead of openraft's, so that a library upgrade cannot change the on-disk format.
 
 use crate::types::{LogId, Membership, Proposal, RaftTypes, SnapshotBytes, SnapshotMeta};
 use bytes::Bytes;
@@ -16,15 +15,15 @@ const ENTRY: Kind = Kind { what: "log entry", magic: *b"SLre", version: 1 };
 const VOTE: Kind = Kind { what: "vote", magic: *b"SLrv", version: 1 };
 const LOG_ID: Kind = Kind { what: "log id", magic: *b"SLri", version: 1 };
 const SNAPSHOT: Kind = Kind { what: "snapshot file", magic: *b"SLrs", version: 3 };
-/// Written where no member was ever removed.
+/// Written if no member was ever removed.
 const SNAPSHOT_V2: Kind = Kind { version: 2, ..SNAPSHOT };
-/// Written where the log holds commands of version 1 alone: programs that read no newer ones can still take it in.
+/// Written if the log only has version 1 commands, so that binaries limited to that version can still read it.
 const SNAPSHOT_V1: Kind = Kind { version: 1, ..SNAPSHOT };
 const POINTER: Kind = Kind { what: "snapshot pointer", magic: *b"SLrq", version: 1 };
 const MEMBER: Kind = Kind { what: "member file", magic: *b"SLrm", version: 2 };
 const MEMBER_V1: Kind = Kind { version: 1, ..MEMBER };
 
-/// Bytes that an entry's own part takes at most beside a command: an envelope and four numbers.
+/// The maximum size of an entry without its command: an envelope and four integers.
 pub(crate) const ENTRY_OVERHEAD_BYTES: usize = 64;
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -75,7 +74,7 @@ struct StoredSnapshotV1 {
 struct StoredSnapshotV2 {
     /// As in version 1.
     known: StoredSnapshotV1,
-    /// The newest version of commands that the log before it holds.
+    /// The newest command version in the log that the snapshot covers.
     command_version: u16,
 }
 
@@ -83,14 +82,14 @@ struct StoredSnapshotV2 {
 struct StoredSnapshot {
     /// As in version 2.
     known: StoredSnapshotV2,
-    /// Numbers of members that were removed.
+    /// The ids of removed members.
     removed: BTreeSet<u64>,
 }
 
-/// Names the snapshot that stands for the entries before it.
+/// Points to the snapshot that replaces the earlier log entries.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct SnapshotPointer {
-    /// The file's name in the directory of snapshots.
+    /// The file name within the snapshot directory.
     pub(crate) file: String,
     /// The file's length in bytes.
     pub(crate) len: u64,
@@ -98,11 +97,11 @@ pub(crate) struct SnapshotPointer {
     pub(crate) last_index: Option<u64>,
 }
 
-/// Who a member is.
+/// A member's identity.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct MemberIdentity {
     pub(crate) node_id: u64,
-    /// The directory's id, drawn when it was made; 0 for a directory of version 1.
+    /// The directory id, drawn at creation. 0 for a version 1 directory.
     pub(crate) directory: u64,
 }
 
@@ -146,13 +145,13 @@ pub(crate) fn decode_entry(bytes: &Bytes) -> Result<Entry<RaftTypes>, EnvelopeEr
     Ok(Entry { log_id: stored.log_id.into(), payload })
 }
 
-/// Only the log id of an entry: cheaper than the whole.
+/// Decodes only an entry's log id, which is cheaper than decoding the entry.
 pub(crate) fn decode_entry_log_id(bytes: &[u8]) -> Result<LogId, EnvelopeError> {
     let (stored, _): (StoredEntry, _) = ENTRY.decode_prefix(bytes)?;
     Ok(stored.log_id.into())
 }
 
-/// What a member must know of an entry before it reads commands.
+/// The parts of an entry that can be read without decoding its command.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum EntryHead {
     Blank,
@@ -161,7 +160,7 @@ pub(crate) enum EntryHead {
     Membership(Membership),
 }
 
-/// What a member must know of an entry before it reads commands. The command need not be one that this program reads.
+/// Decodes an entry without its command, so it also works for command versions that this binary does not support.
 pub(crate) fn decode_entry_head(bytes: &[u8]) -> Result<EntryHead, EnvelopeError> {
     let (stored, rest): (StoredEntry, _) = ENTRY.decode_prefix(bytes)?;
     Ok(match stored.payload {
@@ -190,9 +189,9 @@ pub(crate) fn decode_log_id(bytes: &[u8]) -> Result<LogId, EnvelopeError> {
     LOG_ID.decode::<StoredLogId>(bytes).map(Into::into)
 }
 
-/// A snapshot file: what Raft knows of it, then the machine's snapshot, which carries checksums of its own. It is of the oldest version that holds
-/// what there is to say. While the log holds commands of version 1 alone, that is version 1, without the numbers of removed members: until a group is
-/// upgraded, its members may go back to programs that neither read the later versions nor knew those numbers.
+/// Encodes a snapshot file: the Raft metadata, then the state machine's snapshot, which has its own checksums. Uses the oldest file version that
+/// can represent the content. While the log only has version 1 commands, that is version 1, which omits removed member ids: until the group is
+/// upgraded, members may be downgraded to binaries that neither read later versions nor track those ids.
 pub(crate) fn encode_snapshot_file(meta: &SnapshotMeta, content: &SnapshotBytes) -> Result<Vec<u8>, EnvelopeError> {
     let known = StoredSnapshotV1 {
         last_log_id: meta.last_log_id.map(Into::into),
@@ -213,14 +212,14 @@ pub(crate) fn encode_snapshot_file(meta: &SnapshotMeta, content: &SnapshotBytes)
     Ok(bytes)
 }
 
-/// What Raft knows of a snapshot file, and what it holds.
+/// Decodes a snapshot file into its Raft metadata and payload.
 pub(crate) fn decode_snapshot_file(bytes: &Bytes) -> Result<(SnapshotMeta, SnapshotBytes), EnvelopeError> {
     let of_v2 = |known| StoredSnapshot { known, removed: BTreeSet::new() };
     let of_v1 = |known| of_v2(StoredSnapshotV2 { known, command_version: 1 });
     let (stored, machine) = match SNAPSHOT.version_of(bytes) {
         Some(1) => SNAPSHOT_V1.decode_prefix(bytes).map(|(known, machine)| (of_v1(known), machine)),
         Some(2) => SNAPSHOT_V2.decode_prefix(bytes).map(|(known, machine)| (of_v2(known), machine)),
-        // Of this version, of a newer one, or none: it says so itself.
+        // The current version, a newer one, or an invalid file. The decoder reports which.
         _ => SNAPSHOT.decode_prefix(bytes),
     }?;
     let StoredSnapshot { known: StoredSnapshotV2 { known, command_version }, removed } = stored;

@@ -55,7 +55,7 @@ fn votes_ids_and_pointers_come_back() {
     assert!(decode_vote(&encode_log_id(log_id(8)).unwrap()).is_err(), "kinds are told apart");
 }
 
-/// Of a snapshot.
+/// The metadata of a test snapshot.
 fn meta() -> SnapshotMeta {
     SnapshotMeta { last_log_id: Some(log_id(9)), last_membership: Membership::new(Some(log_id(2)), membership()), snapshot_id: "id".to_owned() }
 }
@@ -100,7 +100,7 @@ fn snapshot_files_of_every_version_are_written_as_ever() {
     let written = |contents: &[SnapshotBytes]| -> String {
         contents.iter().map(|content| hex(&encode_snapshot_file(&meta, content).unwrap()) + "\n").collect()
     };
-    // Version 3 was once written for commands of version 1 too, and is read as ever.
+    // Version 3 was once also written for version 1 commands, and must stay readable.
     let once = include_str!("golden/snapshot-v3.txt").lines().next().unwrap();
     assert_eq!(decode_snapshot_file(&unhex(once).into()).unwrap(), (meta.clone(), content(1, &[3, 300])));
     let (v1_v2, v3) = (written(&[content(1, &[]), content(2, &[])]), format!("{once}\n{}", written(&[content(2, &[4])])));

@@ -1,16 +1,16 @@
-//! A cache of the newest entries of the log, decoded. Replication to each follower and the state machine read every entry soon after it was appended.
+//! A cache of the newest decoded log entries. Replication and the state machine read every entry soon after it is appended.
 //!
-//! What is deliberately not here: the log itself. What the cache lacks is read there.
+//! Cache misses are read from the log itself.
 
 use crate::types::RaftTypes;
 use openraft::Entry;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 
-/// Entries that are kept at most. Followers that keep up are some hundred behind.
+/// The maximum number of cached entries. Healthy followers are a few hundred behind.
 const ENTRIES_MAX: usize = 4_096;
 
-/// Bytes of stored entries that are kept at most; the log holds the same bytes anyway, so only what was decoded comes on top.
+/// The maximum encoded size of the cached entries. The log shares these bytes, so only the decoded form costs extra memory.
 const BYTES_MAX: usize = 16 << 20;
 
 /// The newest entries, without gaps.
@@ -20,13 +20,13 @@ pub(crate) struct EntryCache(Mutex<Entries>);
 #[derive(Default)]
 struct Entries {
     first: u64,
-    /// Each with the length of its stored form.
+    /// Each entry with its encoded length.
     entries: VecDeque<(Entry<RaftTypes>, usize)>,
     bytes: usize,
 }
 
 impl EntryCache {
-    /// Entries were appended to the log, where they can be read by now.
+    /// Adds entries that have been appended to the log and are readable there.
     pub(crate) fn push(&self, appended: Vec<(Entry<RaftTypes>, usize)>) {
         let mut kept = self.0.lock();
         for (entry, bytes) in appended {
@@ -41,7 +41,7 @@ impl EntryCache {
         }
     }
 
-    /// The entries from `index` on are about to be cut off.
+    /// Drops the entries from `index` on, before the log is truncated.
     pub(crate) fn truncate(&self, index: u64) {
         let mut kept = self.0.lock();
         while kept.next() > index
@@ -51,7 +51,7 @@ impl EntryCache {
         }
     }
 
-    /// The entries up to and with `index` are about to be given up.
+    /// Drops the entries up to and including `index`, before the log is purged.
     pub(crate) fn purge(&self, index: u64) {
         let mut kept = self.0.lock();
         while kept.first <= index && !kept.entries.is_empty() {
@@ -59,7 +59,7 @@ impl EntryCache {
         }
     }
 
-    /// The entries `start..end`, or the first of them that fit `bytes_max` (at least one); `None` where any of them is not kept.
+    /// Returns the entries `start..end`, limited to `bytes_max` but at least one. Returns `None` if any entry of the range is not cached.
     pub(crate) fn read(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<Entry<RaftTypes>>> {
         let kept = self.0.lock();
         if start < kept.first || end > kept.next() || start >= end {

@@ -30,7 +30,7 @@ fn entries_that_are_cut_off_are_never_read_again() {
     assert_eq!(places(cache.read(6, 8, 1_000)), None);
     cache.push(vec![entry(2, 7)]);
     assert_eq!(places(cache.read(6, 8, 1_000)), Some(vec![(1, 6), (2, 7)]));
-    // Others before all of them, as when a leader of another term begins earlier.
+    // Truncate before all cached entries, as when a new leader's log diverges earlier.
     cache.truncate(3);
     cache.push(vec![entry(3, 3)]);
     assert_eq!(places(cache.read(3, 4, 1_000)), Some(vec![(3, 3)]));
@@ -44,7 +44,7 @@ fn what_is_given_up_goes_and_a_gap_begins_anew() {
     cache.purge(6);
     assert_eq!(places(cache.read(6, 9, 1_000)), None);
     assert_eq!(places(cache.read(7, 9, 1_000)), Some(vec![(1, 7), (1, 8)]));
-    // A snapshot stands for all that follows.
+    // A snapshot replaces all of these entries.
     cache.purge(20);
     cache.push(vec![entry(1, 21)]);
     assert_eq!(places(cache.read(21, 22, 1_000)), Some(vec![(1, 21)]));

@@ -1,8 +1,9 @@
 //! openraft's log storage on the write-ahead log.
 //!
-//! Votes and truncations return when they are durable (WA-1). An append returns when its entries are readable; where this member alone is a quorum
-//! it is reported when it is durable, elsewhere at once, since acknowledgements wait at the member's edge (`durable`). Nobody waits for the
-//! committed index and for purges: Raft finds the former again by itself after a restart, and entries that come back after a crash do no harm.
+//! Votes and truncations return once they are durable (WA-1). An append returns once its entries are readable. If this member is a quorum by
+//! itself, the append is reported complete when it is durable; otherwise immediately, because acknowledgements wait instead (`durable`). The
+//! commit index and purges are not waited for: Raft rediscovers the commit index after a restart, and purged entries that reappear after a crash
+//! are harmless.
 
 use super::durable::{Durable, LogFailed};
 use super::encoding::{
@@ -26,32 +27,32 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
 
-/// Entries are read for replication in pieces of about this size, so that a follower that is far behind costs no more memory than this.
+/// The approximate size of one read for replication. It bounds the memory used for a follower that is far behind.
 pub(crate) const READ_BYTES_MAX: usize = 4 << 20;
 
-/// Why it is not known what is durable.
+/// An error waiting for entries to become durable.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DurableError {
     /// The log has failed.
-    #[error("wait for the log: it has failed")]
+    #[error("the log has failed")]
     Failed,
-    /// The log is not read.
-    #[error("read the log")]
+    /// The log could not be read.
+    #[error("failed to read the log")]
     Read(#[from] Box<StorageError>),
 }
 
-/// Raft's log. Clones share it.
+/// The Raft log. Clones share it.
 #[derive(Clone)]
 pub(crate) struct LogStore {
     node_id: u64,
     wal: Arc<Wal>,
     durable: Arc<Durable>,
     cache: Arc<EntryCache>,
-    /// Told when an append became durable, and with it room in the queue.
+    /// Notified when an append becomes durable, which frees space in the queue.
     room: Arc<Notify>,
-    /// What purges wait for; `None` where nobody takes snapshots.
+    /// The gate that purges wait for, or `None` if no snapshots are taken.
     purge_gate: Option<Arc<PurgeGate>>,
-    /// What says that the log was used; `None` where nobody would miss it.
+    /// The marker that records that the log was used, or `None` if none is needed.
     used_marker: Option<Arc<UsedMarker>>,
 }
 
@@ -60,18 +61,17 @@ impl LogStore {
         Self { node_id, wal, durable, cache: Arc::default(), room: Arc::new(Notify::new()), purge_gate: None, used_marker: None }
     }
 
-    /// Purges wait for the snapshots that stand for what they give up.
+    /// Makes purges wait for the snapshot that covers the purged entries.
     pub(crate) fn purging_after(self, gate: Arc<PurgeGate>) -> Self {
         Self { purge_gate: Some(gate), ..self }
     }
 
-    /// The first vote is marked before anybody hears of it.
+    /// Writes the marker after the first vote, before that vote is reported.
     pub(crate) fn marking(self, marker: Arc<UsedMarker>) -> Self {
         Self { used_marker: Some(marker), ..self }
     }
 
-    /// Learns the memberships that the log holds, as after a restart. Returns the first command whose version is above `version_max`: its place and
-    /// its version.
+    /// Scans the log at startup to record its memberships. Returns the index and version of the first command whose version exceeds `version_max`.
     #[allow(clippy::result_large_err, reason = "the error type is openraft's")]
     pub(crate) fn scan(&self, version_max: u16) -> Result<Option<(u64, u16)>, StorageError> {
         let mut newer = None;
@@ -85,19 +85,19 @@ impl LogStore {
         Ok(newer)
     }
 
-    /// Which entries are durable.
+    /// Returns the tracker of durable entries.
     pub(crate) fn durable(&self) -> &Durable {
         &self.durable
     }
 
-    /// The vote that was kept last, with all that it stands for.
+    /// Returns the last saved vote exactly as stored, including its committed flag.
     #[allow(clippy::result_large_err, reason = "the error type is openraft's")]
     pub(crate) fn vote(&self) -> Result<Option<Vote<u64>>, StorageError> {
         let vote = self.wal.get(Slot::Vote).map(|vote| decode_vote(&vote)).transpose();
         vote.map_err(|error| StorageIOError::read_vote(AnyError::new(&error)).into())
     }
 
-    /// The end of the log.
+    /// Returns the last log id.
     #[allow(clippy::result_large_err, reason = "the error type is openraft's")]
     pub(crate) fn last_log_id(&self) -> Result<Option<LogId>, StorageError> {
         let next = self.wal.span().next;
@@ -106,9 +106,9 @@ impl LogStore {
         Ok(last.or(self.last_purged_log_id()?))
     }
 
-    /// Waits until the entries up to `last` are durable. Where that takes longer than `patience`, a part of them behind `before` is enough, if there
-    /// is one by then: while new entries keep coming, and a sync takes longer than Raft waits for an answer, the end of what is asked for would move
-    /// on each time before it is reached. Gives the last entry that is durable.
+    /// Waits until the entries up to `last` are durable, and returns the last durable entry. After the timeout `patience`, a durable prefix past
+    /// `before` is enough. Without this, replication would never progress while entries keep arriving and a sync outlasts Raft's RPC timeout,
+    /// because each retry would include more entries.
     pub(crate) async fn until_durable_part(&self, before: Option<LogId>, last: LogId, patience: Duration) -> Result<LogId, DurableError> {
         let mut whole = pin!(self.durable.wait(last.index));
         if let Ok(outcome) = tokio::time::timeout(patience, &mut whole).await {
@@ -140,12 +140,12 @@ impl LogStore {
         F: FnOnce(&Wal, Done) -> Result<(), WalError>,
     {
         let (sender, receiver) = oneshot::channel();
-        // A failed change drops `done` and with it the sender; nobody waits any more when the receiver is gone.
+        // A failed change drops `done` and with it the sender. A dropped receiver means that the waiter has given up.
         change(&self.wal, Box::new(move |outcome| drop(sender.send(outcome))))?;
         receiver.await.unwrap_or(Err(WalError::Closed))
     }
 
-    /// Hands entries to the log, waiting for room in its queue.
+    /// Queues entries for the log, waiting for space if necessary.
     async fn enqueue(
         &self,
         first_index: u64,
@@ -213,7 +213,7 @@ impl RaftLogReader<RaftTypes> for LogStore {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry<RaftTypes>>, StorageError> {
-        // Entries that do not begin where they should would be sent as if they did. openraft takes none for a heartbeat.
+        // Entries that do not begin at `start` would be sent as if they did. openraft treats an empty result as a heartbeat.
         let entries = self.read(start, end, READ_BYTES_MAX)?;
         Ok(if entries.first().is_some_and(|entry| entry.log_id.index == start) { entries } else { Vec::new() })
     }
@@ -241,8 +241,8 @@ impl RaftLogStorage<RaftTypes> for LogStore {
         marker.mark().await.map_err(|error| StorageIOError::write_vote(AnyError::new(&error)).into())
     }
 
-    /// LD-1: a member that led does not lead again in the same term after a restart. Others may hold entries of that term that it has lost, and it
-    /// would give their places to new ones. So its own vote comes back as that of a candidate.
+    /// LD-1: a leader must not resume leadership in the same term after a restart. Followers may hold entries of that term that it has lost, and
+    /// it would reuse their indexes. So its own vote is read back as a candidate's.
     async fn read_vote(&mut self) -> Result<Option<Vote<u64>>, StorageError> {
         let vote = self.vote()?;
         if is_sabotaged(Sabotage::ResumeLeadership) {
@@ -268,7 +268,7 @@ impl RaftLogStorage<RaftTypes> for LogStore {
     {
         let mut first_index = None;
         let (mut payloads, mut cached) = (Vec::new(), Vec::new());
-        // What is purged stands in a snapshot and is not taken back into the log.
+        // Purged entries are covered by a snapshot and are not appended again.
         let purged = self.wal.purged().map(|(purged, _)| purged);
         for entry in entries.into_iter().filter(|entry| Some(entry.log_id.index) > purged) {
             first_index.get_or_insert(entry.log_id.index);

@@ -1,4 +1,4 @@
-//! How much of what is asked for is durable.
+//! Tests waiting for a durable prefix of the requested entries.
 
 use super::*;
 use openraft::storage::RaftLogStorageExt;

@@ -1,11 +1,11 @@
-//! What a member keeps on its disk, behind the traits that openraft asks for: the log and the vote, the state machine, and its snapshots.
+//! A member's persistent state, behind openraft's storage traits: the log, the vote, the state machine and its snapshots.
 //!
-//! Nothing is acknowledged before it is durable (WA-1). openraft 0.9 waits for each write of its log by itself, which would hold up its heartbeats.
-//! So it is told at once that an entry is written, unless this member is a quorum alone, and acknowledgements wait instead, on their way out of the
-//! member and into it (`durable`). `purge_gate` holds back purges until the snapshot is durable that stands for the entries.
+//! Nothing is acknowledged before it is durable (WA-1). openraft 0.9 waits for each log write, which would delay its heartbeats. So unless this
+//! member is a quorum by itself, writes are reported complete immediately, and outgoing and incoming acknowledgements wait instead (`durable`).
+//! `purge_gate` delays a purge until the snapshot that covers its entries is durable.
 //!
-//! What is deliberately not here: the files of the log and the thread that writes them (`siltstone-wal`), what commands do (`siltstone-machine`), and
-//! the stored form of commands and manifests (`siltstone-format`).
+//! Not handled here: the log files and writer thread (`siltstone-wal`), command semantics (`siltstone-machine`), and the encoding of commands and
+//! manifests (`siltstone-format`).
 
 #[cfg(test)]
 mod conformance_test;

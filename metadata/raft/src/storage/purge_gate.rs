@@ -1,11 +1,11 @@
-//! Holds back purges of the log until the snapshot that stands for the purged entries would be found after a restart.
+//! Delays a log purge until a restart would find the snapshot that covers the purged entries.
 //!
-//! openraft 0.9 purges the log up to a snapshot while the state machine still installs it. A crash between the two would leave a member that has
-//! neither the entries that it acknowledged nor the snapshot (WA-1). So a purge waits until the snapshot's pointer stands before it in the log.
+//! openraft 0.9 purges the log up to a snapshot while the state machine is still installing it. After a crash between the two, the member would
+//! have neither the entries it acknowledged nor the snapshot (WA-1). So a purge waits until the snapshot pointer precedes it in the log.
 
 use tokio::sync::watch;
 
-/// Knows how far the snapshots reach that a restart would find.
+/// Tracks the last index covered by a snapshot that a restart would find.
 #[derive(Debug)]
 pub(crate) struct PurgeGate {
     state: watch::Sender<State>,
@@ -17,9 +17,9 @@ struct State {
     has_failed: bool,
 }
 
-/// No snapshot will reach so far: keeping it has failed.
+/// The awaited snapshot could not be saved.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("wait for the snapshot that stands for the entries up to {index}: it could not be kept")]
+#[error("failed to save the snapshot that covers the entries up to {index}")]
 pub(crate) struct SnapshotFailed {
     index: u64,
 }
@@ -29,17 +29,17 @@ impl PurgeGate {
         Self { state: watch::Sender::new(State { last_index, has_failed: false }) }
     }
 
-    /// The pointer to a snapshot stands in the log, before all that is written from now on.
+    /// Records that a snapshot pointer has been queued in the log, ahead of all later writes.
     pub(crate) fn open_to(&self, last_index: Option<u64>) {
         self.state.send_modify(|state| state.last_index = state.last_index.max(last_index));
     }
 
-    /// A snapshot that was to be installed is not kept: the member ends.
+    /// Records that a snapshot could not be installed. The member then exits.
     pub(crate) fn fail(&self) {
         self.state.send_modify(|state| state.has_failed = true);
     }
 
-    /// Waits until the entries up to and with `index` may be purged: until a snapshot stands for them.
+    /// Waits until a snapshot covers the entries up to and including `index`, so that they can be purged.
     pub(crate) async fn passes(&self, index: u64) -> Result<(), SnapshotFailed> {
         let mut state = self.state.subscribe();
         // The sender lives as long as `self`.

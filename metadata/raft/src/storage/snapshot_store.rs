@@ -1,7 +1,7 @@
 //! Snapshot files and the pointer to the newest.
 //!
-//! A snapshot is written under a temporary name, synced, renamed, its directory synced; then the pointer goes into the log; only then may
-//! Raft purge, and older files go. So at every moment the pointer names a whole file, and a pointer to anything else is damage.
+//! A snapshot is written under a temporary name, synced and renamed, and its directory is synced. Then the pointer is written to the log. Only
+//! then may Raft purge and older files be removed. So the pointer always refers to a complete file, and anything else is corruption.
 
 use super::directory::{LOG_DIR, SNAPSHOT_DIR, read_file};
 use super::encoding::{SnapshotPointer, decode_snapshot_file, encode_snapshot_file};
@@ -31,21 +31,21 @@ pub(crate) struct SnapshotStore {
     blocking: Blocking,
     /// The newest snapshot.
     current: Arc<parking_lot::Mutex<Option<(SnapshotMeta, PathBuf)>>>,
-    /// Held while one is written: a build and an installation may meet. Who reads does not wait for it.
+    /// Serializes writes, because a build and an install can overlap. Readers do not take it.
     writing: Arc<Mutex<()>>,
     purge_gate: Arc<PurgeGate>,
 }
 
-/// The directory of snapshots. All methods block on the disk.
+/// The snapshot directory. All methods perform blocking I/O.
 struct Files {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
-    /// Makes the ids of this process's snapshots differ.
+    /// Makes this process's snapshot ids unique.
     counter: AtomicU64,
 }
 
 impl SnapshotStore {
-    /// Opens the directory and reads the newest snapshot, unless it is of commands above `version_max`. Blocks on the disk.
+    /// Opens the directory and loads the newest snapshot. Fails if its command version exceeds `version_max`. Performs blocking I/O.
     pub(crate) fn open(
         disk: Arc<dyn Disk>,
         dir: PathBuf,
@@ -74,18 +74,18 @@ impl SnapshotStore {
         Ok((store(current), newest.map(|(_, newest)| newest)))
     }
 
-    /// How far the snapshots reach that a restart would find.
+    /// Returns the gate that delays purges until a snapshot covers them.
     pub(crate) const fn purge_gate(&self) -> &Arc<PurgeGate> {
         &self.purge_gate
     }
 
-    /// An id that no other snapshot of this member has.
+    /// Returns a snapshot id that is unique for this member.
     pub(crate) fn next_id(&self, last_index: Option<u64>, term: u64) -> String {
         let last = last_index.map_or_else(|| "none".to_owned(), |index| format!("{index:016x}"));
         format!("{last}-{term:x}-{}", self.files.counter.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Keeps a snapshot, durably, unless a newer one is kept already.
+    /// Saves a snapshot durably, unless a newer one exists.
     pub(crate) async fn keep(&self, meta: &SnapshotMeta, content: SnapshotBytes) -> io::Result<()> {
         let _writing = self.writing.lock().await;
         if self.current.lock().as_ref().is_some_and(|(newest, _)| newest.last_log_id > meta.last_log_id) {
@@ -95,7 +95,7 @@ impl SnapshotStore {
         let (path, pointer) = self.blocking.run(move || files.write(&kept, &content)).await??;
         let pointer = pointer.encode().map_err(io::Error::other)?;
         let (sender, durable) = oneshot::channel();
-        // Where nobody waits any more, this member is ending.
+        // The receiver is only dropped when this member is shutting down.
         let done = Box::new(move |outcome| drop(sender.send(outcome)));
         self.wal.set(Slot::Snapshot, pointer, Some(done)).map_err(io::Error::other)?;
         self.purge_gate.open_to(meta.last_log_id.map(|log_id| log_id.index));
@@ -108,7 +108,7 @@ impl SnapshotStore {
         Ok(())
     }
 
-    /// The newest snapshot.
+    /// Reads the newest snapshot.
     pub(crate) async fn read_current(&self) -> io::Result<Option<(SnapshotMeta, SnapshotBytes)>> {
         let newest = || self.current.lock().as_ref().map(|(_, path)| path.clone());
         let Some(mut path) = newest() else { return Ok(None) };
@@ -117,7 +117,7 @@ impl SnapshotStore {
             let bytes = self.blocking.run(move || read_file(files.disk.as_ref(), &reading)).await?;
             match (bytes, newest()) {
                 (Ok(bytes), _) => break bytes,
-                // It was replaced, and removed before it was opened.
+                // The file was replaced and removed before it could be opened.
                 (Err(_), Some(newer)) if newer != path => path = newer,
                 (Err(error), _) => return Err(error),
             }
@@ -126,18 +126,18 @@ impl SnapshotStore {
     }
 }
 
-/// A snapshot as it was read.
+/// A snapshot loaded from disk.
 pub(crate) struct LoadedSnapshot {
     pub(crate) meta: SnapshotMeta,
     pub(crate) machine: Machine,
-    /// The newest version of commands that the log before it holds.
+    /// The newest command version in the log that the snapshot covers.
     pub(crate) command_version: u16,
-    /// The numbers of members that were removed.
+    /// The ids of removed members.
     pub(crate) removed: Arc<BTreeSet<u64>>,
 }
 
-/// Reads the snapshot that a log's pointer names, where a log needs one, unless it is of commands above `version_max`. Gives the file's name too.
-/// Changes nothing.
+/// Loads the snapshot that the log's pointer refers to, if any, and returns it with its file name. Fails if its command version exceeds
+/// `version_max`. Read-only.
 pub(crate) fn read_newest(
     disk: &dyn Disk,
     dir: &Path,
@@ -147,7 +147,7 @@ pub(crate) fn read_newest(
 ) -> Result<Option<(String, LoadedSnapshot)>, StartError> {
     let lost = |what| StartError::Lost { path: dir.to_owned(), what };
     let Some(pointer) = pointer else {
-        return if purged.is_some() { Err(lost("the log was purged, but it names no snapshot")) } else { Ok(None) };
+        return if purged.is_some() { Err(lost("the log was purged, but it has no snapshot pointer")) } else { Ok(None) };
     };
     let pointer = SnapshotPointer::decode(&pointer).map_err(StartError::record(&dir.with_file_name(LOG_DIR)))?;
     if purged.is_some_and(|purged| pointer.last_index.is_none_or(|last| last < purged)) {
@@ -156,7 +156,7 @@ pub(crate) fn read_newest(
     let path = dir.join(&pointer.file);
     let bytes = read_file(disk, &path).map_err(|error| StartError::io("read snapshot file", &path, error))?;
     if bytes.len() as u64 != pointer.len {
-        return Err(StartError::Lost { path, what: "the log names this snapshot with another length" });
+        return Err(StartError::Lost { path, what: "the length of this snapshot differs from the one recorded in the log" });
     }
     let (meta, SnapshotBytes { machine, command_version, removed }) = decode_snapshot_file(&bytes).map_err(StartError::record(&path))?;
     if command_version > version_max {
@@ -166,7 +166,7 @@ pub(crate) fn read_newest(
     Ok(Some((pointer.file, LoadedSnapshot { meta, machine, command_version, removed })))
 }
 
-/// Writes the first snapshot of a new directory, durably. Gives the pointer that the log must have.
+/// Durably writes the first snapshot of a new directory, and returns the pointer to store in the log.
 pub(crate) fn write_first(disk: Arc<dyn Disk>, dir: &Path, meta: &SnapshotMeta, content: &SnapshotBytes) -> io::Result<SnapshotPointer> {
     create_dir_durable(disk.as_ref(), dir)?;
     let files = Files { disk, dir: dir.to_owned(), counter: AtomicU64::new(0) };
@@ -174,10 +174,10 @@ pub(crate) fn write_first(disk: Arc<dyn Disk>, dir: &Path, meta: &SnapshotMeta, 
 }
 
 impl Files {
-    /// Writes a snapshot to a file of its own, durably.
+    /// Durably writes a snapshot to a new file.
     fn write(&self, meta: &SnapshotMeta, content: &SnapshotBytes) -> io::Result<(PathBuf, SnapshotPointer)> {
         let bytes = encode_snapshot_file(meta, content).map_err(io::Error::other)?;
-        // The id may come from another member, so the name is our own.
+        // The snapshot id may come from another member, so generate the file name locally.
         let name = self.unused_name(meta)?;
         let (temporary, path) = (self.dir.join(format!("{name}{TEMPORARY_SUFFIX}")), self.dir.join(format!("{name}{SUFFIX}")));
         let file = self.disk.create_new(&temporary)?;
@@ -201,7 +201,7 @@ impl Files {
         }
     }
 
-    /// Removes files that no pointer names: unfinished ones, and older ones that a crash kept alive.
+    /// Removes unreferenced files: incomplete ones, and old ones left by a crash.
     fn remove_others(&self, keep: Option<&str>) -> Result<(), StartError> {
         let entries = self.disk.list_dir(&self.dir).map_err(|error| StartError::io("list snapshot directory", &self.dir, error))?;
         for entry in entries {
@@ -215,7 +215,7 @@ impl Files {
     }
 }
 
-/// Whether a member's directory has snapshots.
+/// Returns whether a member's directory has snapshots.
 pub(crate) fn has_snapshots(disk: &dyn Disk, dir: &Path) -> Result<bool, StartError> {
     let dir = dir.join(SNAPSHOT_DIR);
     match disk.list_dir(&dir) {

@@ -1,6 +1,6 @@
-//! openraft's state machine around the pure one.
+//! Adapts the pure state machine to openraft.
 //!
-//! The state lives in memory; after a restart it comes from the newest snapshot and the log.
+//! The state is held in memory, and is rebuilt from the newest snapshot and the log after a restart.
 
 use super::durable::Durable;
 use super::snapshot_store::{LoadedSnapshot, SnapshotStore};
@@ -27,7 +27,7 @@ pub(crate) struct StateMachine {
     manifests: watch::Sender<Manifest>,
     removed: watch::Sender<Arc<BTreeSet<u64>>>,
     feed: FeedWriter,
-    /// The state's, for readers.
+    /// The state's command version, shared with readers.
     command_version: Arc<AtomicU16>,
 }
 
@@ -37,13 +37,13 @@ struct State {
     machine: Machine,
     last_applied: Option<LogId>,
     membership: Membership,
-    /// The numbers of members that were removed.
+    /// The ids of removed members.
     removed: Arc<BTreeSet<u64>>,
-    /// The newest version of commands that were applied.
+    /// The newest applied command version.
     command_version: u16,
 }
 
-/// The state at one moment, to be written.
+/// A point-in-time copy of the state, to be written as a snapshot.
 pub(crate) struct SnapshotBuilder {
     state: State,
     snapshots: SnapshotStore,
@@ -65,12 +65,12 @@ impl StateMachine {
         self.manifests.subscribe()
     }
 
-    /// The numbers of members that were removed, as of what is applied.
+    /// Subscribes to the ids of removed members, as of the applied index.
     pub(crate) fn removed(&self) -> watch::Receiver<Arc<BTreeSet<u64>>> {
         self.removed.subscribe()
     }
 
-    /// The newest version of commands that were applied, as it rises.
+    /// Returns a shared handle to the newest applied command version.
     pub(crate) fn command_version(&self) -> Arc<AtomicU16> {
         self.command_version.clone()
     }
@@ -98,7 +98,7 @@ impl State {
         Self { machine, last_applied: meta.last_log_id, membership: meta.last_membership, removed, command_version }
     }
 
-    /// Sets the membership. Whoever stood in the one before it and does not in this was removed.
+    /// Sets the membership, and records the members that it drops as removed.
     fn set_membership(&mut self, membership: Membership) {
         let stays = |id: &u64| membership.membership().get_node(id).is_some();
         let gone: Vec<u64> = self.membership.membership().nodes().map(|(id, _)| *id).filter(|id| !stays(id)).collect();
@@ -120,7 +120,7 @@ impl State {
                 Applied(Some(self.machine.apply(index, proposal.command())))
             }
             EntryPayload::Blank | EntryPayload::Membership(_) => {
-                // The machine starts at position 0, which in every log is the founding membership.
+                // The state machine starts at index 0, which is always the initial membership entry.
                 if index > CommitIndex(0) {
                     self.machine.skip(index);
                 }
@@ -130,7 +130,7 @@ impl State {
     }
 }
 
-/// What followers of this member get for an entry. The machine starts at position 0, so nobody asks for that place.
+/// Returns the delta that watchers receive for an entry. Index 0 has none, because the state machine starts there.
 fn delta(entry: &Entry<RaftTypes>) -> Option<Delta> {
     let command = match &entry.payload {
         EntryPayload::Normal(proposal) => Some(proposal.encoded().clone()),
@@ -163,7 +163,7 @@ impl RaftStateMachine<RaftTypes> for StateMachine {
             is_new
         });
         self.command_version.store(self.state.command_version, Ordering::Release);
-        // Before any reply: whoever has one finds the manifest at least that new.
+        // Publish before replying, so that a caller with a reply sees a manifest that includes its command.
         self.manifests.send_replace(self.state.machine.manifest().clone());
         Ok(replies)
     }

@@ -1,10 +1,10 @@
-//! A file that says that the member's log was used, so that a log that comes back empty is noticed.
+//! A marker file that records that the member's log was used, so that an emptied log is detected.
 //!
-//! It may come back empty by another hand than this program's: a file system that lost it, a tool that made the files anew. Its member would take
-//! itself for one that never took part, and give its votes a second time (LD-1, WA-1). The file is written once the first vote is durable, before
-//! anybody hears of it, and never before: a member that lost power in its very first moment has promised nothing, and may begin again.
+//! A log can be emptied externally, for example by a file system that lost it or a tool that recreated the files. The member would then consider
+//! itself new and vote a second time (LD-1, WA-1). The marker is written after the first vote is durable and before that vote is reported. It is
+//! not written earlier, because a member that loses power before its first vote has acknowledged nothing and may start over.
 //!
-//! What is deliberately not here: a log that is gone altogether (`membership::admission`).
+//! Not handled here: a log that is missing entirely (`membership::admission`).
 
 use super::directory::write_whole;
 use crate::blocking::Blocking;
@@ -28,23 +28,23 @@ pub(crate) struct UsedMarker {
 }
 
 impl UsedMarker {
-    /// Looks whether the log is what the mark says, and marks a log that was used before there were marks. Blocks on the disk.
+    /// Checks the log against the marker, and adds the marker for a used log that predates markers. Performs blocking I/O.
     pub(crate) fn open(disk: Arc<dyn Disk>, dir: &Path, log: FoundLog, blocking: Blocking) -> Result<Self, StartError> {
         let path = dir.join(FILE);
         let is_marked = match disk.stat(&path) {
             Ok(_) => true,
             Err(error) if error.kind() == io::ErrorKind::NotFound => false,
-            Err(error) => return Err(StartError::io("look for", &path, error)),
+            Err(error) => return Err(StartError::io("check for", &path, error)),
         };
         match (log, is_marked) {
-            (FoundLog::Empty, true) => return Err(StartError::Lost { path: dir.to_owned(), what: "its log is empty, but it was used" }),
+            (FoundLog::Empty, true) => return Err(StartError::Lost { path: dir.to_owned(), what: "its log is empty, but has been used before" }),
             (FoundLog::Used, false) => write(disk.as_ref(), dir).map_err(|error| StartError::io("write", &path, error))?,
             _ => {}
         }
         Ok(Self { disk, dir: dir.to_owned(), blocking, is_marked: AtomicBool::new(log == FoundLog::Used) })
     }
 
-    /// The log holds something durable. To be called, and waited for, before anybody is told.
+    /// Records that the log has durable content. Must complete before that content is reported to any other member.
     pub(crate) async fn mark(&self) -> io::Result<()> {
         if self.is_marked.load(Ordering::Acquire) {
             return Ok(());

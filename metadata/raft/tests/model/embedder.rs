@@ -1,11 +1,11 @@
-//! What an embedder proposes: vectors of new patterns, joins of sets, and models that come, serve and go. At times it is mistaken.
+//! Generates an embedder's commands: new pattern vectors, merges of sets, and model changes. Some are deliberately invalid.
 
 use rand::{RngExt, rngs::SmallRng, seq::IndexedRandom};
 use siltstone_core::{Epoch, ModelId, ObjectId, VectorSetId};
 use siltstone_format::command::{CommandBody, CommitVectors, VectorPart};
 use siltstone_format::manifest::{CheckedRange, Manifest, ModelRecord, NamespaceManifest, ObjectRecord, VectorSetRecord};
 
-/// Ids that a commit takes at most: its object's, and a set of each of four namespaces and three models.
+/// The most ids that a commit needs: one object, plus one set for each of four namespaces and three models.
 pub(crate) const IDS_MAX: usize = 13;
 
 fn model(rng: &mut SmallRng) -> ModelId {
@@ -26,7 +26,7 @@ pub(crate) fn remove_model(rng: &mut SmallRng) -> CommandBody {
     CommandBody::RemoveModel { model: model(rng) }
 }
 
-/// A commit of one who knows `view`; `ids` are [`IDS_MAX`] of its epoch's.
+/// Builds a commit based on `view`. `ids` are [`IDS_MAX`] ids of its epoch.
 pub(crate) fn commit_vectors(rng: &mut SmallRng, view: &Manifest, epoch: Epoch, ids: Vec<u64>) -> Option<CommandBody> {
     let mut ids = ids.into_iter();
     let footer = CheckedRange { offset: 900, len: 100, crc32c: 7 };
@@ -70,7 +70,7 @@ fn part(
             object,
             model: model.id.clone(),
             dimension: model.dimension,
-            // At times a join that brings nothing new.
+            // Sometimes a merge that adds nothing.
             patterns: largest + rng.random_range(u32::from(largest == 0)..9),
             range: CheckedRange { offset: 16, len: rng.random_range(1..800), crc32c: rng.random_range(0..9) },
         });
@@ -85,7 +85,7 @@ fn spoil(rng: &mut SmallRng, view: &Manifest, parts: &mut Vec<VectorPart>) {
         (0, Some(set)) => set.patterns = 0,
         (1, Some(set)) => set.dimension += 1,
         (2, Some(set)) => set.patterns = 1,
-        // A join that forgets a model.
+        // A merge that omits a model.
         (3, Some(_)) => _ = part.sets_out.pop(),
         (4, _) => part.sets_in.extend(elsewhere),
         _ => {

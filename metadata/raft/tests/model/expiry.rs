@@ -1,4 +1,4 @@
-//! What a job proposes that removes old packs. At times it is mistaken.
+//! Generates the expiry job's commands. Some are deliberately invalid.
 
 use rand::{RngExt, rngs::SmallRng};
 use siltstone_core::{ChunkId, CommitIndex, Epoch};
@@ -6,7 +6,7 @@ use siltstone_format::command::{CommandBody, CommitExpiry, ExpiryPart};
 use siltstone_format::manifest::{Manifest, NamespaceManifest};
 use std::collections::BTreeSet;
 
-/// A commit of one who knows `view`.
+/// Builds a commit based on `view`.
 pub(crate) fn commit_expiry(rng: &mut SmallRng, view: &Manifest, epoch: Epoch) -> Option<CommandBody> {
     let mut parts: Vec<ExpiryPart> = view.namespaces.values().filter_map(|namespace| expire(rng, namespace)).collect();
     if rng.random_range(0..5) == 0 {
@@ -15,7 +15,7 @@ pub(crate) fn commit_expiry(rng: &mut SmallRng, view: &Manifest, epoch: Epoch) -
     (!parts.is_empty()).then_some(CommandBody::CommitExpiry(CommitExpiry { epoch, parts }))
 }
 
-/// Some old packs that no segment joins with others.
+/// Picks old packs that share no segment with other packs.
 fn expire(rng: &mut SmallRng, namespace: &NamespaceManifest) -> Option<ExpiryPart> {
     let before_ns = rng.random_range(0..1_002_000);
     let mut packs: Vec<_> = namespace.packs.values().filter(|pack| pack.chunks.iter().all(|chunk| chunk.timestamp_max_ns < before_ns)).collect();
@@ -49,11 +49,11 @@ fn expire(rng: &mut SmallRng, namespace: &NamespaceManifest) -> Option<ExpiryPar
 fn spoil(rng: &mut SmallRng, parts: &mut Vec<ExpiryPart>) {
     let Some(part) = parts.first_mut() else { return };
     match rng.random_range(0..7) {
-        // An entry that is removed is younger than said.
+        // A removed entry is newer than the cutoff.
         0 => part.before_ns = -2_000_000,
         1 => part.own_retention = CommitIndex(3),
         2 => part.common_retention = CommitIndex(3),
-        // What covers a removed chunk stays, or what stays loses its cover.
+        // A segment over a removed chunk remains, or a remaining chunk loses its segment.
         3 => _ = part.packs.pop(),
         4 => _ = part.segments.pop(),
         5 => _ = part.indexes.pop(),

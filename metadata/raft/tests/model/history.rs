@@ -1,5 +1,5 @@
-//! Random histories: writers that crash, retries, late commands, seals, merges, vectors and indexes made from old manifests, removals of old chunks,
-//! garbage collection between them.
+//! Random histories: writer crashes, retries, late commands, expiry, garbage collection, and seals, merges, vectors and indexes based on stale
+//! manifests.
 
 use crate::model::{embedder, expiry, naive::Naive, vector_indexer};
 use rand::{Rng, RngExt, SeedableRng, rngs::SmallRng, seq::IndexedRandom};
@@ -21,15 +21,15 @@ pub(crate) struct History {
     machine: Machine,
     naive: Naive,
     log: Vec<Command>,
-    /// Commands on their way: they arrive late, or never.
+    /// In-flight commands, which arrive late or never.
     late: Vec<CommandBody>,
-    /// Old manifests, as sealers and merges hold them.
+    /// Stale manifests, as held by seal and merge jobs.
     views: Vec<Manifest>,
-    /// Stored objects by their key; batches and others. A deleted one must never be named again (MF-1).
+    /// Stored batches and objects by key. A deleted one must never be referenced again (MF-1).
     stored: BTreeSet<(Epoch, u64, bool)>,
     deleted: BTreeSet<(Epoch, u64, bool)>,
     now_ms: i64,
-    /// How often each kind of command was applied and refused.
+    /// How often each kind of command was applied and rejected.
     pub(crate) counts: BTreeMap<(&'static str, bool), u32>,
 }
 
@@ -44,7 +44,7 @@ impl History {
             views: Vec::new(),
             stored: BTreeSet::new(),
             deleted: BTreeSet::new(),
-            // Some hours in: only what is older than one hour may be removed.
+            // Start a few hours in, because only data older than one hour can be removed.
             now_ms: 10_000_000,
             counts: BTreeMap::new(),
         };
@@ -70,7 +70,7 @@ impl History {
             60..74 => self.commit_seal(),
             74..84 => self.commit_merge(),
             84..88 => return self.collect(),
-            // A retry of any earlier command, as it was.
+            // An identical retry of any earlier command.
             88..93 => self.log.choose(&mut self.rng).map(|command| command.body.clone()),
             93..98 => {
                 let at = self.rng.random_range(0..=self.late.len());
@@ -97,7 +97,7 @@ impl History {
         }
     }
 
-    /// Compares with the model, and the state with what comes back of its snapshot.
+    /// Compares the state with the model, and with its own snapshot round trip.
     pub(crate) fn check(&self) {
         self.naive.check(self.machine.manifest());
         let restored = Machine::restore(&self.machine.snapshot().unwrap()).unwrap();
@@ -108,7 +108,7 @@ impl History {
         }
     }
 
-    /// The same commands make the same bytes, also where the machine is restored from a snapshot in between.
+    /// Checks that the same commands produce the same bytes, even with a restore from a snapshot in between.
     pub(crate) fn check_replay(&self) {
         let mut again = Machine::new();
         let mut midway = Machine::new();
@@ -147,7 +147,7 @@ impl History {
         self.log.push(command);
     }
 
-    /// Puts what the command names on the store, as its proposer did before.
+    /// Stores the objects that the command references, as its proposer would have.
     fn note_stored(&mut self, body: &CommandBody) {
         let stored = match body {
             CommandBody::CommitBatch(commit) => (commit.epoch, commit.batch.id.0, true),
@@ -162,7 +162,7 @@ impl History {
         }
     }
 
-    /// Deletes what may be deleted, then forgets it.
+    /// Deletes all deletable objects, then drops their records.
     fn collect(&mut self) {
         let manifest = self.machine.manifest().clone();
         for stored in std::mem::take(&mut self.stored) {
@@ -174,7 +174,7 @@ impl History {
         let mut batches: Vec<_> = manifest.batches_retired_before(i64::MAX).map(|batch| batch.id).collect();
         let mut objects: Vec<_> = manifest.objects_retired_before(i64::MAX).map(|object| object.id).collect();
         if self.rng.random_range(0..6) == 0 {
-            // A collector that is mistaken.
+            // A faulty garbage collector.
             batches.extend(manifest.batches.keys().next());
             objects.extend(manifest.objects.keys().next());
         }
@@ -182,7 +182,7 @@ impl History {
         self.apply(CommandBody::ForgetRetired { epoch, batches, objects });
     }
 
-    /// Mostly a live epoch, at times a fenced one or one that never was.
+    /// Usually a live epoch, sometimes a fenced or unknown one.
     fn epoch(&mut self) -> Epoch {
         let manifest = self.machine.manifest();
         if self.rng.random_range(0..12) == 0 {
@@ -197,7 +197,7 @@ impl History {
         if self.rng.random_range(0..4) == 0 && old.is_some() { old.cloned().expect("just seen") } else { self.machine.manifest().clone() }
     }
 
-    /// The first `count` ids that an epoch has left.
+    /// Returns the first `count` unused ids of an epoch.
     fn ids(view: &Manifest, epoch: Epoch, count: usize) -> Option<Vec<u64>> {
         let ids: Vec<u64> = view.epochs.get(&epoch)?.ids.iter().flat_map(|(first, count)| first..first + count).take(count).collect();
         (ids.len() == count).then_some(ids)
@@ -285,7 +285,7 @@ impl History {
         let mut ids = Self::ids(&view, epoch, 10)?.into_iter();
         let object = ObjectRecord { id: ObjectId(ids.next()?), epoch, len_bytes: 1_000, footer: FOOTER };
         let mut parts = Vec::new();
-        // At times a sealer that takes a chunk which still grows.
+        // Sometimes seal a chunk that is still open.
         let takes_open = self.rng.random_range(0..10) == 0;
         for namespace in view.unsealed_namespaces().take(3) {
             let ripe = namespace.chunks.iter().filter(|(_, chunk)| chunk.rows != 0 && (takes_open || chunk.state == ChunkState::Closed));
@@ -343,11 +343,11 @@ impl History {
         let mut covered: BTreeSet<ChunkId> =
             segments_in.iter().flat_map(|id| namespace.segments.get(id).into_iter().flat_map(|segment| segment.chunks.iter())).collect();
         if self.rng.random_range(0..3) == 0 {
-            // An index over packs that have none yet, or, at times, that have one already.
+            // Index packs that have no segment yet, or sometimes ones that already do.
             covered.extend(sealed.keys().copied().filter(|_| self.rng.random_range(0..2) == 0));
         }
         if self.rng.random_range(0..10) == 0 {
-            // A merge that forgets a chunk.
+            // A merge that omits a chunk.
             covered.pop_first();
         }
         let covered: Vec<_> = covered.iter().map(|chunk| sealed[chunk]).collect();

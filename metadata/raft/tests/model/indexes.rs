@@ -1,4 +1,4 @@
-//! Vector fields and indexes over entries' vectors in the naive model.
+//! Vector fields and vector indexes in the naive model.
 
 use siltstone_core::{ChunkId, NamespaceId, ObjectId, VectorIndexId};
 use siltstone_format::command::{ExpiryPart, IndexPart, Reply};
@@ -27,7 +27,7 @@ impl Indexes {
         self.indexes.retain(|_, (namespace, _)| *namespace != id);
     }
 
-    /// `None` where an index that goes is not there, a chunk would have two indexes of a field or none any more, or vectors would be lost.
+    /// Returns `None` if an input index is missing, a chunk would have two indexes for a field or lose its only one, or vectors would be lost.
     pub(crate) fn replace<F>(&mut self, part: &IndexPart, is_sealed: F) -> Option<()>
     where
         F: Fn(ChunkId) -> bool,
@@ -58,7 +58,7 @@ impl Indexes {
         Some(())
     }
 
-    /// `None` where an index that goes is not there, or one that stays has a removed chunk.
+    /// Returns `None` if an index to remove is missing, or a remaining one covers a removed chunk.
     pub(crate) fn remove(&mut self, part: &ExpiryPart, removed: &BTreeSet<ChunkId>) -> Option<()> {
         for id in &part.indexes {
             self.indexes.remove(id).filter(|(namespace, _)| *namespace == part.namespace)?;
@@ -76,7 +76,7 @@ impl Indexes {
         self.indexes.values().any(|(_, index)| index.object == id)
     }
 
-    /// Panics where the manifest is not what this model says.
+    /// Panics if the manifest differs from this model.
     pub(crate) fn check(&self, manifest: &Manifest) {
         let (mut fields, mut found) = (BTreeMap::new(), BTreeMap::new());
         for namespace in manifest.namespaces.values() {

@@ -1,4 +1,4 @@
-//! The machine against a naive model, over random histories.
+//! Compares the state machine with a naive model over random histories.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 
@@ -13,7 +13,7 @@ mod vectors;
 use history::History;
 use std::collections::BTreeMap;
 
-/// Histories, and commands in each. `SILTSTONE_MODEL_HISTORIES` asks for more.
+/// The number of histories, and of commands in each. Set `SILTSTONE_MODEL_HISTORIES` to run more.
 const HISTORIES: u64 = 120;
 const STEPS: usize = 300;
 
@@ -34,7 +34,7 @@ fn random_histories_end_as_the_naive_model_says() {
         history.counts.iter().for_each(|(kind, count)| *counts.entry(*kind).or_default() += count);
     }
     println!("commands by kind and whether refused: {counts:#?}");
-    // A history in which nothing is ever sealed, or nothing refused, would show nothing.
+    // Histories without any seal or rejection would prove nothing.
     let kinds = ["commit_batch", "commit_seal", "commit_merge", "allocate_ids", "close_chunks", "forget_retired", "commit_expiry"];
     let of_vectors = ["commit_vectors", "join_vectors", "add_model", "use_model", "remove_model"];
     let of_entries = ["declare_vector_field", "commit_indexes", "join_indexes"];

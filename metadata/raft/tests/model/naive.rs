@@ -1,4 +1,4 @@
-//! What the machine should do, written with plain sets and no thought of speed. It predicts each reply, and then compares what exists.
+//! A reference model of the state machine, built from plain sets with no regard for speed. It predicts each reply, then compares the state.
 
 use crate::model::{indexes::Indexes, vectors::Vectors};
 use siltstone_core::{BatchId, ChunkId, Epoch, NamespaceId, ObjectId, PackId, SegmentId};
@@ -42,7 +42,7 @@ struct Chunk {
     namespace: NamespaceId,
     epoch: Epoch,
     next_offset: u16,
-    /// Offset of each row, and the batch that brought it.
+    /// Each row's offset and batch.
     rows: BTreeMap<u16, BatchId>,
     body_bytes: u64,
     /// The latest timestamp of its rows.
@@ -58,7 +58,7 @@ enum State {
 }
 
 impl Naive {
-    /// Applies a command whose reply is known, and panics where the reply is not the one to be expected.
+    /// Applies a command, and panics if `reply` is not the expected one.
     pub(crate) fn apply(&mut self, body: &CommandBody, reply: &Reply) {
         let mut next = self.clone();
         let expected = if body.epoch().is_some_and(|epoch| !self.live.contains(&epoch)) { None } else { next.expect(body, reply) };
@@ -69,7 +69,7 @@ impl Naive {
         }
     }
 
-    /// The reply to be expected (numbers that are given out are taken from the true reply, and must be new); `None` for a refusal.
+    /// Returns the expected reply, or `None` for a rejection. Allocated ids are taken from the actual reply and must be new.
     fn expect(&mut self, body: &CommandBody, reply: &Reply) -> Option<Reply> {
         match body {
             CommandBody::FoundGroup { .. } => Some(reply.clone()),
@@ -380,7 +380,7 @@ impl Naive {
         is_in_part || self.vectors.is_object_named(id) || self.indexes.is_object_named(id)
     }
 
-    /// Panics where the manifest is not what this model says.
+    /// Panics if the manifest differs from this model.
     pub(crate) fn check(&self, manifest: &Manifest) {
         assert_eq!(manifest.epochs.keys().copied().collect::<BTreeSet<_>>(), self.live, "EP-1");
         let names: BTreeMap<_, _> = manifest.namespaces.values().map(|namespace| (namespace.name.to_string(), namespace.id)).collect();

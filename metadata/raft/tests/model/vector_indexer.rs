@@ -1,4 +1,4 @@
-//! What an indexer of entries' vectors proposes: fields, indexes over chunks that have none, joins of indexes. At times it is mistaken.
+//! Generates a vector indexer's commands: field declarations, indexes over unindexed chunks, and merges. Some are deliberately invalid.
 
 use rand::{RngExt, rngs::SmallRng, seq::IndexedRandom};
 use siltstone_core::{ChunkId, Epoch, NamespaceId, ObjectId, VectorIndexId};
@@ -8,7 +8,7 @@ use siltstone_format::manifest::{
 };
 use std::collections::BTreeSet;
 
-/// Ids that a commit takes at most: its object's, and two indexes of each of four namespaces and two fields.
+/// The most ids that a commit needs: one object, plus two indexes for each of four namespaces and two fields.
 pub(crate) const IDS_MAX: usize = 17;
 
 pub(crate) fn declare_field(rng: &mut SmallRng, view: &Manifest) -> Option<CommandBody> {
@@ -20,7 +20,7 @@ pub(crate) fn declare_field(rng: &mut SmallRng, view: &Manifest) -> Option<Comma
     Some(CommandBody::DeclareVectorField { namespace, field: field.to_owned(), dimension })
 }
 
-/// A commit of one who knows `view`; `ids` are [`IDS_MAX`] of its epoch's.
+/// Builds a commit based on `view`. `ids` are [`IDS_MAX`] ids of its epoch.
 pub(crate) fn commit_indexes(rng: &mut SmallRng, view: &Manifest, epoch: Epoch, ids: Vec<u64>) -> Option<CommandBody> {
     let mut ids = ids.into_iter();
     let footer = CheckedRange { offset: 900, len: 100, crc32c: 7 };
@@ -41,7 +41,7 @@ pub(crate) fn commit_indexes(rng: &mut SmallRng, view: &Manifest, epoch: Epoch, 
     (!parts.is_empty()).then_some(CommandBody::CommitIndexes(CommitIndexes { epoch, object, parts }))
 }
 
-/// One index, or at times two, over the chunks of some indexes and some that have none.
+/// Builds one or sometimes two indexes, over the chunks of some existing indexes and some unindexed chunks.
 fn index_field(
     rng: &mut SmallRng,
     namespace: &NamespaceManifest,
@@ -89,7 +89,7 @@ fn spoil(rng: &mut SmallRng, view: &Manifest, parts: &mut Vec<IndexPart>) {
     let (mut stray, mut foreign) = (ChunkId(rng.random_range(0..view.counters.chunk + 2)), None);
     for other in others {
         foreign = foreign.or_else(|| other.vector_indexes.keys().next().copied());
-        // A chunk that lies in another namespace, where there is one (NS-1).
+        // A chunk from another namespace, if there is one (NS-1).
         stray = other.sealed_chunks().next().map_or(stray, |(_, chunk)| chunk.chunk);
     }
     let Some(index) = part.indexes_out.first_mut() else { return };
@@ -100,9 +100,9 @@ fn spoil(rng: &mut SmallRng, view: &Manifest, parts: &mut Vec<IndexPart>) {
         2 => index.dimension += 1,
         3 => index.field.push('x'),
         4 => part.indexes_in.extend(foreign),
-        // An index that goes is forgotten: its chunks would have two.
+        // Omit an input index, so that its chunks would have two.
         5 => _ = part.indexes_in.pop(),
-        // A chunk is forgotten.
+        // Omit a chunk.
         6 if chunks.len() > 1 => index.chunks = ChunkList::new(&chunks[1..]).expect("they rise"),
         7 if !chunks.contains(&stray) => {
             chunks.push(stray);

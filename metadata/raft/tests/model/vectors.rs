@@ -39,7 +39,7 @@ impl Vectors {
         self.sets.retain(|_, (namespace, _)| *namespace != id);
     }
 
-    /// `None` where a set that goes is not there, a model is not known, or a join would lose vectors.
+    /// Returns `None` if an input set is missing, a model is unknown, or a merge would lose vectors.
     pub(crate) fn replace(&mut self, part: &VectorPart) -> Option<()> {
         for id in &part.sets_in {
             let (_, gone) = self.sets.remove(id).filter(|(namespace, _)| *namespace == part.namespace)?;
@@ -59,7 +59,7 @@ impl Vectors {
         self.sets.values().any(|(_, set)| set.object == id)
     }
 
-    /// Panics where the manifest is not what this model says.
+    /// Panics if the manifest differs from this model.
     pub(crate) fn check(&self, manifest: &Manifest) {
         let models = manifest.models.iter().map(|(id, model)| {
             assert_eq!(*id, model.id);

@@ -1,4 +1,4 @@
-//! Following members over gRPC, through their loss and through changes of the lead.
+//! Following members over gRPC, across member failures and leader changes.
 
 use crate::remote::support::{Group, PATIENCE, keep_port, never_back};
 use siltstone_core::CommitIndex;
@@ -12,9 +12,9 @@ async fn shown(remote: &RemoteMetadata, index: CommitIndex) {
     timeout(PATIENCE, remote.wait_for(index)).await.unwrap().unwrap();
 }
 
-/// Creates a namespace, however often it takes.
+/// Creates a namespace, retrying until it succeeds.
 async fn applied(remote: &RemoteMetadata, name: &str) {
-    // Unavailable promises that nothing was done; an unknown outcome asks for the very same command again. Nothing else comes.
+    // `Unavailable` means that nothing happened, and an unknown outcome calls for an identical retry. No other error is expected.
     let id = loop {
         match remote.propose(CommandBody::CreateNamespace { name: name.to_owned() }).await {
             Ok((token, Reply::Namespace { id, .. })) => {
@@ -79,7 +79,7 @@ async fn followers_of_three_members_never_go_back_while_the_lead_changes() {
     let wanted = group.members[&leader].node.manifest();
     for follower in &followers {
         shown(follower, wanted.version).await;
-        // The log may have gone on since: with a new leader's blank entry.
+        // A new leader's no-op entry may have advanced the log since.
         assert_eq!(follower.manifest().names, wanted.names);
     }
     drop(followers);
@@ -114,7 +114,7 @@ async fn a_follower_that_was_away_for_too_long_takes_the_whole_state() {
     let remote = group.follow_all(7).await;
     let check = never_back(&remote);
     remote.create_namespace("a").await.unwrap();
-    // The member keeps four places, and takes twenty commands before it can be reached.
+    // The member retains four entries, and applies twenty commands before it becomes reachable.
     group.kill(1).await;
     group.restart_later(1, 20).await;
     let wanted = group.members[&1].node.manifest();

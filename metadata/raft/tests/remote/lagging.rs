@@ -1,4 +1,4 @@
-//! A member that is in touch with its group and applies nothing any more, as one whose disk hangs.
+//! A member that is in contact with its group but applies nothing, as with a hung disk.
 
 use crate::remote::support;
 use crate::remote::support::{PATIENCE, never_back};
@@ -18,7 +18,7 @@ use tonic::metadata::MetadataValue;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status, async_trait};
 
-/// It stands where it stands, and knows who leads.
+/// A fake member that stays at one log index and knows the leader.
 struct Lagging {
     token: CommitToken,
     state: Vec<u8>,
@@ -125,7 +125,7 @@ async fn a_member_that_lags_is_left_for_the_leader_whom_it_names() {
     assert!(remote.manifest().names.contains_key("shop"), "what is answered is shown");
     assert_eq!(remote.metrics().address, leader);
     assert!(remote.metrics().last_error.is_some_and(|error| error.contains("lacks")));
-    // The leader needs no second state.
+    // Switching to the leader needs no second snapshot.
     assert_eq!(remote.metrics().states, 1);
     drop(remote);
     assert!(check.await.unwrap() > 0);

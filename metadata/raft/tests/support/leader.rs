@@ -1,4 +1,4 @@
-//! What a leader would say to a follower that stands alone in a test.
+//! Leader requests for tests of a standalone follower.
 
 use openraft::raft::AppendEntriesRequest;
 use openraft::{BasicNode, CommittedLeaderId, Entry, EntryPayload, LogId, Membership, SnapshotMeta, StoredMembership, Vote};
@@ -20,14 +20,14 @@ pub fn members() -> Membership<u64, BasicNode> {
     Membership::new(vec![BTreeSet::from([1, 2, 3])], nodes)
 }
 
-/// The commands at the places from 1 on.
+/// The commands from log index 1 on.
 pub fn commands() -> Vec<Command> {
     let bodies = ["a", "b", "c", "d", "e", "f", "g", "h"].map(|name| CommandBody::CreateNamespace { name: name.to_owned() });
     let found = CommandBody::FoundGroup { incarnation: Incarnation(0xabc) };
     [found].into_iter().chain(bodies).map(|body| Command { proposed_at_ms: 1_700_000_000_000, body }).collect()
 }
 
-/// The machine after the first so many commands.
+/// The state machine after the first `applied` commands.
 pub fn machine(applied: usize) -> Machine {
     let mut machine = Machine::new();
     for (index, command) in (1..).zip(&commands()[..applied]) {
@@ -36,7 +36,7 @@ pub fn machine(applied: usize) -> Machine {
     machine
 }
 
-/// A leader's entries up to this place, all of them committed.
+/// An append request with the entries up to `last`, all committed.
 pub fn entries(last: u64) -> PeerRequest {
     let commands = (1..).zip(commands()).map(|(index, command)| (index, EntryPayload::Normal(Proposal::new(command).unwrap())));
     let entries = [(0, EntryPayload::Membership(members()))].into_iter().chain(commands).take_while(|(index, _)| *index <= last);
@@ -44,7 +44,7 @@ pub fn entries(last: u64) -> PeerRequest {
     PeerRequest::Append(AppendEntriesRequest { vote: Vote::new_committed(1, LEADER), prev_log_id: None, entries, leader_commit: Some(log_id(last)) })
 }
 
-/// A leader's snapshot of the first so many commands.
+/// A snapshot request that covers the first `applied` commands.
 pub fn snapshot(applied: usize) -> PeerRequest {
     let last_log_id = Some(log_id(applied as u64));
     let meta = SnapshotMeta { last_log_id, last_membership: StoredMembership::new(Some(log_id(0)), members()), snapshot_id: "x".to_owned() };

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// A member's parts, with a count of fatal errors.
+/// A member's dependencies, and a counter of its fatal errors.
 pub fn parts<T>(disk: &LossyDisk, transport: T, seed: u64) -> (NodeParts, Arc<AtomicUsize>)
 where
     T: Transport,
@@ -40,7 +40,7 @@ where
     (parts, fatal)
 }
 
-/// A group of one, with snapshots and purges after few entries.
+/// A single-member configuration that snapshots and purges after a few entries.
 pub fn single_config() -> NodeConfig {
     let mut config = NodeConfig::single();
     config.snapshot_entries = 10;
@@ -82,7 +82,7 @@ impl Group {
         Self::start_with(Self::config).await
     }
 
-    /// A group whose members begin with other settings; those that are started later have the usual ones.
+    /// Starts a group with custom configurations. Members started later use the default.
     pub async fn start_with(config: impl Fn(u64) -> NodeConfig) -> Self {
         let mut group = Self { network: InProcessNetwork::default(), disks: BTreeMap::new(), nodes: BTreeMap::new() };
         for id in 1..=3 {
@@ -120,7 +120,7 @@ impl Group {
         self.nodes.remove(&id).unwrap().shutdown().await;
     }
 
-    /// A leader that answers, among members that are not excluded.
+    /// Waits for a responsive leader other than `except`.
     pub async fn leader(&self, except: Option<u64>) -> u64 {
         for _ in 0..1_000 {
             for (id, node) in &self.nodes {
@@ -133,7 +133,7 @@ impl Group {
         panic!("no leader within 20 s");
     }
 
-    /// Has the leader give up the lead. One that was elected a moment ago may have to try more than once: the others refuse their votes for a while.
+    /// Transfers leadership. A newly elected leader may need several attempts, because the others deny votes for a while.
     pub async fn hand_over(&self) -> u64 {
         let leader = self.leader(None).await;
         while !self.nodes[&leader].transfer_leadership().await {
@@ -142,7 +142,7 @@ impl Group {
         leader
     }
 
-    /// Proposes to whoever leads until it is done.
+    /// Proposes to the current leader until the command is applied.
     pub async fn create(&self, name: &str) {
         for _ in 0..100 {
             let leader = self.leader(None).await;

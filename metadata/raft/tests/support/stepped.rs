@@ -1,4 +1,4 @@
-//! Members whose clock stands still until nothing is left to do, and whose logs have no thread: sweeps start many thousands of them.
+//! Members with a paused clock that advances only when idle, and logs without a thread. Sweeps start many thousands of them.
 
 use super::parts;
 use siltstone_core::{CommitIndex, with_causes};
@@ -19,7 +19,7 @@ pub const DIR: &str = "/data/metadata";
 /// Files by their paths.
 pub type Files = BTreeMap<PathBuf, Vec<u8>>;
 
-/// Who writes a member's log, and when. Clones share it.
+/// Controls when a member's log is written. Clones share it.
 #[derive(Clone, Default)]
 pub struct Steps {
     is_held: Arc<AtomicBool>,
@@ -52,7 +52,7 @@ impl Steps {
         Blocking::Inline(SteppedLog { on_open: Arc::new(on_open), on_work: Arc::new(on_work) })
     }
 
-    /// From now on the disk hangs in whatever it begins.
+    /// Makes the next disk operation hang.
     pub fn hold(&self) {
         self.is_held.store(true, Ordering::SeqCst);
     }
@@ -62,13 +62,13 @@ impl Steps {
         self.work.notify_one();
     }
 
-    /// Whoever writes to the log next panics.
+    /// Makes the next log write panic.
     pub fn panic_at_next_write(&self) {
         self.panics.store(true, Ordering::SeqCst);
     }
 }
 
-/// Runs a test in a time of its own.
+/// Runs a test in virtual time.
 pub fn run<F>(test: F) -> F::Output
 where
     F: Future,
@@ -86,7 +86,7 @@ where
     (MetadataNode::start(config, parts).await, fatal)
 }
 
-/// A group of one with small segments, that takes snapshots only when it is told to.
+/// A single-member configuration with small WAL segments and only manual snapshots.
 pub fn config() -> NodeConfig {
     let mut config = NodeConfig::single();
     config.wal.segment_bytes_max = 700;
@@ -99,12 +99,12 @@ pub async fn start_one(disk: &LossyDisk) -> Result<MetadataNode, StartError> {
     start(disk, config(), NoPeers, &Steps::default()).await.0
 }
 
-/// What a group of one shows when it starts from this disk: its state, but for how far its log goes, since each start adds to it.
+/// Returns the state of a single-member group started from this disk, ignoring the log index, which each start advances.
 pub fn shown(disk: &LossyDisk) -> Result<Manifest, StartError> {
     shown_as(1, disk)
 }
 
-/// The same where the only member has another number.
+/// The same for another member id.
 pub fn shown_as(node_id: u64, disk: &LossyDisk) -> Result<Manifest, StartError> {
     run(async {
         let config = NodeConfig { node_id, members: [(node_id, String::new())].into(), ..config() };
@@ -126,7 +126,7 @@ pub fn text(error: &StartError) -> String {
     with_causes(error)
 }
 
-/// All files of a disk's directory and of those in it.
+/// Returns all files in the member's directory and its subdirectories.
 pub fn files(disk: &LossyDisk) -> Files {
     let mut files = Files::new();
     let mut dirs = vec![PathBuf::from(DIR)];
@@ -159,7 +159,7 @@ pub fn disk_with(files: &Files) -> LossyDisk {
     disk
 }
 
-/// Waits, in the test's own time, until a snapshot covers this place.
+/// Waits in virtual time until a snapshot covers this index.
 pub async fn until_snapshot(node: &MetadataNode, index: u64) -> bool {
     let covers = move |metrics: &openraft::RaftMetrics<u64, openraft::BasicNode>| metrics.snapshot.is_some_and(|last| last.index >= index);
     let mut metrics = node.raft().metrics();

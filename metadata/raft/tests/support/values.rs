@@ -1,4 +1,4 @@
-//! What a member's log holds, as plain values: to make logs whose records are sound and whose values are not.
+//! The contents of a member's log as plain values, for building logs with valid records and corrupt payloads.
 
 use super::stepped::{DIR, Files, config, disk_with, files};
 use bytes::Bytes;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 pub const SLOTS: [Slot; 4] = [Slot::Vote, Slot::Committed, Slot::Snapshot, Slot::Identity];
 
-/// What a log holds.
+/// The contents of a log.
 #[derive(Clone, Default)]
 pub struct Values {
     pub slots: [Option<Bytes>; 4],
@@ -29,7 +29,7 @@ impl Values {
         Self { slots: SLOTS.map(|slot| wal.get(slot)), purged: wal.purged(), entries: wal.read(0, u64::MAX, usize::MAX).unwrap() }
     }
 
-    /// The directory with a log that was made anew from these values.
+    /// Returns the directory with its log rebuilt from these values.
     pub fn write(&self, directory: &Files) -> Files {
         let disk = LossyDisk::new();
         let (wal, stepper) = open(&disk);
@@ -51,7 +51,7 @@ impl Values {
         files(&disk).into_iter().chain(others).collect()
     }
 
-    /// Each value, to be changed.
+    /// Iterates mutably over all values.
     pub fn each(&mut self) -> impl Iterator<Item = (String, &mut Bytes)> {
         let slots = SLOTS.iter().zip(&mut self.slots).filter_map(|(slot, value)| Some((format!("{slot:?}"), value.as_mut()?)));
         let purged = self.purged.iter_mut().map(|(_, note)| ("Purged".to_owned(), note));

@@ -1,4 +1,4 @@
-//! Members of one process, each behind a gRPC server of its own.
+//! In-process members, each with its own gRPC server.
 
 #![allow(unreachable_pub, reason = "a test program has no outside, so `pub` is the short form of `pub(crate)`")]
 
@@ -29,11 +29,11 @@ pub struct Group {
     pub disks: BTreeMap<u64, LossyDisk>,
     pub members: BTreeMap<u64, Member>,
     feed_entries_max: usize,
-    /// The members' ports, kept while they are away.
+    /// The members' ports, reserved while they are down.
     _ports: Vec<TcpSocket>,
 }
 
-/// Keeps a port while nobody listens there, so that no other test of this program is given it: bound, and not listening, it lets others listen.
+/// Reserves a port against other tests. The socket is bound but not listening, so a member can still listen on it.
 pub fn keep_port() -> TcpSocket {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_reuseaddr(true).unwrap();
@@ -61,13 +61,13 @@ impl Group {
         group
     }
 
-    /// Starts a member anew, with what its disk holds.
+    /// Restarts a member from its disk.
     pub async fn restart(&mut self, id: u64) {
         let listener = TcpListener::bind(&self.addresses[&id]).await.unwrap();
         self.start_at(id, listener, 0).await;
     }
 
-    /// As [`Group::restart`], for a group of one that takes some commands before anybody can reach it.
+    /// Like [`Group::restart`], for a single-member group that applies some commands before it becomes reachable.
     pub async fn restart_later(&mut self, id: u64, commands: usize) {
         let listener = TcpListener::bind(&self.addresses[&id]).await.unwrap();
         self.start_at(id, listener, commands).await;
@@ -98,7 +98,7 @@ impl Group {
         self.members.insert(id, Member { node, server, _stop: stop });
     }
 
-    /// Ends a member as a crash does: connections break, nothing is handed over.
+    /// Simulates a crash: connections break, and leadership is not transferred.
     pub async fn kill(&mut self, id: u64) {
         let member = self.members.remove(&id).unwrap();
         member.server.abort();
@@ -135,7 +135,7 @@ impl Group {
     }
 }
 
-/// Fails the test when a manifest is older than one before it; ends when the group is no longer followed.
+/// Fails the test if the manifest ever goes backwards. Ends when following stops.
 pub fn never_back(remote: &RemoteMetadata) -> JoinHandle<u64> {
     let mut manifests = remote.watch();
     tokio::spawn(async move {
