@@ -25,7 +25,8 @@ from scaling import ANY_PORT, Indexer, run, serving  # noqa: E402
 GIB = 1 << 30
 MONTH_HOURS = 730
 MONTH_S = MONTH_HOURS * 3600
-# Indexers that hold what is searched.
+# Assumed cached copies of each entry. This holds for segments, but not for vector indexes: they are searched on the indexer that receives the
+# query, and nothing routes queries by namespace, so every indexer needs all of them.
 COPIES = 2
 # A writer puts a batch twice a second, however little has come.
 FLUSHES_PER_S = 2
@@ -146,6 +147,9 @@ def plan(options: argparse.Namespace) -> None:
     for name, dollars in (rows | {"total": sum(map(round, rows.values()))}).items():
         print(f"| {name} | {round(dollars):,} |")
     print(f"\nprices: {prices['source']}, as of {prices['asOf']}")
+    print("warning: this is an extrapolation from one process, not an established cost")
+    if options.vector_share > 0:
+        print(f"warning: memory is underestimated: the model assumes {COPIES} copies of each vector index, but every indexer needs them all")
     if p99_ms > options.p99_ms:
         sys.exit("the bound was missed: measure again with a lower --utilization")
 
