@@ -1,5 +1,4 @@
-//! What whoever asks is told: names that are read by what there is, hints, histograms, and long answers in parts. Everything is asked of live rows
-//! first, and of segments then.
+//! Search results: field name resolution, hints, histograms and pagination. Each test runs on live rows first and then on segments.
 
 use futures::StreamExt;
 use siltstone_access::AllowAllOnLoopback;
@@ -52,7 +51,7 @@ impl Bed {
         self.answers.search(&reader(None), ask).await.unwrap()
     }
 
-    /// The bodies that a query finds, newest first, and what is said beside.
+    /// The bodies that a query finds, newest first, and its hints.
     async fn find(&self, query: &str) -> (Vec<String>, Vec<String>) {
         let Answer { found, info } = self.search(SearchAsk { order: Order::Newest, ..SearchAsk::from(ask(query)) }).await;
         (found.iter().map(|row| String::from_utf8(row.entry.body.clone()).unwrap()).collect(), info.hints)
@@ -63,7 +62,7 @@ impl Bed {
     }
 }
 
-/// Whoever may read these namespaces, or all.
+/// A scope that may read these namespaces, or all.
 pub(crate) fn reader(names: Option<&[&str]>) -> CallerScope {
     let set = || names.map_or(NamespaceSet::All, |names| NamespaceSet::Only(names.iter().map(|name| (*name).to_owned()).collect()));
     CallerScope::from_authenticator(Principal("test".to_owned()), set(), set(), set())
@@ -83,7 +82,7 @@ fn entry(body: &str, after_ns: i64, attributes: &[(&str, Value)]) -> Entry {
     }
 }
 
-/// Asks everything twice: while rows are live, and when they are sealed.
+/// Runs the body twice: while the rows are live, and after they are sealed.
 macro_rules! live_and_sealed {
     ($bed:ident, $body:block) => {
         for is_sealed in [false, true] {
@@ -121,7 +120,7 @@ async fn a_name_is_a_field_where_an_entry_has_it_and_text_elsewhere() {
         let (found, hints) = bed.find("latencyms>250").await;
         assert_eq!((found, hints), (vec![], one("no entry has a field latencyms: did you mean latency_ms:?")));
         assert_eq!(bed.find("code=500").await, (vec![], one("code=500 is read as text: the field is written code:value")));
-        // Where a model serves already, it says how to search by meaning too.
+        // If a model is already serving, the hint also suggests a semantic search.
         let (found, hints) = bed.find("order cancelled").await;
         assert!(found.is_empty() && hints.len() == 1 && hints[0].starts_with("no entry has cancelled"), "{hints:?}");
         assert_eq!(bed.find("order severity:error").await, (vec![], vec![]), "the word is there");
@@ -196,13 +195,13 @@ async fn the_entries_that_match_decide_over_the_time_of_a_histogram() {
             let bars = found.buckets.iter().filter(|(_, count)| *count > 0).count();
             assert_eq!((bars, found.is_sparse, found.total), (6, false, 6), "{found:?}");
         }
-        // Unset clocks are seen, and stretch nothing.
+        // Entries from unset clocks are counted but do not widen the step.
         let all = bed.histogram("*", 0).await.found;
         assert_eq!((all.buckets.len(), all.is_sparse, all.total), (8, true, 8), "{all:?}");
         assert!(all.step_ns <= HOUR_NS as u64);
         let hours = bed.histogram("*", HOUR_NS).await.found;
         assert_eq!((hours.buckets.len(), hours.is_sparse, hours.step_ns), (8, true, HOUR_NS as u64));
-        // As long as there is room, what is empty is there.
+        // Empty buckets are included as long as they fit.
         let years = bed.histogram("*", 365 * 24 * HOUR_NS).await.found;
         assert_eq!((years.buckets.len(), years.is_sparse), (57, false));
         let none = bed.histogram("nothing", 0).await.found;
@@ -210,14 +209,14 @@ async fn the_entries_that_match_decide_over_the_time_of_a_histogram() {
     });
 }
 
-/// A part is full with a few rows.
+/// A part size that fits only a few rows.
 const SMALL: PartSize = PartSize { bytes_max: 20_000, bytes_of: |row| row.entry.body.len() };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pages_and_streams_have_the_rows_of_the_whole_answer_in_its_order() {
     let bed = Bed::start().await;
     let body = |at: i64| format!("order {at} of 7 {}", "and more ".repeat(at as usize % 90));
-    // Pairs of one time, neither in the order of time nor of length.
+    // Pairs of entries share a timestamp, and are sorted neither by time nor by length.
     let line = |at: i64| entry(&body(at), (at * 7 % 500 / 2) * SECOND_NS, &[]);
     bed.write((0..300).map(line).collect()).await;
     bed.indexer.settle().await.unwrap();
@@ -247,7 +246,7 @@ async fn pages_and_streams_have_the_rows_of_the_whole_answer_in_its_order() {
             assert!(page.rows.iter().map(SMALL.bytes_of).sum::<usize>() <= SMALL.bytes_max);
             paged.extend(addresses(&page.rows));
             pages += 1;
-            // What comes meanwhile is on no later page, and time that passes changes no query.
+            // Concurrent writes appear on no later page, and advancing the clock does not change the query.
             bed.write(vec![line(1_000 + pages)]).await;
             bed.clock.advance_ns(SECOND_NS);
             after = page.next.map(|next| next.to_string().parse().unwrap());
@@ -285,7 +284,7 @@ async fn by_time_pages_go_on_behind_the_last_row_on_a_server_that_remembers_noth
     assert!("1-1.0".parse::<siltstone_search::answer::PageToken>().is_err_and(|error| matches!(error, AnswerError::Page)));
 }
 
-/// Serves a bed until it is told to stop.
+/// Serves the test fixture until it is stopped.
 async fn served(bed: &Bed) -> (SearchClient<Channel>, watch::Sender<bool>, JoinHandle<Result<(), ServeError>>) {
     let any = || SocketAddr::from(([127, 0, 0, 1], 0));
     let (grpc, http) = (siltstone_api::bind(any()).await.unwrap(), siltstone_api::bind(any()).await.unwrap());

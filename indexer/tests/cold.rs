@@ -1,4 +1,4 @@
-//! What a process with an empty disk cache asks of the object store, and what stays in that cache.
+//! The object store requests of a process with an empty disk cache, and what the cache retains.
 
 use crate::answers::{MONDAY_NS, SECOND_NS, reader};
 use async_trait::async_trait;
@@ -21,10 +21,11 @@ use std::time::{Duration, Instant};
 
 const NAMESPACES: [&str; 3] = ["shop", "bank", "mail"];
 
-/// Of each namespace; one less than are merged.
+/// Packs per namespace: one fewer than would trigger a merge.
 const PACKS: i64 = 7;
 
-/// Counts dependent round trips without a clock: a read is one deeper than the deepest that had ended when it began. Needs a runtime of one thread.
+/// Counts dependent round trips without a clock: a read is one deeper than the deepest read that had finished when it started. Needs a
+/// single-threaded runtime.
 struct RoundTrips {
     store: Arc<MemoryStore>,
     depth: AtomicU64,
@@ -35,7 +36,7 @@ struct RoundTrips {
 impl ObjectStore for RoundTrips {
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
         let depth = self.depth.load(Ordering::SeqCst) + 1;
-        // Every task that can begin a read without this answer gets its turn.
+        // Let every task run that can start a read without this response.
         for _ in 0..100 {
             tokio::task::yield_now().await;
         }

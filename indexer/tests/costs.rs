@@ -1,4 +1,4 @@
-//! The cost report of indexers that come and go, against a count that the test makes from what it did and what the store saw.
+//! Compares the cost report of restarting indexers with an independent count of the test's actions and the store's requests.
 
 use siltstone_core::{CallerScope, Entry, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_cost::{CostSettings, DAY_MS, GIB, HOUR_MS, Micros, Period, PodGroup, Prices, Report, Resource};
@@ -38,14 +38,14 @@ fn cost_of(report: &Report, resource: Resource) -> u64 {
     report.rows.iter().filter(|(key, _)| key.resource == resource).map(|(_, amount)| amount.cost.0).sum()
 }
 
-/// Time is paused: a sleep ends only when all other work has, and no probe of the store comes between a count and a save.
+/// Time is paused, so a sleep ends only after all other work, and no store probe runs between a count and a save.
 #[tokio::test(start_paused = true)]
 async fn the_report_equals_an_independent_count_to_the_last_millionth() {
     let bed = Bed::new();
     let scope = CallerScope::from_authenticator(Principal("test".to_owned()), NamespaceSet::All, NamespaceSet::All, NamespaceSet::All);
     let mut counted = [0; 4];
     for (life, minutes) in [(1, 45), (2, 50), (3, 35)] {
-        // A core-minute costs 1,000 millionths, a byte-minute 1, a GET 3 and a PUT 70, times the number of the life.
+        // A core-minute costs 1,000 millionths, a byte-minute 1, a GET 3 and a PUT 70, each multiplied by the number of the run.
         let [cpu_core_hour, storage_gib_month, thousand_gets, thousand_puts] =
             [60_000, GIB * 730 * 60, 3_000, 70_000].map(|price| Micros(price * life));
         let prices = Prices { cpu_core_hour, storage_gib_month, thousand_gets, thousand_puts, ..Prices::default() };

@@ -1,5 +1,5 @@
-//! Damage of a stored index over entries' vectors, and of nothing else: each byte, each cut, another index in its place. The stored vectors are
-//! sound, so every query has its right answer all the same, and an answer that an index was missing for says so (RQ-1).
+//! Corrupts only a stored entry vector index: by flipping each byte, truncating it, or substituting another index. The stored vectors are intact,
+//! so every query still returns the correct result and reports that it ran without the index (RQ-1).
 
 #![allow(clippy::unwrap_used, clippy::result_large_err, reason = "a test that cannot go on ends")]
 
@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 
 const DIMENSION: usize = 4;
 const LIMIT: usize = 12;
-/// What has not happened by then does not happen.
+/// The timeout for anything that the tests wait for.
 const BOUND: Duration = Duration::from_secs(60);
 
 /// SplitMix64.
@@ -44,7 +44,7 @@ impl Random {
     }
 }
 
-/// Distances and addresses, and what was said of the answer.
+/// Distances and addresses, and the degradation messages.
 type Answer = (Vec<(f32, RowAddress)>, Vec<String>);
 
 struct Bed {
@@ -74,7 +74,7 @@ impl Stored {
 }
 
 impl Bed {
-    /// A group with namespaces of so many rows, sealed and indexed.
+    /// A group with namespaces of the given row counts, sealed and indexed.
     async fn new(namespaces: &[(&str, usize)]) -> Self {
         let clock = Arc::new(ManualClock::at_ns(1_700_000_000_000_000_000));
         let group = Arc::new(LocalMetadata::new(Incarnation(7), clock.clone()));
@@ -113,7 +113,7 @@ impl Bed {
         Stored { bytes: self.store.get(&key).await.unwrap(), record, key }
     }
 
-    /// Views that have read nothing yet; with little memory, full vectors are fetched for the rows that are scored.
+    /// Views with empty caches. With little memory, full vectors are fetched only for the rows that are scored.
     fn views(&self, index_bytes_max: u64) -> Views {
         let config = ViewConfig { index_bytes_max, ..ViewConfig::default() };
         Views::new(config, self.group.clone(), self.store.clone(), Arc::new(LiveRows::new(0)))
@@ -141,7 +141,7 @@ async fn explain(views: &Views, name: &str) -> String {
     tokio::task::spawn_blocking(move || explain_entry_vectors(&view.namespaces, &filter, &ask, LIMIT, &GpuPool::default())).await.unwrap().unwrap()
 }
 
-/// Puts damaged bytes in the index's place and asks. Whether it was noticed.
+/// Replaces the index with damaged bytes and runs a query. Returns whether the damage was detected.
 async fn is_noticed(bed: &Bed, stored: &Stored, damaged: Bytes, index_bytes_max: u64, sound: &Answer, exact: &Answer, what: &str) -> bool {
     bed.store.put(&stored.key, damaged).await.unwrap();
     let (rows, degraded) = search(&bed.views(index_bytes_max), "shop", Way::Planned).await;
@@ -189,7 +189,7 @@ async fn damage_of_a_graph_is_found_or_without_effect() {
     let plan = explain(&bed.views(WHOLE), "shop").await;
     assert!(plan.contains("a graph") && sound.0.len() == LIMIT && sound.1.is_empty(), "{plan}");
     let [addresses, index] = stored.ranges();
-    // The head and the ends of everything byte by byte; of the rest, two thousand bytes.
+    // Every byte of the header and of the section ends, and two thousand of the others.
     let head = u32::from_le_bytes(stored.bytes[index.start + 12..index.start + 16].try_into().unwrap()) as usize;
     let mut places: Vec<usize> = (index.start..index.start + head).collect();
     places.extend([addresses.start, addresses.end - 1, index.start + head, index.end - 1]);
@@ -215,7 +215,7 @@ async fn another_index_or_none_in_its_place_is_no_answer_ns_1() {
     let (stored, other) = (bed.index_of("shop").await, bed.index_of("bank").await);
     let (sound, exact) = (search(&bed.views(WHOLE), "shop", Way::Planned).await, search(&bed.views(WHOLE), "shop", Way::Exact).await);
     assert!(is_noticed(&bed, &stored, other.bytes.clone(), WHOLE, &sound, &exact, "the other namespace's object").await);
-    // NS-1: the same rows, field and dimension, sound in itself: only the namespace in its head tells.
+    // NS-1: an intact index with the same rows, field and dimension. Only the namespace in its header differs.
     let ([_, own], [_, foreign]) = (stored.ranges(), other.ranges());
     assert_eq!(own.len(), foreign.len());
     let mut mixed = stored.bytes.to_vec();
@@ -235,7 +235,7 @@ async fn damage_that_comes_while_an_index_is_open_is_found_when_it_is_read() {
     let views = bed.views(LITTLE);
     let exact = search(&views, "shop", Way::Exact).await;
     assert_eq!(search(&views, "shop", Way::Planned).await, exact);
-    // The last bytes are those of full vectors, which are fetched anew.
+    // The last bytes belong to full vectors, which are fetched for each query.
     bed.store.put(&stored.key, stored.flipped(stored.ranges()[1].end - 1)).await.unwrap();
     for _ in 0..2 {
         let (rows, degraded) = search(&views, "shop", Way::Planned).await;
@@ -273,7 +273,7 @@ async fn an_index_of_a_later_version_is_passed_over_and_left_alone() {
     let stored = bed.index_of("shop").await;
     let views = bed.indexer.views();
     let exact = search(views, "shop", Way::Exact).await;
-    // The version stands behind the magic.
+    // The version follows the magic number.
     let mut later = stored.bytes.to_vec();
     later[stored.ranges()[1].start + 8] = 2;
     bed.store.put(&stored.key, later.into()).await.unwrap();

@@ -1,5 +1,5 @@
-//! A manifest that names for a namespace what belongs to another, or rows where there are none. Whoever reads is told of damage, with the object, and
-//! the process goes on.
+//! Manifests that reference another namespace's data or rows that do not exist. Reads fail with a corruption error that names the object, and the
+//! process keeps running.
 
 use siltstone_core::{CallerScope, Entry, ErrorKind, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, SmallMap};
@@ -19,7 +19,7 @@ struct Bed {
 }
 
 impl Bed {
-    /// Two namespaces, whose rows lie in a batch.
+    /// Two namespaces whose rows are in a batch.
     async fn new() -> Self {
         let clock = Arc::new(ManualClock::at_ns(1_700_000_000_000_000_000));
         let group = Arc::new(LocalMetadata::new(Incarnation(7), clock.clone()));
@@ -40,7 +40,7 @@ impl Bed {
         Self { group, store, indexer }
     }
 
-    /// What is said of the shop where the manifest says this of it, by who has all in memory and by who has nothing.
+    /// The errors for the shop under a damaged manifest, with warm and with cold caches.
     async fn told(&self, damage: impl Fn(&mut NamespaceManifest, &NamespaceManifest)) -> [String; 2] {
         let sound = self.group.manifest();
         let [shop, bank] = ["shop", "bank"].map(|name| sound.namespace_by_name(name).unwrap().clone());
@@ -50,7 +50,7 @@ impl Bed {
         manifest.namespaces.insert_mut(shop.id, Arc::new(damaged));
         let cold = Views::new(ViewConfig::default(), self.group.clone(), self.store.clone(), Arc::new(LiveRows::new(1 << 20)));
         let names = ["shop".to_owned(), "bank".to_owned()];
-        // So that what is right for the bank is in memory.
+        // Load the bank's valid data into memory.
         self.indexer.views().open_at(&sound, &names).await.unwrap();
         [tell(self.indexer.views(), &manifest).await, tell(&cold, &manifest).await]
     }

@@ -1,5 +1,5 @@
-//! A namespace is dropped between the moment at which a job has built something of it and the commit. What the same command says of other namespaces
-//! is committed all the same, once, and no round fails.
+//! A namespace is dropped after a job has built data for it but before the commit. The command's other namespaces are still committed exactly
+//! once, and no round fails.
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// A command that names an object: its kind, and its namespaces.
+/// A command that commits an object: its kind and its namespaces.
 type Named = (&'static str, Vec<NamespaceId>);
 
 fn named(body: &CommandBody) -> Option<Named> {
@@ -28,13 +28,13 @@ fn named(body: &CommandBody) -> Option<Named> {
     })
 }
 
-/// A group in which somebody drops the namespace "gone" just before the first command of a kind that names it.
+/// A group that drops the namespace "gone" just before the first command of a given kind that references it.
 struct Group {
     group: Arc<LocalMetadata>,
     kind: &'static str,
-    /// What happens to the command that comes after the refusal.
+    /// The fault injected into the command that follows the rejection.
     fault: Fault,
-    /// Commands of the kind from the drop on, repeats as well.
+    /// The commands of that kind since the drop, including retries.
     after: Mutex<Option<Vec<Named>>>,
 }
 
@@ -85,7 +85,7 @@ fn config() -> IndexerConfig {
     config.ingest.auto_create_namespaces = true;
     config.ingest.writer.flush_interval_ms = 1;
     config.patience = Patience { retry_ms: 1, ..Patience::default() };
-    // Whatever is sealed or embedded at once is so by one command.
+    // Ensure that everything is sealed or embedded by a single command.
     config.seal.wait_ms_max = 1_000_000;
     config.merge.fan_in = 2;
     config
@@ -104,7 +104,7 @@ async fn write(indexer: &Indexer, namespaces: &[&str], body: &str) {
     indexer.ingest().unwrap().write(&scope, None, entries.map(Arrival::from)).await.unwrap();
 }
 
-/// Every sealed chunk of a namespace, and that it is covered once by each structure.
+/// Checks the sealed chunks of a namespace, and that each structure covers them exactly once.
 fn check_whole(manifest: &Manifest, name: &str, rows: u64) {
     let namespace = manifest.namespace_by_name(name).unwrap();
     assert_eq!((namespace.totals.rows, namespace.chunks.size()), (rows, 0), "{name}: all is sealed");
@@ -151,7 +151,7 @@ async fn a_namespace_that_is_dropped_before_a_commit_takes_no_other_one_with_it(
                 check_whole(&manifest, name, 2);
             }
             assert_eq!(indexer.problems().latest(), Vec::<String>::new(), "{kind}, {fault:?}");
-            // Of what the refused command named, nothing stands in the way of a later namespace of that name.
+            // Nothing from the rejected command conflicts with a later namespace of the same name.
             write(&indexer, &["gone"], "a line").await;
             indexer.settle().await.unwrap();
             check_whole(&local.manifest(), "gone", 1);

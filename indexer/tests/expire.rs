@@ -1,4 +1,4 @@
-//! Entries that are older than the retention go, with their bytes, and the others are found as before.
+//! Expired entries and their bytes are removed, and other entries remain searchable.
 
 use siltstone_core::{CallerScope, Entry, EntryVector, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_format::command::CommandBody;
@@ -18,7 +18,7 @@ const HOUR_NS: i64 = 3_600_000_000_000;
 const DAY_NS: i64 = 24 * HOUR_NS;
 const NOW_NS: i64 = 1_700_000_000_000_000_000;
 
-/// Entries of one day, and the days: ten lie between two of them.
+/// The number of entries per day. The days are ten days apart.
 const ENTRIES: u64 = 50;
 const DAYS: [&str; 4] = ["monday", "tuesday", "wednesday", "thursday"];
 
@@ -40,7 +40,7 @@ impl Bed {
         config.ingest.writer.flush_interval_ms = 1;
         config.ingest.writer.patience = Patience { unknown_outcome_ms_max: 10, retry_ms: 1, failure_ms: 1 };
         config.patience = config.ingest.writer.patience;
-        // Days are merged, so that packs and segments have old chunks and young ones.
+        // Merge the days, so that packs and segments have both expired and unexpired chunks.
         config.merge.fan_in = 2;
         config.expire.unit_chunks_max = 1;
         config.gc.round_ms = 1_000_000_000;
@@ -61,7 +61,7 @@ impl Bed {
     }
 }
 
-/// Entries of 40, 30, 20 and 10 days ago, a chunk a day.
+/// Writes entries from 40, 30, 20 and 10 days ago, one chunk per day.
 async fn write_days(indexer: &Indexer, namespace: &str) {
     let all = || NamespaceSet::All;
     let scope = CallerScope::from_authenticator(Principal("test".to_owned()), all(), all(), all());
@@ -78,7 +78,7 @@ async fn write_days(indexer: &Indexer, namespace: &str) {
     }
 }
 
-/// What a namespace answers: entries by words, rows that a search gives, patterns, rows by vector.
+/// The result counts of a namespace: entries by words, search rows, patterns, and rows by vector.
 async fn answers(indexer: &Indexer, namespace: &str) -> [u64; 4] {
     let view = indexer.views().open(&[namespace.to_owned()], None).await.unwrap();
     let filter = |text: &str| RowFilter { expr: parse(text, &ParseOptions { now_ns: 0 }).unwrap().expr, range: TimeRange::ALL };
@@ -122,7 +122,7 @@ async fn old_entries_go_with_their_bytes_and_the_others_are_found_as_before() {
     let manifest = bed.group.manifest();
     assert!(is_covered(&manifest, "shop") && manifest.totals.rows == 6 * ENTRIES);
 
-    // Nobody writes from here on.
+    // There are no more writes from here on.
     let before = bed.stored_bytes().await;
     bed.clock.advance_ns(2 * DAY_NS);
     assert!(indexer.collector().unwrap().collect(true).await.unwrap().retired > 0);
@@ -148,7 +148,7 @@ async fn a_removal_whose_process_died_is_completed_by_the_next() {
             _ => Fault::None,
         });
         bed.keep(None, Retention::Hours(25 * 24)).await;
-        // The job that runs by itself may have met the fault first, and have removed what it was to remove.
+        // The background job may have hit the fault first and already removed the expired data.
         let _ = indexer.settle().await;
         drop(indexer);
         bed.group.set_faults(|_| Fault::None);

@@ -1,6 +1,6 @@
-//! Two members, and faults at chosen points of a forward: what its sender is told is true.
+//! Injects faults at chosen points of a forward between two members, and checks that the sender gets the true outcome.
 //!
-//! A loaded machine may keep a fault from striking where it is meant to. Then the round must be right all the same, and another follows.
+//! On a loaded machine, a fault may miss its intended point. The round must still be correct, and it is then repeated.
 
 use siltstone_core::{CallerScope, Entry, Incarnation, ManualClock, NamespaceSet, Principal, WriterId};
 use siltstone_indexer::{Indexer, IndexerConfig, Role};
@@ -17,7 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-/// What has not happened by then does not happen.
+/// The timeout for anything that the tests wait for.
 const BOUND: Duration = Duration::from_secs(60);
 
 struct Bed {
@@ -29,9 +29,9 @@ struct Bed {
 
 struct Process {
     indexer: Indexer,
-    /// Its own way to the objects.
+    /// Its own connection to the object store.
     store: Arc<FaultyStore>,
-    /// While this is true it hears its peers, and they do not hear it.
+    /// While true, it receives from its peers but they receive nothing from it.
     is_muted: watch::Sender<bool>,
 }
 
@@ -64,7 +64,7 @@ impl Bed {
         sleep(Duration::from_millis(10)).await;
     }
 
-    /// A new namespace that `from` takes for one of `writer`. It has one entry, so the two are connected.
+    /// Creates a namespace that `from` places on `writer`. It has one entry, so the two are connected.
     async fn namespace(&self, from: &Process, writer: &Process) -> String {
         loop {
             let name = format!("shop-{}", self.group.manifest().namespaces.size());
@@ -77,7 +77,7 @@ impl Bed {
         }
     }
 
-    /// Entries of a namespace beside its first.
+    /// The number of entries in a namespace, excluding the first.
     fn added(&self, namespace: &str) -> u64 {
         self.group.manifest().namespace_by_name(namespace).unwrap().totals.rows - 1
     }
@@ -149,11 +149,11 @@ async fn a_request_that_is_stored_in_part_says_so_and_is_whole_where_another_wri
     }
 }
 
-/// It has the writer id and the job names of the first release, and takes every namespace for its own: each seal and merge is a race.
+/// A standalone process uses the writer id and job names of the first release and works on every namespace, so each seal and merge is a race.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_process_that_is_no_member_works_beside_members_and_nobody_fences_its_jobs() {
     let bed = Bed::new();
-    // The first member's identity is 1, as the other's writer id is.
+    // The first member's id is 1, the same as the standalone process's writer id.
     let (first, alone, second) = (bed.member().await, bed.start(None).await, bed.member().await);
     let before = bed.group.manifest();
     assert!(before.writers.size() == 3 && before.writers.contains_key(&WriterId(1)) && before.jobs.contains_key("seal"));

@@ -1,5 +1,4 @@
-//! Lives of an indexer's roles: a writer among busy and quiet namespaces, roles whose group is gone, jobs that were fenced, a group that was
-//! restored.
+//! Lifecycles of an indexer's roles: a writer with busy and idle namespaces, an unavailable group, fenced jobs and a restored group.
 
 use siltstone_core::{CallerScope, Entry, EntryVector, ErrorKind, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_format::command::CommandBody;
@@ -18,7 +17,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 
-/// What has not happened by then does not happen.
+/// The timeout for anything that the tests wait for.
 const BOUND: Duration = Duration::from_secs(30);
 
 struct Bed {
@@ -75,7 +74,7 @@ async fn a_chunk_is_closed_by_age_though_another_namespace_is_written_to_all_the
     }
 }
 
-/// The command that commits an object names each of its chunks, and a log takes no command of any length.
+/// The command that commits an object lists all its chunks, and the log limits the size of a command.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_small_chunks_are_sealed_in_several_objects() {
     let Bed { clock, group, store } = Bed::new();
@@ -91,7 +90,7 @@ async fn many_small_chunks_are_sealed_in_several_objects() {
     assert!(manifest.objects.size() >= 3, "{} objects for five chunks", manifest.objects.size());
 }
 
-/// The command that commits a flush names the producer for each namespace.
+/// The command that commits a flush includes the producer for each namespace.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_request_of_more_namespaces_than_one_commit_can_name_is_refused_and_smaller_ones_are_taken() {
     let Bed { clock, group, store } = Bed::new();
@@ -146,7 +145,7 @@ async fn without_its_group_an_indexer_refuses_entries_and_answers_questions_and_
     let Bed { clock, group, store } = Bed::new();
     let indexer = start(&store, &group, &clock).await;
     write(&indexer, "shop").await.unwrap();
-    // Of what was refused for certain its sender is told at once, and of what may have been taken in when that is all there is to tell.
+    // A definite rejection is reported immediately. An unknown outcome is reported only after the retries are exhausted.
     for (fault, told) in [(Fault::Refused, ErrorKind::Unavailable), (Fault::RequestLost, ErrorKind::Unknown)] {
         group.set_faults(move |_| fault);
         assert_eq!(tokio::time::timeout(BOUND, write(&indexer, "shop")).await.expect("an answer"), Err(told), "{fault:?}");
@@ -168,7 +167,7 @@ async fn without_its_group_an_indexer_refuses_entries_and_answers_questions_and_
     }
 }
 
-/// Its disk stalls for half a second, or it elects a leader.
+/// For example, its disk stalls for half a second, or it elects a leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_indexer_starts_though_its_group_is_away_for_a_moment() {
     let Bed { clock, group, store } = Bed::new();
@@ -181,7 +180,7 @@ async fn an_indexer_starts_though_its_group_is_away_for_a_moment() {
     assert!(started.is_ok(), "{:?}", started.err());
 }
 
-/// Its sender would send it again, and have it there twice.
+/// Otherwise its sender would retry and create duplicates.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_batch_that_was_committed_is_acknowledged_though_no_answer_ever_came() {
     let Bed { clock, group, store } = Bed::new();
@@ -220,7 +219,7 @@ async fn an_index_whose_process_died_between_put_and_commit_is_completed_by_the_
         assert!(lost.to_string().contains("injected"), "{fault:?}: {lost}");
         drop(indexer);
         group.set_faults(|_| Fault::None);
-        // The next process fences the dead one's epoch first: what was on its way changes nothing (EP-1).
+        // The next process fences the dead one's epoch first, so in-flight commands change nothing (EP-1).
         let next = start(&store, &group, &clock).await;
         next.settle().await.unwrap();
         let manifest = group.manifest();
@@ -229,7 +228,7 @@ async fn an_index_whose_process_died_between_put_and_commit_is_completed_by_the_
         assert_eq!(indexed, [1], "{fault:?}");
         next.settle().await.unwrap();
         assert_eq!(group.manifest().namespace_by_name("shop").unwrap().vector_indexes.size(), 1, "{fault:?}: it is built once");
-        // What was put and never committed is garbage once its epoch is fenced (MF-1); what is named stays.
+        // Uncommitted uploads are garbage once their epoch is fenced (MF-1). Referenced objects remain.
         clock.advance_ns(1_000_000_000);
         write(&next, "shop").await.unwrap();
         next.collector().unwrap().collect(true).await.unwrap();
@@ -248,7 +247,7 @@ async fn count(indexer: &Indexer, namespace: &str) -> u64 {
     tokio::task::spawn_blocking(move || siltstone_search::query::count(&view.namespaces, &filter).unwrap().total()).await.unwrap()
 }
 
-/// The keys of batches and objects of a life of the group.
+/// The keys of the batches and objects of one incarnation.
 async fn keys(store: &Arc<dyn ObjectStore>, incarnation: u64) -> BTreeSet<String> {
     let stored = list_all(&**store, &incarnation_prefix(Incarnation(incarnation))).await.unwrap();
     stored.into_iter().map(|object| object.key.to_string()).collect()
@@ -264,7 +263,7 @@ async fn a_restored_group_reads_what_its_predecessor_stored_and_neither_overwrit
     }
     write(&predecessor, "shop").await.unwrap();
     let mut backup = old.machine();
-    // What comes after the backup is lost; the predecessor does not know and goes on.
+    // Writes after the backup are lost. The predecessor is unaware of the restore and keeps running.
     write(&predecessor, "shop").await.unwrap();
     predecessor.settle().await.unwrap();
 
@@ -275,7 +274,7 @@ async fn a_restored_group_reads_what_its_predecessor_stored_and_neither_overwrit
     assert_eq!(count(&indexer, "shop").await, 3, "two in segments, one in a batch");
     write(&indexer, "shop").await.unwrap();
     write(&predecessor, "shop").await.unwrap();
-    // Or it would seal this when the clock moves on, at a time of its own.
+    // Otherwise it would seal this at an unpredictable time after the clock advances.
     predecessor.settle().await.unwrap();
     let both: BTreeSet<String> = &before | &keys(&store, 7).await;
     indexer.settle().await.unwrap();
@@ -308,7 +307,7 @@ impl Lead for Leads {
     }
 }
 
-/// Everything that a manifest names and does not call retired.
+/// Whether every object that a manifest references and has not retired exists.
 async fn is_whole(store: &dyn ObjectStore, manifest: &Manifest) -> bool {
     let incarnation = manifest.incarnation;
     let batches = manifest
@@ -341,7 +340,7 @@ async fn what_a_backup_names_is_not_collected_until_the_backup_is_removed() {
     assert!(!backup.batches.is_empty() && !backup.objects.is_empty());
     assert!(backups_of(&group.manifest())[0].1.is_some());
 
-    // All of it retires, long ago.
+    // Everything is retired, long ago.
     indexer.settle().await.unwrap();
     group.drop_namespace("shop").await.unwrap();
     for _ in 0..100 {
@@ -355,7 +354,7 @@ async fn what_a_backup_names_is_not_collected_until_the_backup_is_removed() {
     remove_backup(group.as_ref(), "monday").await.unwrap();
     let collected = indexer.collector().unwrap().collect(true).await.unwrap();
     let named = backup.batches.size() + backup.objects.values().filter(|object| object.retired_at_ms.is_none()).count();
-    // And some that came later: their ids are of blocks that were given out before.
+    // This includes some later objects, whose ids come from blocks allocated before the backup.
     assert!(collected.retired as usize >= named, "{collected:?}: what the backup alone kept");
     assert!(!is_whole(store.as_ref(), &backup).await);
     let left = backup

@@ -1,4 +1,4 @@
-//! LogQL on views: what indexes answer is what looking at every row gives. Everything is asked of live rows first, and of segments then.
+//! LogQL on views: indexed execution returns the same results as a full scan. Each test runs on live rows first and then on segments.
 
 use crate::answers::{Bed, MONDAY_NS, SECOND_NS, reader};
 use siltstone_core::{Entry, ErrorKind, Severity, Value};
@@ -9,7 +9,7 @@ use std::fmt::Debug;
 pub(crate) const ENTRIES: i64 = 1_200;
 pub(crate) const END_NS: i64 = MONDAY_NS + ENTRIES * SECOND_NS;
 
-/// Entries of few kinds in no order that repeats soon.
+/// Generates entries of a few kinds in a pseudo-random order.
 pub(crate) fn entry(number: i64) -> Entry {
     let pick = |salt: i64, of: i64| ((number + 1) * (7_919 + salt * 104_729) / 31 % of) as usize;
     let took = number % 90;
@@ -35,7 +35,7 @@ pub(crate) fn entry(number: i64) -> Entry {
         deployment: ["web", "pay", ""][pick(5, 3)].to_owned(),
         pod: ["web-1", "web-2", "pay-1", ""][pick(6, 4)].to_owned(),
         severity: [Severity::UNSPECIFIED, Severity::ERROR, Severity::INFO][pick(7, 3)],
-        // Now and then two at one time.
+        // Some pairs of entries share a timestamp.
         timestamp_ns: Some(MONDAY_NS + (number - number % 7 / 6) * SECOND_NS),
         body: body.into_bytes(),
         attributes,
@@ -165,7 +165,7 @@ async fn lines_are_kept_by_what_they_mean_and_by_who_asks() {
     assert_eq!(count(Some(&[]), None, all).await, Ok(0.0));
     assert_eq!(count(None, None, r#"{namespace="shop"}"#).await, Err(ErrorKind::InvalidInput));
 
-    // There are fewer patterns than are kept.
+    // There are fewer patterns than `near` selects.
     let near = r#"sum(count_over_time({service_name=~".+"} | near="the connection is refused" [1h]))"#;
     let near = count(None, None, near).await.unwrap();
     assert!(near > 0.0 && near <= ENTRIES as f64, "{near}");

@@ -1,4 +1,4 @@
-//! Random pipelines over the fields of random lines: what is answered from the slots of patterns is what looking at every row gives, to the last bit.
+//! Random pipelines over the fields of random lines: results computed from pattern slots are bit-identical to those of a full scan.
 
 use crate::answers::{Bed, MONDAY_NS, SECOND_NS, reader};
 use proptest::collection::vec;
@@ -10,7 +10,7 @@ use siltstone_core::{Entry, Severity, Value};
 use siltstone_logql::{Answer, Direction, parse};
 use siltstone_search::logql::{LogQlAnswer, LogQlAnswers};
 
-/// Seconds that entries lie in. There are more entries than that, so many share a time.
+/// The time span of the entries in seconds. There are more entries than that, so many share a timestamp.
 const SPAN_S: i64 = 600;
 
 fn body() -> impl Strategy<Value = String> {
@@ -84,7 +84,7 @@ async fn slots_answer_as_lines_do() {
     let (bed, mut random) = (Bed::start().await, TestRunner::deterministic());
     bed.write(vec(entry(), 900).new_tree(&mut random).unwrap().current()).await;
     bed.indexer.settle().await.unwrap();
-    // Live rows of the same times beside the sealed ones.
+    // Add live rows in the same time range as the sealed ones.
     bed.write(vec(entry(), 200).new_tree(&mut random).unwrap().current()).await;
     let (quick, plain, scope) = (LogQlAnswers::new(bed.answers.clone()), LogQlAnswers::plain(bed.answers.clone()), reader(None));
     let mut found_on_columns = 0;

@@ -1,4 +1,4 @@
-//! One program for all tests of the crate: each further one is linked with all that the crate needs once more.
+//! One binary for all tests of the crate, because each additional binary would link all dependencies again.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 

@@ -1,4 +1,4 @@
-//! OTLP as senders speak it, through the real service: what they send comes in, what can't is told, and what is not their fault they keep.
+//! OTLP through the real service: valid data is stored, invalid data is reported, and server-side failures are retryable.
 
 use async_trait::async_trait;
 use opentelemetry_proto::tonic::collector::logs::v1::logs_service_client::LogsServiceClient;
@@ -32,12 +32,12 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
-/// What has not happened by then does not happen.
+/// The timeout for anything that the tests wait for.
 const BOUND: Duration = Duration::from_secs(30);
 
 const JSON: &str = "content-type: application/json\r\n";
 
-/// Whoever sends a token is called so: `agent` writes to the shop, `alice` reads it, `admin` may do everything.
+/// Uses the token as the principal: `agent` writes to the shop, `alice` reads it, and `admin` may do everything.
 struct Names;
 
 #[async_trait]
@@ -103,7 +103,7 @@ impl Bed {
         timeout(BOUND, client.export(by(token, request))).await.expect("an answer").map(tonic::Response::into_inner)
     }
 
-    /// Sends a body as `agent`: the status, the head and the body of the answer.
+    /// Posts a body as `agent`. Returns the status, headers and body of the response.
     async fn post(&self, head: &str, body: &[u8]) -> (u16, String, Vec<u8>) {
         self.post_to("/v1/logs", head, body).await
     }
@@ -112,7 +112,7 @@ impl Bed {
         let mut stream = TcpStream::connect(self.http).await.unwrap();
         let head = format!("authorization: Bearer agent\r\nuser-agent: curl/8\r\ncontent-length: {}\r\n{head}", body.len());
         stream.write_all(format!("POST {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n{head}\r\n").as_bytes()).await.unwrap();
-        // Who is refused early may not read all of it.
+        // A server that rejects the request early may not read the whole body.
         let _ = stream.write_all(body).await;
         let mut answer = Vec::new();
         let _ = timeout(BOUND, stream.read_to_end(&mut answer)).await.expect("an answer");
@@ -163,7 +163,7 @@ fn shop(body: &str) -> ExportLogsServiceRequest {
     request(&[("k8s.namespace.name", "shop")], vec![record(body, &[])])
 }
 
-/// The same in JSON, as it is written by hand.
+/// The same request as handwritten JSON.
 fn json(body: &str) -> Vec<u8> {
     let record = format!(
         r#"{{"time_unix_nano": "1700000000000000000", "traceId": "{}", "novelty": [1], "body": {{"stringValue": "{body}"}}}}"#,
@@ -337,7 +337,7 @@ async fn a_request_that_would_wait_too_long_is_refused_before_anything_of_it_is_
         let mut refused = 0;
         while refused < 3 {
             assert!(begun.elapsed() < BOUND);
-            // The first ones may be handed over, too, and are not waited for.
+            // The first requests may still reach the writer. Do not wait for those.
             if let Ok(Err(status)) = timeout(Duration::from_millis(100), bed.export("agent", shop("2"))).await {
                 assert!(status.code() == Code::Unavailable && status.message().contains("nothing of this one was taken in"), "{status}");
                 refused += 1;

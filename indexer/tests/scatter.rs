@@ -1,4 +1,4 @@
-//! Queries on several indexers: the answers of one that works alone, whoever is asked, and whoever is slow, wrong or gone.
+//! Queries across several indexers return the same results as a standalone one, whichever indexer is queried and whichever is slow, faulty or gone.
 
 use crate::answers::{MONDAY_NS, SECOND_NS, reader};
 use crate::logql::{END_NS, ENTRIES, QUERIES, entry};
@@ -21,7 +21,7 @@ use tokio::net::TcpListener;
 
 const SEALS: i64 = 7;
 
-/// Three namespaces with several segments each and live rows, and the indexer that wrote them, which is no member.
+/// Three namespaces, each with several segments and live rows, and the standalone indexer that wrote them.
 struct Bed {
     clock: Arc<ManualClock>,
     group: Arc<LocalMetadata>,
@@ -40,7 +40,7 @@ impl Bed {
         let alone = Indexer::start(Roles::ALL, config, store.clone(), group.clone(), clock.clone()).await.unwrap();
         let bed = Self { clock, group, store, alone };
         for seal in 0..=SEALS {
-            // The times of neighbours overlap.
+            // The time ranges of neighbouring segments overlap.
             let numbers = (0..ENTRIES).filter(|number| ((number + number % 5 * 20) * (SEALS + 1) / ENTRIES).min(SEALS) == seal);
             bed.write(numbers.map(entry).collect()).await;
             if seal < SEALS {
@@ -86,7 +86,7 @@ impl Bed {
         answer.info.searched
     }
 
-    /// Answers of every kind, with their scores and hints.
+    /// Results of every query type, with their scores and hints.
     async fn all_answers(&self, at: &Indexer) -> Vec<String> {
         let (answers, scope, mut all) = (self.answers(at), reader(None), Vec::new());
         for query in ["*", "refused OR cart OR took", "\"slow query\" -pod:web-1", "status>=500", "staus:200", "absent"] {
@@ -133,7 +133,7 @@ async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
     tokio::time::timeout(Duration::from_secs(60), wait).await.expect(what);
 }
 
-/// Makes an indexer take parts and never answer them. Each holds a count of the token for as long as it is not cancelled.
+/// Makes an indexer accept parts and never respond. Each part holds a reference to the token until it is cancelled.
 fn hang(indexer: &Indexer) -> Arc<()> {
     let token = Arc::new(());
     let weak = Arc::downgrade(&token);
@@ -158,7 +158,7 @@ async fn answers_and_scores_do_not_depend_on_placement() {
     let searched = bed.count(&indexers[4]).await;
     assert!(searched.indexers > 1 && searched.live_entries > 0, "{searched:?}");
     assert_eq!((searched.entries, searched.segments), (ENTRIES as u64, 3 * SEALS as u64));
-    // One after the other goes, without a word.
+    // The indexers disappear one by one without leaving the cluster.
     while indexers.len() > 2 {
         let found = bed.all_answers(&indexers.pop().unwrap()).await;
         found.iter().zip(&expected).for_each(|(found, expected)| assert_eq!(found, expected, "RK-1"));
@@ -176,7 +176,7 @@ async fn a_part_goes_to_the_second_copy_and_then_to_the_store() {
     assert!(searched.indexers == 2 && searched.retries > 0, "{searched:?}");
     until("the call that lost is cancelled", async || Arc::strong_count(&slow) == 1).await;
 
-    // No reply at all, and bytes that mean nothing.
+    // An empty list of replies, and bytes that do not decode.
     for (holder, answer) in holders.iter().zip([&[0][..], &[0xff; 3]]) {
         holder.cluster().serve(Method::Part, move |_| Box::pin(async move { Ok(Bytes::from_static(answer)) }));
     }
@@ -201,7 +201,7 @@ async fn a_count_needs_nothing_of_the_store_that_holders_have() {
     let holders = bed.searchers(1, never_small()).await;
     bed.count(&holders[0]).await;
     let without_objects = bed.join("metadata", never_small(), Arc::new(MemoryStore::new())).await;
-    // A holder that is slow to give live rows is not waited for.
+    // The query does not wait for a holder that is slow to return live rows.
     until("the holder gives all", async || bed.answers(&without_objects).count(&reader(None), ask("*")).await.is_ok()).await;
     assert!(bed.count(&without_objects).await.live_entries > 0);
 }

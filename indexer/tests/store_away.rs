@@ -1,4 +1,4 @@
-//! The object store falls silent under an indexer: whoever is refused may send again, and finds everything once.
+//! The object store stops responding. Rejected senders can retry, and every entry is stored exactly once.
 
 use futures::FutureExt;
 use siltstone_core::{CallerScope, Entry, ErrorKind, Incarnation, ManualClock, NamespaceSet, Principal};
@@ -12,13 +12,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// What has not happened by then does not happen.
+/// The timeout for anything that the tests wait for.
 const BOUND: Duration = Duration::from_secs(30);
 
-/// Senders give up after that.
+/// The timeout of senders.
 const SENDERS_WAIT: Duration = Duration::from_secs(5);
 
-/// A store is away that has not answered by then. A loaded machine may stop a test for some tens of milliseconds.
+/// The probe timeout. A loaded machine can stall a test for tens of milliseconds.
 const ANSWER: Duration = Duration::from_millis(200);
 
 struct Bed {
@@ -56,7 +56,7 @@ impl Bed {
         self.indexer.ingest().unwrap().write(&scope, None, entries).await.map_err(|error| error.kind())
     }
 
-    /// Nothing that the store is asked ends any more.
+    /// Makes all store requests hang.
     fn silence(&self) {
         self.store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(3_600))));
     }
@@ -72,7 +72,7 @@ async fn while_the_store_is_silent_writes_fail_soon_and_nothing_of_them_appears_
     bed.write(&["shop"]).await.unwrap();
     for round in 1..=3 {
         bed.silence();
-        // Those that are taken in before it shows.
+        // These writes are accepted before the outage is detected.
         let taken_in = futures::future::join_all((0..5).map(|_| bed.write(&["shop"])));
         let refused = timeout(SENDERS_WAIT, taken_in).await.expect("they are not left waiting");
         assert!(refused.iter().all(|refused| *refused == Err(ErrorKind::Unavailable)), "{refused:?}");
@@ -106,7 +106,7 @@ async fn a_namespace_that_is_dropped_during_a_flush_is_refused_alone() {
     for fault in [Fault::None, Fault::RequestLost, Fault::ReplyLost, Fault::Late] {
         let bed = Bed::new().await;
         bed.write(&["first", "gone", "last"]).await.unwrap();
-        // The next batch waits on its way to the store until the namespace is gone.
+        // Delay the next batch's upload until the namespace is dropped.
         bed.store.inject(FaultRule::new(Effect::Delay(ANSWER)).on(Operation::Put).nth(1));
         let mut seen = 0;
         bed.group.set_faults(move |body| {
@@ -114,7 +114,7 @@ async fn a_namespace_that_is_dropped_during_a_flush_is_refused_alone() {
             if seen == 2 { fault } else { Fault::None }
         });
         let dropped = bed.group.propose(CommandBody::DropNamespace { name: "gone".to_owned() });
-        // In this order: the entries have been sorted by namespace when one of these is dropped.
+        // The order matters: the entries are already grouped by namespace when one namespace is dropped.
         let (written, dropped) = tokio::join!(biased; bed.write(&["first", "gone", "last", "gone"]), dropped);
         dropped.unwrap();
         let receipt = written.unwrap();
@@ -152,7 +152,7 @@ async fn two_indexers_of_one_group_are_told_of_each_other() {
     let begun = Instant::now();
     while bed.indexer.problems().latest().is_empty() {
         assert!(begun.elapsed() < BOUND);
-        // It may be refused, since its writer begins anew.
+        // The write may fail because the writer is restarting.
         let _ = bed.write(&["shop"]).await;
     }
     let told = bed.indexer.problems().latest();

@@ -1,6 +1,6 @@
-//! Stands in for a service whose role this process does not have: every call is answered with the reason, not with a bare "unimplemented".
+//! A stub for a service whose role this process does not have. Every call gets an error with the reason instead of a bare "unimplemented".
 //!
-//! It asks nobody who he is: which roles a process has, its health tells everybody as well.
+//! The stub does not authenticate callers, because the health service also exposes the roles of a process.
 
 use super::status::status_of;
 use axum::http::{Request, Response};
@@ -14,7 +14,7 @@ use tonic::body::Body;
 use tonic::codegen::Service;
 use tonic::server::NamedService;
 
-/// Answers for the service `S`.
+/// The stub for the service `S`.
 pub(super) struct Absent<S> {
     status: Status,
     service: PhantomData<fn() -> S>,

@@ -1,4 +1,4 @@
-//! `siltstone.v1.Admin`. What a caller may know is in `answer`; what it may do to models in `models`, to retentions in `retention`.
+//! `siltstone.v1.Admin`. Status filtering is in `answer`, model management in `models`, and retention settings in `retention`.
 
 use super::caller::{Identified, identify, status_of_auth};
 use super::refused::{Refused, Sees};
@@ -32,23 +32,23 @@ pub(super) struct AdminService {
 }
 
 impl AdminService {
-    /// What concerns everybody takes somebody who administers all namespaces.
+    /// Cluster-wide operations require permission to administer all namespaces.
     async fn check_administers(&self, metadata: &MetadataMap, what: &str) -> Result<(), Status> {
         let caller = identify(self.authenticator.as_ref(), metadata).await?;
         let scope = caller.scope(Right::Administer, Asked::Everything).await.map_err(status_of_auth)?;
         models::check_administers_all(&scope, &self.indexer.views().metadata().manifest(), what)
     }
 
-    /// What whoever runs the server should mend.
+    /// Returns the problems that the server's operator should fix.
     fn problems(&self) -> Vec<String> {
-        let certificate = self.tls.as_ref().and_then(ServerTls::trouble).map(|reason| format!("the certificate is the one of before: {reason}"));
+        let certificate = self.tls.as_ref().and_then(ServerTls::trouble).map(|reason| format!("still using the previous certificate: {reason}"));
         self.authenticator.trouble().into_iter().chain(certificate).chain(self.indexer.troubles()).collect()
     }
 
-    /// What a caller may read of the namespaces that are known.
+    /// Returns the caller's read scope over all known namespaces.
     async fn readable(&self, caller: &Identified) -> Result<CallerScope, Status> {
         let manifest = self.indexer.views().metadata().manifest();
-        // Some have a retention before their first entry, and some were only named by entries that were refused.
+        // Include namespaces that only have a retention setting or only appear in rejected entries.
         let refused = self.refused.namespaces();
         let coming = manifest.retentions().filter_map(|setting| setting.namespace).chain(refused.iter().map(String::as_str));
         let names: BTreeSet<String> = manifest.names.keys().map(AsRef::as_ref).chain(coming).map(str::to_owned).collect();
@@ -79,8 +79,8 @@ impl admin_server::Admin for AdminService {
     }
 
     async fn settle(&self, request: Request<SettleRequest>) -> Result<Response<SettleResponse>, Status> {
-        // Sealing early costs everybody's chunks their fill.
-        self.check_administers(request.metadata(), "settle").await?;
+        // Sealing early lowers the chunk fill ratio of every namespace.
+        self.check_administers(request.metadata(), "flush and compact").await?;
         let token = self.indexer.settle().await.map_err(|error| status_of(error.kind(), &error))?;
         Ok(Response::new(SettleResponse { commit_token: token.to_string() }))
     }

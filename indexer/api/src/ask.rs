@@ -1,4 +1,4 @@
-//! From the messages of a search to what is asked, in our own terms.
+//! Converts gRPC search messages to internal requests.
 
 use super::convert::row_bytes;
 use siltstone_proto::v1::{Metric as WireMetric, Order as WireOrder, QuerySpec, SearchRequest, SearchWay, VectorQuery};
@@ -6,7 +6,7 @@ use siltstone_search::answer::{AnswerError, Ask, PageAsk, PartSize, SearchAsk, c
 use siltstone_search::query::{EntryVectorAsk, Order, Way};
 use siltstone_vector::Metric;
 
-/// What every message has.
+/// Converts the fields common to all requests.
 pub(super) fn ask_of(spec: QuerySpec) -> Result<Ask, AnswerError> {
     Ok(Ask {
         min_commit: commit_token_of(&spec.min_commit)?,
@@ -31,13 +31,13 @@ pub(super) fn search_ask_of(ask: Ask, message: &SearchRequest) -> SearchAsk {
     SearchAsk { ask, limit: message.limit, order, collapse_patterns: message.collapse_patterns, with_entry_vectors: message.with_vectors }
 }
 
-/// Rows of one message. gRPC's clients take 4 MiB unless they are told otherwise; what stands beside the rows has the rest.
+/// The size limit for the rows of one message. gRPC clients accept 4 MiB by default, and the rest is left for metadata.
 const PAGE: PartSize = PartSize { bytes_max: 3 << 20, bytes_of: row_bytes };
 
-/// Rows of one message of a stream: the first ones are there soon.
+/// The size limit for one message of a stream, small so that the first rows arrive quickly.
 pub(super) const STREAM_PART: PartSize = PartSize { bytes_max: 256 << 10, bytes_of: row_bytes };
 
-/// The page that a request wants; `None` where it wants everything at once.
+/// Returns the requested page, or `None` if the request is not paginated.
 pub(super) fn page_ask_of(message: &SearchRequest) -> Result<Option<PageAsk>, AnswerError> {
     if message.page.is_empty() {
         return Ok(message.paged.then_some(PageAsk { after: None, size: PAGE, is_limit_per_page: message.limit_per_page }));

@@ -1,4 +1,4 @@
-//! Who makes a call, and the scope that it has once its namespaces are known.
+//! Authenticates a call and computes its scope once its namespaces are known.
 
 use axum::http::HeaderMap;
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -9,10 +9,10 @@ use std::sync::Arc;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-/// Somebody who is known, in one call.
+/// The authenticated caller of one call.
 pub(super) struct Identified {
     caller: Arc<dyn Caller>,
-    /// What the call itself keeps to.
+    /// The namespaces that the call restricts itself to.
     narrowed_to: Option<BTreeSet<String>>,
 }
 
@@ -21,16 +21,16 @@ impl Identified {
         Ok(Self { caller: authenticator.identify(credentials).await?, narrowed_to: credentials.narrowed_to() })
     }
 
-    /// Whether the call keeps to some namespaces of those that its caller has.
+    /// Whether the call restricts itself to a subset of the caller's namespaces.
     pub(super) const fn is_narrowed(&self) -> bool {
         self.narrowed_to.is_some()
     }
 
-    /// What the caller may do there, without what the call does not keep to.
+    /// Returns the caller's scope for the requested namespaces, limited by the call's own restriction.
     pub(super) async fn scope(&self, right: Right, asked: Asked<'_>) -> Result<CallerScope, AuthError> {
         let Some(names) = &self.narrowed_to else { return self.caller.scope(right, asked).await };
         let scope = match asked {
-            // Nobody needs to find out about the others.
+            // Skip the permission checks for excluded namespaces.
             Asked::Namespaces(asked) => self.caller.scope(right, Asked::Namespaces(&(asked & names))).await?,
             Asked::Everything => self.caller.scope(right, Asked::Everything).await?,
         };
@@ -38,15 +38,15 @@ impl Identified {
     }
 }
 
-/// Who makes a gRPC call.
+/// Authenticates a gRPC call.
 ///
 /// # Errors
-/// A status with what to do.
+/// A status that explains how to fix the call.
 pub(super) async fn identify(authenticator: &dyn Authenticator, metadata: &MetadataMap) -> Result<Identified, Status> {
     Identified::new(authenticator, &credentials_of(metadata.as_ref())).await.map_err(status_of_auth)
 }
 
-/// The same as gRPC says it: whoever is not known, and whoever can't be told apart just now.
+/// Maps an authentication error to `UNAUTHENTICATED`, or to `UNAVAILABLE` if the check could not be made.
 #[allow(clippy::needless_pass_by_value, reason = "for map_err")]
 pub(super) fn status_of_auth(error: AuthError) -> Status {
     match error {
@@ -55,15 +55,15 @@ pub(super) fn status_of_auth(error: AuthError) -> Status {
     }
 }
 
-/// What the headers of a call say of who makes it.
+/// Extracts the credentials from the headers of a call.
 pub(super) fn credentials_of(headers: &HeaderMap) -> Credentials {
     let bearer = headers.get("authorization").and_then(|value| value.to_str().ok()).and_then(token_of);
-    // One that is no text narrows too: to names that no namespace has.
+    // A header that is not valid text still restricts the call, to names that match no namespace.
     let narrow = headers.get(NARROW_HEADER).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
     Credentials { bearer, narrow }
 }
 
-/// The token of an `authorization` header's value. Grafana and senders for Loki have a form for basic authentication: there it is the password.
+/// Extracts the token from an `authorization` header. Grafana and Loki clients offer basic authentication, in which case the password is the token.
 fn token_of(value: &str) -> Option<String> {
     let (scheme, token) = value.split_once(' ')?;
     if scheme.eq_ignore_ascii_case("basic") {
@@ -80,7 +80,7 @@ mod tests {
     use siltstone_access::AllowAllOnLoopback;
     use siltstone_core::{NamespaceSet, Principal};
 
-    /// Knows everybody, and writes down what it is asked about. What it is not asked about, it does not allow.
+    /// Authenticates everyone and records the namespaces it is queried for. It allows only those.
     #[derive(Clone, Default)]
     struct Directory(Arc<Mutex<Vec<BTreeSet<String>>>>);
 

@@ -1,4 +1,4 @@
-//! Between the wire's messages and the domain's types.
+//! Conversions between protobuf messages and domain types.
 
 use siltstone_core::pattern::{Piece, pieces};
 use siltstone_core::{Entry, EntryVector, Severity, Value};
@@ -22,7 +22,7 @@ pub(super) fn entry_of(entry: v1::LogEntry) -> Entry {
     }
 }
 
-/// An attribute without a value is none.
+/// An attribute without a value is dropped.
 fn attribute_of(attribute: v1::Attribute) -> Option<(String, Value)> {
     use v1::value::Kind;
     let value = match attribute.value?.kind? {
@@ -66,9 +66,9 @@ pub(super) fn wire_row(found: FoundRow) -> v1::Row {
     }
 }
 
-/// What a row takes in a message, or a little more.
+/// An upper bound on the encoded size of a row.
 pub(super) fn row_bytes(found: &FoundRow) -> usize {
-    // Numbers, and what says which field it is and how long, at their longest.
+    // The maximum size of the numbers, field tags and lengths.
     const FIXED: usize = 256;
     const EACH: usize = 32;
     let Entry { namespace, deployment, pod, container, body, attributes, vectors, .. } = &found.entry;
@@ -88,7 +88,7 @@ fn wire_ranks(ranks: Ranks) -> v1::Ranks {
     }
 }
 
-/// A pattern of an answer of `total` rows.
+/// Converts a pattern of a result with `total` rows.
 pub(super) fn wire_pattern(found: FoundPattern, total: u64) -> v1::Pattern {
     let FoundPattern { pattern, example, similarity } = found;
     v1::Pattern {
@@ -174,7 +174,7 @@ pub(super) fn wire_info(info: AnswerInfo) -> v1::AnswerInfo {
     }
 }
 
-/// A pattern as people read it: `<*>` for each variable.
+/// Formats a pattern for display, with `<*>` for each variable.
 fn pattern_text(pattern: &[u8]) -> String {
     let mut text = Vec::with_capacity(pattern.len() + 16);
     for piece in pieces(pattern) {

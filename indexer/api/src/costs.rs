@@ -1,4 +1,4 @@
-//! `siltstone.v1.Costs`: a report as far as its caller may see it, and the settings for those who administer everything.
+//! `siltstone.v1.Costs`. Reports are filtered by the caller's permissions, and settings require administering all namespaces.
 
 use super::caller::{identify, status_of_auth};
 use super::status::{status_of, status_of_answer};
@@ -28,10 +28,10 @@ impl costs_server::Costs for CostsService {
         let GetCostsRequest { start_ms, end_ms, namespaces, hourly } = request.into_inner();
         let (period, asked) = (Period { start_ms, end_ms }.in_hours(), BTreeSet::from_iter(namespaces));
         if start_ms >= end_ms {
-            return Err(Status::invalid_argument("choose a period: its start must lie before its end"));
+            return Err(Status::invalid_argument("invalid period: the start must be before the end"));
         }
         if hourly && period.end_ms - period.start_ms > DAY_MS {
-            return Err(Status::invalid_argument("choose a period: hourly rows are given for 24 hours at a time"));
+            return Err(Status::invalid_argument("invalid period: an hourly report can cover at most 24 hours"));
         }
         if asked.len() > NAMESPACES_MAX {
             return Err(status_of_answer(AnswerError::TooManyNamespaces));
@@ -57,9 +57,9 @@ impl costs_server::Costs for CostsService {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let scope = caller.scope(Right::Administer, Asked::Everything).await.map_err(status_of_auth)?;
         if !scope.administers_all() {
-            return Err(Status::permission_denied(format!("configure costs: {} does not administer all namespaces", scope.principal())));
+            return Err(Status::permission_denied(format!("permission denied: cannot configure costs: {} does not administer all namespaces", scope.principal())));
         }
-        let changes = checked(&request.get_ref().settings_json).map_err(|reason| Status::invalid_argument(format!("configure costs: {reason}")))?;
+        let changes = checked(&request.get_ref().settings_json).map_err(|reason| Status::invalid_argument(format!("invalid cost settings: {reason}")))?;
         for (key, value) in changes.encode() {
             self.metadata.put_setting(&key, value, None).await.map_err(|error| status_of(error.kind(), &error))?;
         }
@@ -70,11 +70,11 @@ impl costs_server::Costs for CostsService {
     }
 }
 
-/// Everything is checked before anything is changed.
+/// Validates all settings before any is changed.
 fn checked(json: &str) -> Result<CostSettings, String> {
     let settings: CostSettings = serde_json::from_str(json).map_err(|error| error.to_string())?;
     if let Some(name) = settings.teams.keys().find(|name| !is_namespace_name(name)) {
-        return Err(format!("{name:?} is no name that a namespace can have"));
+        return Err(format!("{name:?} is not a valid namespace name"));
     }
     if settings.prices.as_ref().is_some_and(|prices| prices.source.trim().is_empty() || prices.as_of.parse::<jiff::civil::Date>().is_err()) {
         return Err("prices need a source, and a date such as 2026-01-31 in asOf".to_owned());

@@ -1,8 +1,8 @@
-//! Connections at the door: so many at once, and none that never says anything.
+//! Limits the number of open connections and closes those that never send anything.
 //!
-//! A connection holds a descriptor, and the store needs descriptors too: those who come beyond the bound wait in the system's queue, and are let in
-//! as others leave. A TLS handshake is part of a connection: it takes a place and time of its own. What is deliberately not here: protocols, and what
-//! becomes of a connection once it has spoken.
+//! Each connection holds a file descriptor, and the store needs descriptors too. Connections beyond the limit wait in the kernel's accept queue
+//! until others close. The TLS handshake runs as part of the connection, within its slot. Not handled here: protocols, and timeouts after the
+//! first bytes.
 
 use siltstone_tls::{Protocol, ServerStream, ServerTls};
 use std::io;
@@ -16,23 +16,23 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep};
 use tonic::transport::server::{Connected, TcpConnectInfo};
 
-/// The pause after a connection could not be taken, as when descriptors run out: trying again at once would keep a core busy.
+/// The delay after a failed accept, for example when descriptors are exhausted. Retrying immediately would spin a core.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// The log is told of a full house no more often than this.
+/// The minimum interval between warnings about the connection limit.
 const TELL_EVERY: Duration = Duration::from_secs(60);
 
-/// A listener with a bound on its connections, which several may share.
+/// A listener with a connection limit, which several listeners can share.
 pub(super) struct Door {
     listener: TcpListener,
     tls: Option<(ServerTls, Protocol)>,
     places: Arc<Semaphore>,
     hello: Hello,
-    /// When the log was last told that nobody more is let in.
+    /// When the limit warning was last logged.
     told_at: Option<Instant>,
 }
 
-/// What a connection must send before it may be silent: the first so many bytes, within this time.
+/// A new connection must send `bytes` bytes within `wait`. After that it may be idle.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Hello {
     pub(super) bytes: usize,
@@ -40,23 +40,23 @@ pub(super) struct Hello {
 }
 
 impl Door {
-    /// Lets in as many as there are `places`.
+    /// Creates a listener that takes one permit from `places` per connection.
     pub(super) const fn new(listener: TcpListener, places: Arc<Semaphore>, hello: Hello) -> Self {
         Self { listener, tls: None, places, hello, told_at: None }
     }
 
-    /// Whoever comes speaks this protocol over TLS, if there is a certificate.
+    /// Serves `protocol` over TLS if there is a certificate.
     pub(super) fn with_tls(self, tls: Option<&ServerTls>, protocol: Protocol) -> Self {
         Self { tls: tls.map(|tls| (tls.clone(), protocol)), ..self }
     }
 
-    /// The next connection. Nothing is lost when the future is dropped.
+    /// Accepts the next connection. Cancel-safe.
     pub(super) async fn accept(&mut self) -> Guest {
         loop {
             let place = self.place().await;
             match self.listener.accept().await {
                 Ok((stream, _)) => {
-                    // Answers are small and waited for. A connection that is gone already says so at its first read.
+                    // Responses are small and latency-sensitive. If the connection is already closed, the first read reports it.
                     let _ = stream.set_nodelay(true);
                     let stream = match &self.tls {
                         Some((tls, protocol)) => tls.accept(stream, *protocol),
@@ -65,7 +65,7 @@ impl Door {
                     return Guest { stream, hello: Some((Box::pin(tokio::time::sleep(self.hello.wait)), self.hello.bytes)), _place: place };
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "take a connection");
+                    tracing::warn!(%error, "failed to accept a connection");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }
@@ -77,17 +77,17 @@ impl Door {
             return place;
         }
         if self.told_at.is_none_or(|at| at.elapsed() >= TELL_EVERY) {
-            tracing::warn!("as many connections are open as may be: new ones wait until others are closed; raise the limit of open files for more");
+            tracing::warn!("connection limit reached: new connections wait until others close; raise the open file limit to allow more");
             self.told_at = Some(Instant::now());
         }
-        self.places.clone().acquire_owned().await.expect("the places are never closed")
+        self.places.clone().acquire_owned().await.expect("the semaphore is never closed")
     }
 }
 
-/// A connection that was let in.
+/// An accepted connection.
 pub(super) struct Guest {
     stream: ServerStream,
-    /// Until the first bytes came: when they are given up, and how many are missing.
+    /// The deadline for the first bytes and the number still missing, until they arrive.
     hello: Option<(Pin<Box<Sleep>>, usize)>,
     _place: OwnedSemaphorePermit,
 }

@@ -1,8 +1,8 @@
-//! What gRPC health says: by service, so that a node that takes no entries may still answer questions.
+//! gRPC health status. It is reported per service, so that a node that cannot ingest can still serve queries.
 //!
-//! When the store is away or refuses writes, or the metadata group is away, the services that take entries do not serve. When the store refuses for
-//! good, until the process is started again, the server as a whole (the empty name) does not either: whoever watches it should start it anew.
-//! Services of roles that the process does not have never serve.
+//! The ingest services are not serving while the store is unavailable or rejects writes, or while the metadata group is unavailable. If the store
+//! rejects writes until a restart, the server as a whole (the empty name) is not serving either, so that its supervisor restarts it. Services of
+//! roles that the process does not have are never serving.
 
 use super::ingest::IngestService;
 use super::otlp::OtlpService;
@@ -17,10 +17,10 @@ use tonic::server::NamedService;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
-/// How often is looked whether entries are taken in. What is looked at is in memory.
+/// The interval between ingest health checks, which only read memory.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// Nothing is served yet. A new start would not help, so the server as a whole is well.
+/// Sets the status during startup. No service is ready, but the server as a whole is healthy, because a restart would not help.
 pub(super) async fn begin(health: &HealthReporter) {
     tell_search(health, ServingStatus::NotServing).await;
     tell(health, ServingStatus::NotServing, ServingStatus::Serving).await;
@@ -30,13 +30,13 @@ const fn status_if(is_well: bool) -> ServingStatus {
     if is_well { ServingStatus::Serving } else { ServingStatus::NotServing }
 }
 
-/// All services serve whose roles are here.
+/// Marks the services of this process's roles as serving.
 pub(super) async fn open(health: &HealthReporter, roles: Roles) {
     tell_search(health, status_if(roles.has(Role::Search))).await;
     tell(health, status_if(roles.has(Role::Ingest)), ServingStatus::Serving).await;
 }
 
-/// Tells whether entries are taken in, as that changes.
+/// Updates the status of the ingest services as their health changes.
 pub(super) async fn follow(health: HealthReporter, ingest: Option<Ingest>) -> Infallible {
     let Some(ingest) = ingest else { return std::future::pending().await };
     let mut told = None;

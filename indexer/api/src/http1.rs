@@ -1,6 +1,6 @@
 //! HTTP/1.1 connections of the HTTP listener, one task each.
 //!
-//! What is deliberately not here: routes, and the time that a request's body may take (the routes know their bodies).
+//! Not handled here: routes, and timeouts for request bodies, which depend on the route.
 
 use super::door::{Door, Guest};
 use super::stopped;
@@ -12,10 +12,10 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-/// A connection whose next request's headers have not come by then is closed; so is one that stays idle so long between two requests.
+/// A connection is closed if the headers of its next request do not arrive within this time, including when it is idle.
 const HEADERS_WAIT: Duration = Duration::from_secs(60);
 
-/// Serves until `stop` says true, then until the requests that are under way are answered.
+/// Serves until `stop` becomes true, then waits for in-flight requests.
 pub(super) async fn serve(mut door: Door, routes: Router, mut stop: watch::Receiver<bool>) {
     let mut connections = JoinSet::new();
     let told = stop.clone();
@@ -33,7 +33,7 @@ pub(super) async fn serve(mut door: Door, routes: Router, mut stop: watch::Recei
 async fn connection(guest: Guest, routes: Router, mut stop: watch::Receiver<bool>) {
     let mut builder = http1::Builder::new();
     builder.timer(TokioTimer::new()).header_read_timeout(HEADERS_WAIT);
-    // A live tail goes on as a WebSocket.
+    // A live tail upgrades to a WebSocket.
     let connection = builder.serve_connection(TokioIo::new(guest), TowerToHyperService::new(routes)).with_upgrades();
     tokio::pin!(connection);
     let ended = tokio::select! {

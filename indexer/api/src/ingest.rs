@@ -19,7 +19,7 @@ use std::sync::Arc;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, async_trait};
 
-/// Refusals that an answer carries; the others are counted.
+/// The maximum number of rejections listed in a response. The others are only counted.
 const REFUSALS_MAX: usize = 100;
 
 /// The service.
@@ -31,7 +31,7 @@ pub(super) struct IngestService {
 }
 
 impl IngestService {
-    /// The caller's name, whatever it may do: what it asks about is its own.
+    /// Returns the caller's principal without checking permissions, for calls that only access the caller's own state.
     async fn principal(&self, metadata: &MetadataMap) -> Result<Principal, Status> {
         let caller = identify(self.authenticator.as_ref(), metadata).await?;
         let scope = caller.scope(Right::Write, Asked::Namespaces(&BTreeSet::new())).await.map_err(status_of_auth)?;
@@ -52,7 +52,7 @@ impl ingest_server::Ingest for IngestService {
         let arrivals = entries.into_iter().map(|entry| entry_of(entry).into());
         let written = if flush { self.ingest.write_and_flush(&scope, key, arrivals).await } else { self.ingest.write(&scope, key, arrivals).await };
         let receipt = written.map_err(|error| match error {
-            // Trying again, as after any other conflict, would not help.
+            // Unlike for other conflicts, a retry would not help.
             IngestError::TooFarBehind { .. } => Status::failed_precondition(error.to_string()),
             error => status_of(error.kind(), &error),
         })?;
@@ -71,7 +71,7 @@ impl ingest_server::Ingest for IngestService {
         let names = request.namespaces.iter().cloned().collect();
         let scope = caller.scope(Right::Write, Asked::Namespaces(&names)).await.map_err(status_of_auth)?;
         if !names.iter().any(|name| scope.may_write(name)) {
-            return Err(Status::permission_denied(format!("keep a read position: {} may write to none of its namespaces", scope.principal())));
+            return Err(Status::permission_denied(format!("permission denied: cannot save a read position: {} cannot write to any of its namespaces", scope.principal())));
         }
         Ok(Response::new(read_positions::put(self.metadata.as_ref(), scope.principal(), request).await?))
     }

@@ -1,7 +1,7 @@
-//! What callers reach: gRPC services with reflection and health, OTLP over gRPC and HTTP, and Loki's HTTP API.
+//! The public API: gRPC services with reflection and health, OTLP over gRPC and HTTP, and Loki's HTTP API.
 //!
-//! An [`Authenticator`] says who makes a call before anything else is looked at, and what the caller may do once the call's namespaces are known.
-//! What is deliberately not here: answering (`answer`), taking entries in (`ingest`).
+//! An [`Authenticator`] identifies the caller first, and determines its permissions once the call's namespaces are known. Not handled here: query
+//! execution (`answer`) and ingestion (`ingest`).
 
 mod absent;
 mod admin;
@@ -62,57 +62,57 @@ use tonic::codec::CompressionEncoding;
 use tonic::service::Routes;
 use tonic::transport::Server;
 
-/// Calls that are under way when the server is told to stop may go on for so long.
+/// How long in-flight calls may continue after a shutdown request.
 const DRAIN: Duration = Duration::from_secs(5);
 
-/// What every HTTP/2 connection begins with has so many bytes. Source: RFC 9113, section 3.4.
+/// The length of the HTTP/2 connection preface. Source: RFC 9113, section 3.4.
 const HTTP2_PREFACE_BYTES: usize = 24;
 
-/// A connection that has not said so much by then is closed.
+/// A connection that has not sent its first bytes within this time is closed.
 const HELLO_WAIT: Duration = Duration::from_secs(30);
 
-/// Makes further HTTP routes that call the gRPC services, which it is given. So their callers have the same rights, limits and metrics.
+/// Builds additional HTTP routes on top of the given gRPC services, so that their callers get the same permissions, limits and metrics.
 pub type Gateway = fn(Router) -> Router;
 
-/// What is served, and to whom.
+/// Server configuration.
 pub struct ServeConfig {
-    /// Where gRPC listens.
+    /// The gRPC listener.
     pub grpc: TcpListener,
-    /// Where HTTP listens.
+    /// The HTTP listener.
     pub http: TcpListener,
-    /// The certificate that both show. Left out: both speak in the clear.
+    /// The certificate of both listeners, or `None` for plaintext.
     pub tls: Option<ServerTls>,
-    /// Who callers are.
+    /// Authenticates callers.
     pub authenticator: Arc<dyn Authenticator>,
     /// How OTLP resources become tags.
     pub mapping: OtlpMapping,
-    /// Connections at once, of both listeners together.
+    /// The maximum number of open connections across both listeners.
     pub connections_max: usize,
-    /// What else the HTTP listener serves.
+    /// Additional routes for the HTTP listener.
     pub gateway: Option<Gateway>,
 }
 
-/// Why serving ended, or did not begin.
+/// A failure to start or run the server.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
     /// An address can't be bound.
-    #[error("listen on {addr}: {source}; choose another with --listen, or stop what uses it")]
+    #[error("failed to listen on {addr}: {source}; choose another address with --listen, or stop the process that uses it")]
     Bind {
         /// The address.
         addr: SocketAddr,
-        /// Why not.
+        /// The cause.
         source: std::io::Error,
     },
-    /// The descriptors of our own services are broken: a bug.
-    #[error("set up server reflection: {0}")]
+    /// The built-in service descriptors are invalid. This is a bug.
+    #[error("failed to set up server reflection: {0}")]
     Reflection(String),
-    /// gRPC ended.
-    #[error("serve gRPC: {0}")]
+    /// The gRPC server failed.
+    #[error("failed to serve gRPC: {0}")]
     Grpc(#[from] tonic::transport::Error),
 }
 
 impl ServeError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
@@ -125,19 +125,19 @@ impl ServeError {
 /// Binds an address.
 ///
 /// # Errors
-/// [`ServeError::Bind`] naming it.
+/// [`ServeError::Bind`], which includes the address.
 pub async fn bind(addr: SocketAddr) -> Result<TcpListener, ServeError> {
     TcpListener::bind(addr).await.map_err(|source| ServeError::Bind { addr, source })
 }
 
-/// Serves until `stop` says true; calls under way are given a moment to end. It listens at once, and refuses calls until the indexer is there.
+/// Serves until `stop` becomes true, then briefly drains in-flight calls. It listens immediately and rejects calls until the indexer is ready.
 pub fn serve(
     config: ServeConfig,
     startup: Startup,
     clock: Arc<dyn Clock>,
     stop: watch::Receiver<bool>,
 ) -> BoxFuture<'static, Result<(), ServeError>> {
-    // Boxed, so that it is compiled here once: an `async fn` is compiled anew in every crate that awaits it, and this one with all of its services.
+    // Boxed so that it is compiled once. An `async fn` is compiled again in every crate that awaits it, and this one includes all services.
     Box::pin(serve_here(config, startup, clock, stop))
 }
 
@@ -151,7 +151,7 @@ async fn serve_here(config: ServeConfig, startup: Startup, clock: Arc<dyn Clock>
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
     };
     let wrong = |error: tonic_reflection::server::Error| ServeError::Reflection(error.to_string());
-    // Postman and Evans ask by the older name.
+    // Postman and Evans use the older service name.
     let (reflection, older) = (reflection().build_v1().map_err(wrong)?, reflection().build_v1alpha().map_err(wrong)?);
     let told = stop.clone();
     let (late_grpc, late_http) = (LateRoutes::new(startup.clone()), LateRoutes::new(startup.clone()));
@@ -189,7 +189,7 @@ async fn serve_here(config: ServeConfig, startup: Startup, clock: Arc<dyn Clock>
     }
 }
 
-/// What an indexer's roles answer, over gRPC and over HTTP.
+/// Builds the gRPC and HTTP routes for an indexer's roles.
 fn services(
     indexer: &Indexer,
     authenticator: &Arc<dyn Authenticator>,
@@ -237,6 +237,6 @@ fn services(
 }
 
 async fn stopped(stop: &mut watch::Receiver<bool>) {
-    // A sender that is gone has no more to say: that is a stop too.
+    // A dropped sender also counts as a stop.
     let _ = stop.wait_for(|stop| *stop).await;
 }

@@ -1,8 +1,8 @@
-//! What every call passes: it is timed and counted, and its body is read only as there is memory for it.
+//! Middleware that records call metrics and limits the memory used by request bodies.
 //!
-//! Bytes count as they arrive, so whoever is slow or silent holds nothing. While there is no room, a body is not read on, which slows its sender
-//! down; past some seconds the call is refused as one to be repeated: bodies that wait for each other would wait for ever. What is deliberately not
-//! here: a bound on one message (the services have theirs).
+//! Bytes are counted as they arrive, so a slow or idle sender reserves nothing in advance. At the limit, reading pauses, which applies
+//! backpressure. After a few seconds the call fails with a retryable error, because partly read bodies could otherwise deadlock. Not handled
+//! here: the size limit of a single message, which each service sets.
 
 use super::loki;
 use axum::body::{Body, Bytes, HttpBody};
@@ -20,16 +20,16 @@ use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::{Code, Status};
 
-/// What a byte of a body takes until its entries are rows: itself, the message that it is a part of, and the entry made of that.
+/// The memory used per body byte until its entries become rows: the byte itself, the decoded message, and the entry.
 const BYTES_A_BYTE: usize = 3;
 
-/// Log lines are packed to about a tenth.
+/// The typical compression ratio of log lines.
 const UNPACKED: usize = 10;
 
-/// Shorter than senders wait: the OpenTelemetry collector gives up after 5 s, and would send the same again beside what is still here.
+/// Shorter than sender timeouts. The OpenTelemetry collector retries after 5 s, while the first copy would still be here.
 const ROOM_WAIT: Duration = Duration::from_secs(3);
 
-/// What calls pass through. Clones share the room and the counts.
+/// The state of the middleware. Clones share the memory limit and the metrics.
 #[derive(Clone)]
 pub(super) struct Meter {
     counters: Arc<CallMetrics>,
@@ -38,18 +38,18 @@ pub(super) struct Meter {
 }
 
 impl Meter {
-    /// Lets bodies take so many bytes at once.
+    /// Limits in-flight bodies to `room_bytes` in total.
     pub(super) fn new(counters: Arc<CallMetrics>, room_bytes: usize) -> Self {
         Self { counters, room: Arc::new(Semaphore::new(room_bytes)), room_bytes }
     }
 }
 
-/// Answers a call, as middleware of the routes.
+/// The middleware function.
 pub(super) async fn measure(State(meter): State<Meter>, request: Request, next: Next) -> Response {
     let (begun, path) = (Instant::now(), request.uri().path().to_owned());
-    // Loki's senders pack without a word.
+    // Loki clients compress without setting a header.
     let a_byte = if is_packed(request.headers()) || path == loki::PUSH { BYTES_A_BYTE * UNPACKED } else { BYTES_A_BYTE };
-    // Held until there is an answer: only then are the entries gone.
+    // Held until the response, because the entries stay in memory until then.
     let held = Held::default();
     let request = request.map(|body| Body::new(CountedBody { body, meter: meter.clone(), held: held.clone(), a_byte, waiting: None }));
     let response = next.run(request).await;
@@ -62,7 +62,7 @@ fn is_packed(headers: &HeaderMap) -> bool {
     encoding.is_some_and(|encoding| !encoding.as_bytes().eq_ignore_ascii_case(b"identity"))
 }
 
-/// gRPC's code of an answer: errors stand in the headers, and a call that streams has not failed yet.
+/// Returns the gRPC code of a response. Errors are in the headers, and a call that is streaming has not failed yet.
 fn code_of(response: &Response) -> Code {
     if let Some(code) = response.headers().get("grpc-status") {
         return Code::from_bytes(code.as_bytes());
@@ -79,7 +79,7 @@ fn code_of(response: &Response) -> Code {
     }
 }
 
-/// The room that a body has taken.
+/// The memory reserved by a body.
 #[derive(Clone, Default)]
 struct Held(Arc<Mutex<Option<OwnedSemaphorePermit>>>);
 
@@ -99,18 +99,18 @@ impl Held {
 
 type Room = Pin<Box<dyn Future<Output = Option<OwnedSemaphorePermit>> + Send>>;
 
-/// A body that is read as there is room.
+/// A body that is read only as memory becomes available.
 struct CountedBody {
     body: Body,
     meter: Meter,
     held: Held,
     a_byte: usize,
-    /// What came and has no room yet.
+    /// A received frame that is waiting for memory.
     waiting: Option<(Frame<Bytes>, Room)>,
 }
 
 impl CountedBody {
-    /// Room for so many bytes more. A body that needs more than there is has all of it in the end, alone.
+    /// Reserves memory for more bytes, or returns a future that waits for it. A body larger than the limit ends up holding all of it.
     fn room_for(&self, bytes: usize) -> Option<Room> {
         let wanted = (bytes * self.a_byte).min(self.meter.room_bytes - self.held.bytes());
         let wanted = u32::try_from(wanted).unwrap_or(u32::MAX);
@@ -146,7 +146,7 @@ impl HttpBody for CountedBody {
                 self.held.add(room);
                 Poll::Ready(frame.map(Ok))
             }
-            // Not RESOURCE_EXHAUSTED: the OpenTelemetry collector drops what is refused so, unless it is told when to come back.
+            // Not RESOURCE_EXHAUSTED, which makes the OpenTelemetry collector drop the data unless it has a retry delay.
             None => Poll::Ready(Some(Err(Box::new(Status::unavailable(NO_ROOM))))),
         }
     }
@@ -160,11 +160,11 @@ impl HttpBody for CountedBody {
     }
 }
 
-/// What a sender is told.
+/// The error message for a request that timed out waiting for memory.
 pub(super) const NO_ROOM: &str =
-    "take a request in: others take all the memory for requests; send it again in a moment, or give the server more memory (--memory)";
+    "request rejected: other requests are using all the request memory; retry in a moment, or give the server more memory (--memory)";
 
-/// Whether a body could not be read for want of room.
+/// Whether reading a body failed because of the memory limit.
 pub(super) fn is_no_room(error: &(dyn std::error::Error + 'static)) -> bool {
     let mut cause = Some(error);
     while let Some(error) = cause {

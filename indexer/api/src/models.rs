@@ -1,4 +1,4 @@
-//! Models, for those who administer the cluster.
+//! Model management for cluster administrators.
 
 use super::status::status_of;
 use siltstone_core::{CallerScope, ErrorKind, ModelId};
@@ -13,18 +13,18 @@ use siltstone_search::answer::not_administered;
 use std::path::{Path, PathBuf};
 use tonic::Status;
 
-/// A model costs and serves everybody: it takes somebody who administers all namespaces.
+/// Checks that the caller administers all namespaces. Models affect the results and costs of every tenant.
 #[allow(clippy::result_large_err, reason = "tonic's services return statuses by value")]
 pub(super) fn check_administers_all(scope: &CallerScope, manifest: &Manifest, what: &str) -> Result<(), Status> {
     match not_administered(scope, manifest) {
-        // Where there is no namespace yet, nobody would be refused.
-        None if !scope.is_administrator() => Err(Status::permission_denied(format!("{what}: {} administers no namespace", scope.principal()))),
+        // If no namespace exists yet, every caller would pass the check.
+        None if !scope.is_administrator() => Err(Status::permission_denied(format!("permission denied: cannot {what}: {} does not administer any namespace", scope.principal()))),
         None => Ok(()),
         Some(name) if scope.may_read(name) => {
-            Err(Status::permission_denied(format!("{what}: {} does not administer namespace {name:?}", scope.principal())))
+            Err(Status::permission_denied(format!("permission denied: cannot {what}: {} does not administer namespace {name:?}", scope.principal())))
         }
-        // That there is such a namespace is not for everybody.
-        Some(_) => Err(Status::permission_denied(format!("{what}: {} does not administer all namespaces", scope.principal()))),
+        // Do not reveal the name of a namespace that the caller cannot read.
+        Some(_) => Err(Status::permission_denied(format!("permission denied: cannot {what}: {} does not administer all namespaces", scope.principal()))),
     }
 }
 
@@ -39,18 +39,18 @@ pub(super) async fn list(indexer: &Indexer, scope: &CallerScope) -> Vec<ModelSta
 
 pub(super) async fn add(indexer: &Indexer, path: &str) -> Result<ModelStatus, Status> {
     if path.is_empty() || !Path::new(path).is_absolute() {
-        return Err(Status::invalid_argument(format!("add a model: {path:?} is no absolute path of a directory on the server")));
+        return Err(Status::invalid_argument(format!("failed to add the model: {path:?} is not an absolute path to a directory on the server")));
     }
     let folder = PathBuf::from(path);
     let opened = tokio::task::spawn_blocking(move || open_model(&folder));
-    let model = opened.await.map_err(|_| Status::internal("add a model: the thread that loads it ended; the server's log says why"))?;
-    let model = model.map_err(|error| Status::invalid_argument(format!("add a model: {error}")))?;
+    let model = opened.await.map_err(|_| Status::internal("failed to add the model: the loading thread ended unexpectedly; see the server log"))?;
+    let model = model.map_err(|error| Status::invalid_argument(format!("failed to add the model: {error}")))?;
     let dimension = u16::try_from(model.dimension())
-        .map_err(|_| Status::invalid_argument(format!("add a model: its vectors have {} numbers, too many", model.dimension())))?;
+        .map_err(|_| Status::invalid_argument(format!("failed to add the model: {} dimensions are too many", model.dimension())))?;
     let metadata = indexer.views().metadata();
     let token = metadata.add_model(model.id(), dimension, path).await.map_err(refused)?;
     let manifest = metadata.wait_for(token.index).await.map_err(refused)?;
-    let record = manifest.models.get(model.id()).ok_or_else(|| Status::aborted("add a model: it was removed at the same moment"))?;
+    let record = manifest.models.get(model.id()).ok_or_else(|| Status::aborted("failed to add the model: it was removed concurrently"))?;
     Ok(status_of_model(indexer, &manifest, record, |_| true).await)
 }
 
@@ -62,14 +62,14 @@ pub(super) async fn serve(indexer: &Indexer, id: &str, is_forced: bool) -> Resul
         && record.state == ModelState::Filling
         && !is_forced
     {
-        // Only whoever makes the vectors knows whether they are all there.
+        // Only a member with the embed role knows whether all vectors exist.
         if indexer.cluster().members(Role::Embed).is_empty() {
             indexer.roles().check(Role::Embed).map_err(|error| status_of(error.kind(), &error))?;
         }
         let status = status_of_model(indexer, &manifest, record, |_| true).await;
         if !status.is_complete {
             return Err(Status::failed_precondition(format!(
-                "use model {id}: {} patterns have no vector of it yet; wait (`siltstone model list` shows how far it is), or use --force",
+                "cannot use model {id}: {} patterns have no vector for it yet; wait (`siltstone model list` shows the progress), or use --force",
                 status.patterns_waiting
             )));
         }
@@ -82,7 +82,7 @@ pub(super) async fn remove(indexer: &Indexer, id: &str) -> Result<(), Status> {
     let id = model_id(id)?;
     let metadata = indexer.views().metadata();
     if !metadata.manifest().models.contains_key(&id) {
-        return Err(Status::not_found(format!("remove model {id}: it is not known; `siltstone model list` shows those that are")));
+        return Err(Status::not_found(format!("failed to remove model {id}: not found; `siltstone model list` shows the known models")));
     }
     metadata.remove_model(&id).await.map_err(refused)?;
     Ok(())
@@ -95,7 +95,7 @@ fn model_id(id: &str) -> Result<ModelId, Status> {
 
 #[allow(clippy::needless_pass_by_value, reason = "for map_err")]
 fn refused(error: ClientError) -> Status {
-    // What the machine refuses of a model is a wrong order of steps, not wrong syntax.
+    // The state machine rejects a model command for a failed precondition, not for invalid syntax.
     let kind = if error.kind() == ErrorKind::InvalidInput { ErrorKind::Exhausted } else { error.kind() };
     status_of(kind, &error)
 }

@@ -1,4 +1,4 @@
-//! How far files were read, and what is known of producers: for whoever imports, each caller its own.
+//! Read positions and producer state for importers. Each caller sees only its own.
 
 use super::status::status_of;
 use siltstone_core::{CommitIndex, Principal};
@@ -15,17 +15,17 @@ use std::ops::Bound;
 use std::time::Duration;
 use tonic::Status;
 
-/// Bytes that a caller's names for a source and a file have at most.
+/// The maximum lengths of source and file names.
 const SOURCE_LEN_MAX: usize = 256;
 const FILE_LEN_MAX: usize = 64;
 
-/// Positions of one source that are told, the newest: an answer has to fit one message. No log has so many files.
+/// The maximum number of positions returned per source, newest first, so that the response fits into one message. No real log has this many files.
 const TOLD_MAX: usize = 8_192;
 
-/// How long an answer may wait for what another process wrote.
+/// How long a request waits to catch up with writes from other processes.
 const WAIT: Duration = Duration::from_secs(10);
 
-/// Digits of the names that imports without positions gave their producers.
+/// The length of the hexadecimal producer names used by imports that predate read positions.
 const HEXADECIMAL_LEN: usize = 32;
 
 pub(super) async fn get(
@@ -53,10 +53,10 @@ pub(super) async fn put(
 ) -> Result<PutReadPositionResponse, Status> {
     let mut key = prefix_of(principal, &request.source)?;
     if !(1..=FILE_LEN_MAX).contains(&request.file.len()) {
-        return Err(Status::invalid_argument(format!("keep a read position: the name of a file has 1 to {FILE_LEN_MAX} bytes")));
+        return Err(Status::invalid_argument(format!("invalid read position: the file name must have 1 to {FILE_LEN_MAX} bytes")));
     }
     if request.position.len() > READ_POSITION_LEN_MAX {
-        return Err(Status::invalid_argument(format!("keep a read position: it has at most {READ_POSITION_LEN_MAX} bytes")));
+        return Err(Status::invalid_argument(format!("invalid read position: it can have at most {READ_POSITION_LEN_MAX} bytes")));
     }
     key.push_str(&request.file);
     let value = Some(request.position).filter(|value| !value.is_empty());
@@ -66,7 +66,7 @@ pub(super) async fn put(
     Ok(PutReadPositionResponse { version, forgotten })
 }
 
-/// Forgets what was not changed for longest, where there is no room for one more.
+/// Evicts the least recently changed position if the limit is reached.
 async fn make_room(metadata: &dyn MetadataClient) -> Result<u64, Status> {
     static FORGOTTEN: Repeats = Repeats::new();
     let manifest = metadata.manifest();
@@ -76,18 +76,18 @@ async fn make_room(metadata: &dyn MetadataClient) -> Result<u64, Status> {
     let Some(oldest) = manifest.read_positions(READ_POSITION_KEY_PREFIX).min_by_key(|setting| setting.changed_at) else { return Ok(0) };
     match metadata.put_setting(&oldest.key, None, Some(oldest.changed_at)).await {
         Ok(_) => {}
-        // It is in use after all, and another call makes room or has made it.
+        // The position was just changed, or another call has evicted it.
         Err(ClientError::Rejected(_)) => return Ok(0),
         Err(error) => return Err(status_of(error.kind(), &error)),
     }
-    let message = "forgot how far files were read that have not grown for longest: imported again, they are added again";
+    let message = "evicted the least recently updated read position; importing that file again will add its entries again";
     if let Some(times) = FORGOTTEN.worth_a_line(message) {
         tracing::warn!(kept = READ_POSITIONS_MAX, times, "{message}");
     }
     Ok(1)
 }
 
-/// What is known of a producer in all namespaces.
+/// Returns the state of a producer across all namespaces.
 pub(super) fn producer(manifest: &Manifest, principal: &Principal, name: &str) -> GetProducerResponse {
     let key = |name: &str| ProducerKey { principal: principal.0.clone(), producer: name.to_owned() };
     let (asked, first) = (key(name), key(""));
@@ -102,13 +102,13 @@ pub(super) fn producer(manifest: &Manifest, principal: &Principal, name: &str) -
     answer.sequence = states.iter().map(|state| state.last).max().unwrap_or(0);
     answer.settled_sequence = match &states[..] {
         [state] => settled(state),
-        // A sequence may have had entries for some of its namespaces only.
+        // A sequence may have had entries for only some of the namespaces.
         _ => answer.sequence.saturating_sub(SEQUENCE_WINDOW),
     };
     answer
 }
 
-/// The last sequence before the first that is not known to have come.
+/// Returns the last sequence before the first one that is not known to be stored.
 fn settled(state: &ProducerState) -> u64 {
     let oldest = state.last.saturating_sub(SEQUENCE_WINDOW - 1).max(1);
     (oldest..=state.last).find(|sequence| !state.is_duplicate(*sequence)).map_or(state.last, |missing| missing - 1)
@@ -118,21 +118,21 @@ fn is_hexadecimal(name: &str) -> bool {
     name.len() == HEXADECIMAL_LEN && name.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
-/// What the keys of a caller's positions of a source begin with.
+/// Returns the key prefix of a caller's positions for a source.
 fn prefix_of(principal: &Principal, source: &str) -> Result<String, Status> {
     if !(1..=SOURCE_LEN_MAX).contains(&source.len()) {
-        return Err(Status::invalid_argument(format!("find read positions: the name of a source has 1 to {SOURCE_LEN_MAX} bytes")));
+        return Err(Status::invalid_argument(format!("invalid source for read positions: the name must have 1 to {SOURCE_LEN_MAX} bytes")));
     }
     Ok(read_position_prefix(&principal.0, source))
 }
 
-/// The manifest with all that was committed before this call, by whatever process.
+/// Returns a manifest that includes everything committed by any process before this call.
 async fn newest(metadata: &dyn MetadataClient) -> Result<Manifest, Status> {
     let unavailable = |error: ClientError| status_of(error.kind(), &error);
     let read = async { metadata.wait_for(metadata.read_index().await?).await };
     match tokio::time::timeout(WAIT, read).await {
         Ok(manifest) => manifest.map_err(unavailable),
-        Err(_) => Err(Status::unavailable("find read positions: the metadata group does not answer in time")),
+        Err(_) => Err(Status::unavailable("failed to get read positions: the metadata group timed out")),
     }
 }
 

@@ -1,8 +1,8 @@
-//! What was refused within the last day, by whom and why. Most senders drop the answers that tell them, so the server says it too: in its log, one
-//! line a reason, sender and minute, and in its status.
+//! Records the entries and requests rejected in the last day, with sender and reason. Most senders discard such responses, so the server also
+//! reports them in its status and in its log, with at most one line per reason, sender and minute.
 //!
-//! Whoever reads a namespace sees what was refused of it. What names none tells of its sender alone, so only that one sees it, and whoever
-//! administers everything. All of it is in memory, and bounded.
+//! A caller that can read a namespace sees its rejections. A rejection without a namespace is visible only to its sender and to administrators of
+//! all namespaces. The records are held in bounded memory.
 
 use axum::http::{HeaderMap, header};
 use parking_lot::Mutex;
@@ -14,24 +14,24 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Reasons and sources that are told apart.
+/// The maximum number of distinct combinations of reason and source.
 const KEPT_MAX: usize = 200;
 
-/// Those of one request; what else it has is counted by reason alone.
+/// The maximum number of combinations from one request. The rest are counted by reason only.
 const KEPT_OF_REQUEST: usize = 20;
 
-/// What has not come again for so long is forgotten.
+/// A record expires this long after its last occurrence.
 const KEPT_MS: i64 = 24 * 3_600_000;
 
 const MINUTE_MS: i64 = 60_000;
 
-/// Lines in the log at most in a minute, however many senders there are.
+/// The maximum number of log lines per minute across all senders.
 const LINES_MAX: usize = 30;
 
-/// Letters of what a sender says of itself, and of a reason.
+/// The maximum number of characters in a sender-supplied text or a message.
 const TEXT_MAX: usize = 400;
 
-/// The latest refusals. Clones share them.
+/// The recent rejections. Clones share state.
 #[derive(Clone)]
 pub(super) struct Refused {
     kept: Arc<Mutex<Kept>>,
@@ -41,27 +41,27 @@ pub(super) struct Refused {
 #[derive(Default)]
 struct Kept {
     refusals: Vec<Known>,
-    /// When the log got its latest lines.
+    /// The times of the recent log lines.
     lines_ms: Vec<i64>,
 }
 
-/// A refusal that may repeat.
+/// A rejection and its repeats.
 struct Known {
     told: RefusedEntries,
-    /// When the log had it last, and what came since: entries, or requests that were refused as a whole.
+    /// When it was last logged. `unlogged` counts the entries or whole requests rejected since.
     logged_ms: Option<i64>,
     unlogged: u64,
 }
 
-/// Who asks for refusals.
+/// The permissions of a caller that lists rejections.
 pub(super) struct Sees<'a> {
     pub(super) reads: &'a CallerScope,
     pub(super) administers: &'a CallerScope,
-    /// The call keeps to some namespaces: it may be made for somebody else.
+    /// The call restricts itself to some namespaces, so it may be made on behalf of another user.
     pub(super) is_narrowed: bool,
 }
 
-/// What a sender calls itself.
+/// Returns the sender's user agent.
 pub(super) fn agent_of(headers: &HeaderMap) -> &str {
     headers.get(header::USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
@@ -71,7 +71,7 @@ impl Refused {
         Self { kept: Arc::default(), clock }
     }
 
-    /// Notes entries of a request.
+    /// Records the rejected entries of a request.
     pub(super) fn note(&self, principal: &Principal, agent: &str, refusals: &[Refusal]) {
         let mut groups: BTreeMap<(&str, &str, &str), (u64, &Refusal)> = BTreeMap::new();
         for refusal in refusals {
@@ -94,7 +94,7 @@ impl Refused {
         }
     }
 
-    /// Notes a request that was refused as a whole.
+    /// Records a request that was rejected as a whole.
     pub(super) fn note_request(&self, principal: Option<&Principal>, agent: &str, reason: &str, message: &str) {
         self.add(RefusedEntries {
             reason: reason.to_owned(),
@@ -109,16 +109,16 @@ impl Refused {
         let now_ms = self.clock.now_ms();
         if let Some((count, new)) = self.kept.lock().add(new, now_ms) {
             let RefusedEntries { reason, namespace, principal, user_agent, deployment, message, .. } = new;
-            tracing::warn!(reason, count, principal, user_agent, deployment, namespace, message, "refused what will not be sent again");
+            tracing::warn!(reason, count, principal, user_agent, deployment, namespace, message, "rejected data that the sender will not retry");
         }
     }
 
-    /// The namespaces that refused entries name.
+    /// Returns the namespaces of the rejected entries.
     pub(super) fn namespaces(&self) -> BTreeSet<String> {
         self.kept.lock().refusals.iter().map(|known| known.told.namespace.clone()).filter(|name| !name.is_empty()).collect()
     }
 
-    /// What somebody may know of, newest first.
+    /// Returns the rejections that a caller may see, newest first.
     pub(super) fn told(&self, sees: &Sees<'_>) -> Vec<RefusedEntries> {
         let since_ms = self.clock.now_ms() - KEPT_MS;
         let kept = self.kept.lock();
@@ -130,7 +130,7 @@ impl Refused {
 }
 
 impl Kept {
-    /// Counts a refusal. How many like it the log has not had yet, if it is time to tell.
+    /// Counts a rejection. If a log line is due, returns the number of similar rejections not logged yet.
     fn add(&mut self, new: RefusedEntries, now_ms: i64) -> Option<(u64, RefusedEntries)> {
         let at = self.refusals.iter().position(|known| is_same(&known.told, &new)).unwrap_or_else(|| {
             self.make_room(now_ms);
@@ -159,7 +159,7 @@ impl Kept {
         Some((count, new))
     }
 
-    /// Forgets what is old, and else what whoever has most here sent least lately: nobody pushes others out.
+    /// Evicts expired records and, if still full, the oldest record of the sender with the most, so that one sender cannot displace others.
     fn make_room(&mut self, now_ms: i64) {
         self.refusals.retain(|known| now_ms - known.told.last_at_ms < KEPT_MS);
         if self.refusals.len() < KEPT_MAX {
@@ -174,7 +174,7 @@ impl Kept {
     }
 }
 
-/// Whether two refusals differ in nothing but counts, times and words.
+/// Whether two rejections differ only in counts, times and message.
 fn is_same(left: &RefusedEntries, right: &RefusedEntries) -> bool {
     fn key(told: &RefusedEntries) -> [&str; 5] {
         [&told.reason, &told.principal, &told.user_agent, &told.namespace, &told.deployment]
@@ -189,7 +189,7 @@ impl Sees<'_> {
     }
 }
 
-/// What somebody else wrote, short and without what would change a terminal.
+/// Truncates untrusted text and replaces its control characters.
 fn plain(text: &str) -> String {
     text.chars().take(TEXT_MAX).map(|letter| if letter.is_control() { ' ' } else { letter }).collect()
 }
@@ -219,7 +219,7 @@ mod tests {
             self.refused.note(&Principal(principal.to_owned()), agent, &namespaces.iter().enumerate().map(refusal).collect::<Vec<_>>());
         }
 
-        /// What is told to somebody who reads, and administers.
+        /// The rejections visible to a caller with these read and administer scopes.
         fn told(&self, principal: &str, reads: &[&str], administers: NamespaceSet, is_narrowed: bool) -> Vec<(String, u64)> {
             let reads = NamespaceSet::Only(reads.iter().map(|name| (*name).to_owned()).collect());
             let scope = CallerScope::from_authenticator(Principal(principal.to_owned()), reads, NamespaceSet::All, administers);

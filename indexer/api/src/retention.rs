@@ -1,4 +1,4 @@
-//! Retentions, for those who administer what they hold for.
+//! Retention settings. Changing one requires administering the namespaces that it applies to.
 
 use super::status::status_of;
 use siltstone_core::CallerScope;
@@ -8,7 +8,7 @@ use siltstone_proto::v1::{GetRetentionResponse, NamespaceRetention, SetRetention
 use std::collections::BTreeSet;
 use tonic::Status;
 
-/// Of namespaces that the caller may read: those that are there, and those that have a retention before their first entry.
+/// Lists the retentions of the namespaces that the caller may read, including those that have a retention but no entries yet.
 pub(super) fn list(manifest: &Manifest, scope: &CallerScope) -> GetRetentionResponse {
     let own: BTreeSet<&str> = manifest.retentions().filter_map(|setting| setting.namespace).collect();
     let names: BTreeSet<&str> = manifest.names.keys().map(AsRef::as_ref).chain(own.iter().copied()).filter(|name| scope.may_read(name)).collect();
@@ -20,7 +20,7 @@ pub(super) fn list(manifest: &Manifest, scope: &CallerScope) -> GetRetentionResp
     GetRetentionResponse { common: common(manifest).to_string(), namespaces: names.into_iter().map(of_namespace).collect() }
 }
 
-/// That of all namespaces that have none of their own.
+/// Returns the default retention, for namespaces without their own.
 fn common(manifest: &Manifest) -> Retention {
     manifest.retention_setting(None).and_then(|setting| setting.retention.ok()).unwrap_or(Retention::Forever)
 }
@@ -29,15 +29,15 @@ pub(super) async fn set(metadata: &dyn MetadataClient, scope: &CallerScope, requ
     let namespace = Some(request.namespace.as_str()).filter(|name| !name.is_empty());
     match namespace {
         Some(name) if !scope.may_administer(name) => {
-            return Err(Status::permission_denied(format!("set a retention: {} does not administer namespace {name:?}", scope.principal())));
+            return Err(Status::permission_denied(format!("permission denied: cannot set the retention: {} does not administer namespace {name:?}", scope.principal())));
         }
         Some(name) if !is_namespace_name(name) => {
-            return Err(Status::invalid_argument(format!("set a retention: {name:?} is no name that a namespace can have")));
+            return Err(Status::invalid_argument(format!("failed to set the retention: {name:?} is not a valid namespace name")));
         }
-        // It holds for namespaces that others begin later, too.
+        // The default also applies to namespaces created later.
         None if !scope.administers_all() => {
             let who = scope.principal();
-            return Err(Status::permission_denied(format!("set the retention of all namespaces: {who} does not administer all, future ones too")));
+            return Err(Status::permission_denied(format!("permission denied: cannot set the default retention: {who} does not administer all current and future namespaces")));
         }
         _ => {}
     }

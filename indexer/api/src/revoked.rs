@@ -1,14 +1,14 @@
-//! Answers that go on for long, and end when the caller's rights do.
+//! Ends long-running streams when the caller's permissions are revoked.
 
 use std::time::Duration;
 use tokio::time::{Instant, interval_at};
 use tokio_stream::{Stream, StreamExt};
 use tonic::Status;
 
-/// A token that was taken back ends within seconds.
+/// The interval between permission checks, so that a revoked token stops working within seconds.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-/// The same stream, for as long as `check` says nothing against it; then that is the last thing told.
+/// Forwards a stream while `check` succeeds. If it fails, its error is the last item.
 pub(super) fn while_allowed<S, T, F, R>(stream: S, check: F) -> impl Stream<Item = Result<T, Status>>
 where
     S: Stream<Item = Result<T, Status>> + Unpin,

@@ -1,4 +1,4 @@
-//! `siltstone.v1.Search`: who calls, what the message asks in our own terms, and the answer as a message. What a search means is in `answer`.
+//! `siltstone.v1.Search`: authentication, and conversion of requests and responses. The search logic is in `answer`.
 
 use super::ask::{STREAM_PART, ask_of, page_ask_of, search_ask_of};
 use super::caller::{identify, status_of_auth};
@@ -30,29 +30,29 @@ use tonic::{Request, Response, Status, async_trait};
 pub(super) struct SearchService {
     pub(super) answers: Answers,
     pub(super) authenticator: Arc<dyn Authenticator>,
-    /// Says true when the server ends.
+    /// Becomes true when the server shuts down.
     pub(super) stop: watch::Receiver<bool>,
 }
 
 impl SearchService {
-    /// Who calls, and what every message of this service has in it.
+    /// Authenticates a call and converts the fields common to all requests of this service.
     async fn open<T, F>(&self, request: Request<T>, spec_of: F) -> Result<(CallerScope, Ask, T), Status>
     where
         F: FnOnce(&mut T) -> Option<QuerySpec>,
     {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let mut message = request.into_inner();
-        let mut spec = spec_of(&mut message).ok_or_else(|| Status::invalid_argument("ask a query: the request has no spec"))?;
+        let mut spec = spec_of(&mut message).ok_or_else(|| Status::invalid_argument("invalid request: it has no spec"))?;
         let names = self.answers.candidates(&spec.namespaces);
         let scope = caller.scope(Right::Read, Asked::Namespaces(&names)).await.map_err(status_of_auth)?;
         spec.namespaces = expand_globs(spec.namespaces, &names, &scope).map_err(status_of_answer)?;
-        // Whoever may not read there is told that, whatever else is wrong.
+        // A permission error takes precedence over other errors.
         let denied = scope.check_read(spec.namespaces.iter().map(String::as_str)).err();
         let ask = ask_of(spec).map_err(|wrong| status_of_answer(denied.map_or(wrong, AnswerError::from)))?;
         Ok((scope, ask, message))
     }
 
-    /// Whether a caller may still read what it asked about: for answers that go on.
+    /// Returns a check that the caller may still read the requested namespaces, for long-running streams.
     pub(super) fn check_of(&self, metadata: MetadataMap, ask: &Ask) -> impl Fn() -> BoxFuture<'static, Result<(), Status>> + Send + use<> {
         let (service, names) = (self.clone(), ask.namespaces.iter().cloned().collect::<BTreeSet<_>>());
         move || {
@@ -159,7 +159,7 @@ impl search_server::Search for SearchService {
         let check = self.check_of(metadata, &ask);
         let frames = self.answers.tail(&scope, TailAsk { ask, backlog: message.backlog }).map_err(status_of_answer)?;
         let frames = frames.map(|frame| frame.map(wire_frame).map_err(status_of_answer));
-        // A call without an end would hold up the server's: meanwhile nobody can write.
+        // An endless call would delay the shutdown, during which writes are unavailable.
         let mut stop = self.stop.clone();
         let frames = futures::StreamExt::take_until(frames, async move { stopped(&mut stop).await }.boxed());
         Ok(Response::new(Box::pin(while_allowed(frames, check))))

@@ -1,7 +1,6 @@
-//! Listening before there is anything to serve: calls are refused with the reason until the indexer is there, on connections that stay.
+//! Lets the server listen before the indexer is ready. Until then, calls are rejected with the reason, and connections stay open.
 //!
-//! Callers thus tell a server that waits from one that is dead, and go on by themselves. What is deliberately not here: what is waited for
-//! (`siltstone-node`).
+//! Clients can thus distinguish a starting server from a dead one and retry by themselves. Not handled here: the startup steps (`siltstone-node`).
 
 use super::otlp;
 use axum::Router;
@@ -16,7 +15,7 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Service;
 
-/// How far a server is that listens already. Clones share it.
+/// The startup state of a server that is already listening. Clones share it.
 #[derive(Clone)]
 pub struct Startup {
     stage: watch::Sender<Stage>,
@@ -24,11 +23,11 @@ pub struct Startup {
 
 #[derive(Clone)]
 enum Stage {
-    /// There is nothing to serve yet, for this reason.
+    /// The indexer is not ready, for this reason.
     Waiting(String),
-    /// There is all of it.
+    /// The indexer is ready but not served yet.
     Ready(Indexer),
-    /// It is served.
+    /// The indexer is being served.
     Open,
 }
 
@@ -39,16 +38,16 @@ impl Default for Startup {
 }
 
 impl Startup {
-    /// Tells callers what is waited for.
+    /// Sets the reason that is reported to callers.
     pub fn wait(&self, reason: String) {
         self.stage.send_replace(Stage::Waiting(reason));
     }
 
-    /// Gives the server its indexer, and returns when that is served.
+    /// Hands the indexer to the server and returns once it is being served.
     pub async fn open(&self, indexer: Indexer) {
         let mut stage = self.stage.subscribe();
         self.stage.send_replace(Stage::Ready(indexer));
-        // No error: a sender is here.
+        // Cannot fail, because `self` holds a sender.
         let _ = stage.wait_for(|stage| matches!(stage, Stage::Open)).await;
     }
 
@@ -60,7 +59,7 @@ impl Startup {
         }
     }
 
-    /// The indexer is served from now on.
+    /// Marks the indexer as being served.
     pub(super) fn opened(&self) {
         self.stage.send_replace(Stage::Open);
     }
@@ -68,12 +67,12 @@ impl Startup {
     fn reason(&self) -> String {
         match &*self.stage.borrow() {
             Stage::Waiting(reason) => reason.clone(),
-            Stage::Ready(_) | Stage::Open => "it is about to be".to_owned(),
+            Stage::Ready(_) | Stage::Open => "it is almost ready".to_owned(),
         }
     }
 }
 
-/// Routes that are known later. Clones share them.
+/// Routes that are set after the server starts. Clones share them.
 #[derive(Clone)]
 pub(super) struct LateRoutes {
     routes: Arc<OnceLock<Router>>,
@@ -85,13 +84,13 @@ impl LateRoutes {
         Self { routes: Arc::default(), startup }
     }
 
-    /// From now on these are served.
+    /// Starts serving these routes.
     pub(super) fn open(&self, routes: Router) {
-        // There is one indexer, so one opening.
+        // There is only one indexer, so this is called once.
         let _ = self.routes.set(routes);
     }
 
-    /// Until then gRPC's calls are refused.
+    /// Returns a gRPC router that rejects calls until the routes are set.
     pub(super) fn grpc(self) -> Router {
         self.or_else(|_, reason| {
             let (parts, ()) = Status::unavailable(told(&reason)).into_http::<()>().into_parts();
@@ -99,7 +98,7 @@ impl LateRoutes {
         })
     }
 
-    /// Until then HTTP's requests are refused.
+    /// Returns an HTTP router that rejects requests until the routes are set.
     pub(super) fn http(self) -> Router {
         self.or_else(|request, reason| match request.uri().path() {
             "/ready" => otlp::not_ready(&reason),
@@ -107,7 +106,7 @@ impl LateRoutes {
         })
     }
 
-    /// Refuses with what is waited for, as long as there is nothing to route to.
+    /// Rejects requests with the startup reason until the routes are set.
     fn or_else(self, refuse: fn(&Request, String) -> Response) -> Router {
         Router::new().fallback(move |request: Request| {
             let late = self.clone();
@@ -122,7 +121,7 @@ impl LateRoutes {
 }
 
 fn told(reason: &str) -> String {
-    format!("serve: the server is not ready: {reason}; nothing of the call was taken in: try again")
+    format!("the server is not ready: {reason}; the call was not processed, so try again")
 }
 
 fn answered(answer: Result<Response, Infallible>) -> Response {

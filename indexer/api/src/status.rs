@@ -1,4 +1,4 @@
-//! From our errors to gRPC statuses: a code that clients and proxies act on, and a message that says what to do.
+//! Maps errors to gRPC statuses, with a code for clients and proxies and an actionable message.
 
 use siltstone_core::ErrorKind;
 use siltstone_runtime::repeats::Repeats;
@@ -6,10 +6,10 @@ use siltstone_search::answer::AnswerError;
 use std::fmt::Display;
 use tonic::{Code, Status};
 
-/// The trailer with the code of an answer's error.
+/// The trailer that holds the error code of a failed search.
 const CODE_TRAILER: &str = "siltstone-code";
 
-/// The trailer with the fields of the message that are wrong, joined by commas.
+/// The trailer that lists the invalid request fields, separated by commas.
 const FIELD_TRAILER: &str = "siltstone-field";
 
 /// The gRPC code of a kind of error.
@@ -19,7 +19,7 @@ pub(super) const fn code_of(kind: ErrorKind) -> Code {
         ErrorKind::PermissionDenied => Code::PermissionDenied,
         ErrorKind::NotFound => Code::NotFound,
         ErrorKind::Conflict => Code::Aborted,
-        // Both tell a client to slow down; only Exhausted needs a human.
+        // The client should slow down. Only Exhausted needs an operator.
         ErrorKind::Throttled => Code::ResourceExhausted,
         // Not ResourceExhausted: a full disk is not throttling, and must not look like it.
         ErrorKind::Exhausted => Code::FailedPrecondition,
@@ -31,17 +31,17 @@ pub(super) const fn code_of(kind: ErrorKind) -> Code {
     }
 }
 
-/// A status of an error and its kind.
+/// Builds the status for an error of the given kind.
 pub(super) fn status_of(kind: ErrorKind, error: &dyn Display) -> Status {
     let mut message = error.to_string();
     if kind == ErrorKind::Corrupt {
-        message.push_str("; what is stored there is damaged: restore that object from a backup of the object store");
+        message.push_str("; the stored data is corrupt: restore that object from a backup of the object store");
     }
     log_failure(kind, &message);
     Status::new(code_of(kind), message)
 }
 
-/// Tells those who run the server what only they can mend.
+/// Logs errors that only the server's operator can fix.
 pub(super) fn log_failure(kind: ErrorKind, message: &str) {
     static FAILED: Repeats = Repeats::new();
     if matches!(kind, ErrorKind::Corrupt | ErrorKind::Internal | ErrorKind::Exhausted)
@@ -51,7 +51,7 @@ pub(super) fn log_failure(kind: ErrorKind, message: &str) {
     }
 }
 
-/// A status of an error of the service that answers: its code and fields travel beside the message.
+/// Builds the status for a search error, with its code and fields as trailers.
 #[allow(clippy::needless_pass_by_value, reason = "for map_err")]
 pub(super) fn status_of_answer(error: AnswerError) -> Status {
     let mut status = status_of(error.kind(), &error);

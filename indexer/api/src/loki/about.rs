@@ -1,4 +1,4 @@
-//! What clients ask about the server itself, and what it does not have.
+//! Endpoints that describe the server, and stubs for unsupported ones.
 
 use super::error::LokiError;
 use axum::http::{StatusCode, Uri};
@@ -7,10 +7,10 @@ use axum::routing::{any, get};
 use axum::{Json, Router};
 use serde_json::{Value, json};
 
-/// Routes that any process has, whatever it does.
+/// Routes that every process serves, regardless of its roles.
 pub(super) fn routes() -> Router {
     let mut routes = Router::new().route("/loki/api/v1/status/buildinfo", get(build));
-    // Where rules are kept elsewhere, Grafana expects no more than this.
+    // Grafana expects a plain 404 from a Loki without a ruler.
     for path in ["/loki/api/v1/rules", "/loki/api/v1/rules/{*path}", "/prometheus/api/v1/rules", "/prometheus/api/v1/alerts"] {
         routes = routes.route(path, any(no_page));
     }
@@ -21,7 +21,7 @@ async fn build() -> Json<Value> {
     Json(json!({"version": env!("CARGO_PKG_VERSION"), "revision": "", "branch": "", "buildUser": "", "buildDate": "", "goVersion": ""}))
 }
 
-/// `drilldown-limits`: Logs Drilldown shows what this allows.
+/// `drilldown-limits`: Logs Drilldown enables its features based on this.
 pub(super) async fn limits() -> Json<Value> {
     Json(json!({
         "limits": {
@@ -42,10 +42,10 @@ async fn no_page() -> Response {
 }
 
 async fn no_delete() -> Response {
-    (StatusCode::NOT_IMPLEMENTED, "siltstone deletes no single entries: they go by age alone, by the retention of their namespace\n").into_response()
+    (StatusCode::NOT_IMPLEMENTED, "siltstone does not delete individual entries: they expire by the retention of their namespace\n").into_response()
 }
 
-/// Whatever else of Loki's API somebody asks for.
+/// The fallback for all other paths of Loki's API.
 pub(super) async fn absent(uri: Uri) -> LokiError {
     LokiError::Absent { path: uri.path().to_owned() }
 }

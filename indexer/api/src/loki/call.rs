@@ -1,4 +1,4 @@
-//! A request of whoever asks: who it is, what it says, and where it may look.
+//! An authenticated query request, with its parameters and the namespaces that it may read.
 
 use super::Loki;
 use super::error::LokiError;
@@ -13,7 +13,7 @@ use siltstone_core::CallerScope;
 use siltstone_logql::{LogQuery, Query, Selector, StreamForm, TextTest, parse, parse_selector};
 use std::collections::BTreeSet;
 
-/// The label that names where an entry lives.
+/// The label that holds an entry's namespace.
 pub(super) const NAMESPACE: &str = "namespace";
 
 /// A request.
@@ -32,26 +32,26 @@ impl FromRequest<Loki> for Call {
 }
 
 impl Call {
-    /// Reads a request of whoever is known.
+    /// Authenticates a request and reads its parameters.
     pub(super) async fn new(request: Request, loki: &Loki) -> Result<Self, LokiError> {
         let (headers, uri, method) = (request.headers().clone(), request.uri().clone(), request.method().clone());
-        // Nothing is read of whom nobody knows.
+        // Authenticate before reading the body.
         let caller = Identified::new(loki.authenticator.as_ref(), &credentials_of(&headers)).await?;
         let form = if method == Method::POST { read_body(request).await.map_err(LokiError::Body)? } else { Bytes::new() };
         Ok(Self { params: Params::new(uri.query().unwrap_or_default(), &form), headers, caller })
     }
 
-    /// The namespaces that the request keeps to, if any.
+    /// The namespaces that the request restricts itself to, if any.
     pub(super) fn tenants(&self) -> Option<Vec<String>> {
         tenants_of(&self.headers)
     }
 
-    /// How lines are to be put together.
+    /// How lines are grouped into streams in the response.
     pub(super) fn form(&self) -> StreamForm {
         if is_categorized(&self.headers) { StreamForm::Categorized } else { StreamForm::Merged }
     }
 
-    /// The query, which names something.
+    /// Parses the query and checks that its selectors are selective.
     pub(super) fn query(&self) -> Result<Query, LokiError> {
         let text = self.params.get("query").ok_or(LokiError::Missing { name: "query", expected: "a query such as {namespace=\"shop\"}" })?;
         let query = parse(text)?;
@@ -59,7 +59,7 @@ impl Call {
         Ok(query)
     }
 
-    /// The query, which asks for lines.
+    /// Parses the query, which must be a log query.
     pub(super) fn log_query(&self) -> Result<LogQuery, LokiError> {
         match self.query()? {
             Query::Log(query) => Ok(query),
@@ -67,12 +67,12 @@ impl Call {
         }
     }
 
-    /// The streams that are meant: all of them where nothing is said.
+    /// Parses the stream selector. A missing one selects all streams.
     pub(super) fn selector(&self) -> Result<Selector, LokiError> {
         Ok(parse_selector(self.params.get("query").unwrap_or_default())?)
     }
 
-    /// What the caller may read of where these selectors look.
+    /// Returns the caller's read scope over the namespaces that these selectors match.
     pub(super) async fn scope(&self, loki: &Loki, selectors: &[&Selector]) -> Result<CallerScope, LokiError> {
         let names = loki.namespaces(selectors);
         Ok(self.caller.scope(Right::Read, Asked::Namespaces(&names)).await?)
@@ -80,7 +80,7 @@ impl Call {
 }
 
 impl Loki {
-    /// The namespaces that selectors mean: known ones, and those that they name, which may come to exist.
+    /// Returns the existing namespaces that the selectors match, plus those they name explicitly, which may be created later.
     pub(super) fn namespaces(&self, selectors: &[&Selector]) -> BTreeSet<String> {
         let manifest = self.metadata.manifest();
         let known = manifest.names.keys().map(AsRef::<str>::as_ref);
@@ -101,7 +101,7 @@ fn selected<'a>(known: impl Iterator<Item = &'a str>, selectors: &[&Selector]) -
     names
 }
 
-/// Whether a selector lets a namespace through.
+/// Whether a selector can match a namespace.
 pub(super) fn may_mean(selector: &Selector, name: &str) -> bool {
     selector.matchers.iter().filter(|matcher| matcher.name == NAMESPACE).all(|matcher| matcher.test.holds(name))
 }

@@ -1,4 +1,4 @@
-//! What Logs Drilldown asks beside queries: which labels, fields and patterns some lines have.
+//! The Logs Drilldown endpoints for detected labels, fields and patterns.
 
 use super::call::Call;
 use super::error::LokiError;
@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 use siltstone_search::logql::DetectedField;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Lines that are looked at for fields, when nobody says how many, and at most.
+/// The default and maximum number of lines sampled for fields.
 const LINES_DEFAULT: usize = 1_000;
 const LINES_MAX: usize = 5_000;
 
-/// Fields, or values of one, of an answer when nobody says how many.
+/// The default number of fields or field values in a response.
 const FIELDS_DEFAULT: usize = 1_000;
 
 /// `detected_labels`
@@ -55,7 +55,7 @@ pub(super) async fn patterns(State(loki): State<Loki>, call: Call) -> Answered<S
     Ok(success(patterns.into_iter().map(PatternShape::from).collect()))
 }
 
-/// Older clients have another name for it.
+/// Older clients call the parameter `field_limit`.
 fn limit_of(call: &Call) -> Result<usize, LokiError> {
     let older = call.params.count("field_limit", FIELDS_DEFAULT)?;
     call.params.count("limit", older)

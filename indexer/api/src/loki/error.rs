@@ -1,4 +1,4 @@
-//! Why a request has no answer. Clients show the text as it is.
+//! Errors of the Loki API. Clients display the messages verbatim.
 
 use crate::otlp::Failure;
 use crate::status::log_failure;
@@ -11,33 +11,33 @@ use siltstone_runtime::roles::RoleError;
 use siltstone_search::answer::AnswerError;
 use siltstone_search::logql::LogQlError;
 
-/// Seconds after which whoever may try again should.
+/// The `Retry-After` value for retryable errors, in seconds.
 const RETRY_AFTER_S: i64 = 1;
 
-/// Why there is no answer.
+/// A failed Loki API request.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LokiError {
-    #[error("read {name}={text:?}: it should be {expected}")]
+    #[error("invalid parameter {name}={text:?}: expected {expected}")]
     Parameter { name: &'static str, text: String, expected: &'static str },
-    #[error("the request has no {name}: send {expected}")]
+    #[error("missing parameter {name}: expected {expected}")]
     Missing { name: &'static str, expected: &'static str },
-    #[error("read the parameter {name}: it is not supported here; leave it out")]
+    #[error("the parameter {name} is not supported; omit it")]
     Unsupported { name: &'static str },
-    #[error("the time range ends before it begins: end must not lie before start")]
+    #[error("invalid time range: end must not be before start")]
     Time,
-    #[error("read limit={limit}: an answer has {max} lines at most; filter more, or take a shorter time range")]
+    #[error("invalid parameter limit={limit}: a response can have at most {max} lines; add filters, or use a shorter time range")]
     Limit { limit: usize, max: usize },
-    #[error("a query for lines needs a time range: log queries are not supported as instant queries, send them to query_range")]
+    #[error("a log query needs a time range: log queries are not supported as instant queries, send them to query_range")]
     LinesAtOnce,
-    #[error("this takes a query for lines, such as {{namespace=\"shop\"}} |= \"error\", and not one for numbers")]
+    #[error("expected a log query such as {{namespace=\"shop\"}} |= \"error\", got a metric query")]
     NoLines,
-    #[error("follow new lines: this needs a WebSocket, and the request asks for none; does a proxy on the way drop the header Upgrade?")]
+    #[error("cannot tail logs: the request is not a WebSocket upgrade; check whether a proxy drops the Upgrade header")]
     NoWebSocket,
-    #[error("follow new lines: near and shard_like choose among what is there already, and are not supported in a live tail")]
+    #[error("cannot tail logs: near and shard_like select from existing data and are not supported in a live tail")]
     NearInTail,
-    #[error("follow new lines: the selector and X-Scope-OrgID have no namespace in common")]
+    #[error("cannot tail logs: the selector and X-Scope-OrgID have no namespace in common")]
     OtherTenant,
-    #[error("siltstone has no {path}")]
+    #[error("siltstone does not support {path}")]
     Absent { path: String },
     #[error(transparent)]
     Query(#[from] ParseError),
@@ -56,7 +56,7 @@ pub(super) enum LokiError {
 }
 
 impl LokiError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     pub(super) fn kind(&self) -> ErrorKind {
         match self {
             Self::Absent { .. } => ErrorKind::NotFound,
@@ -70,7 +70,7 @@ impl LokiError {
 
     fn status(&self) -> StatusCode {
         match self.kind() {
-            // Nobody is known, which is more than not to be allowed.
+            // The caller is unauthenticated, as opposed to lacking permission.
             ErrorKind::PermissionDenied if matches!(self, Self::Auth(_)) => StatusCode::UNAUTHORIZED,
             ErrorKind::PermissionDenied => StatusCode::FORBIDDEN,
             ErrorKind::InvalidInput => StatusCode::BAD_REQUEST,

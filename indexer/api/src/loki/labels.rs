@@ -1,4 +1,4 @@
-//! What there is to ask about: labels, their values, streams, and how large they are.
+//! The endpoints for labels, label values, series, statistics and volumes.
 
 use super::call::Call;
 use super::error::LokiError;
@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
-/// Streams of an answer about volumes when nobody says how many.
+/// The default number of streams in a volume response.
 const VOLUMES_DEFAULT: usize = 100;
 
 /// `labels`
@@ -56,7 +56,7 @@ pub(super) async fn volume(State(loki): State<Loki>, call: Call) -> Answered<Suc
     let (start_ns, end_ns) = call.params.range_ns(loki.clock.now_ns())?;
     let limit = call.params.count("limit", VOLUMES_DEFAULT)?;
     let scope = call.scope(&loki, &[&selector]).await?;
-    // What is joined is cut afterwards: a sum has all of its parts.
+    // When regrouping, apply the limit afterwards, so that every sum is complete.
     let parts = if targets.is_empty() { limit } else { usize::MAX };
     let mut volumes = loki.logql.volume(&scope, call.tenants(), &selector, start_ns, end_ns, parts).await?;
     if !targets.is_empty() {
@@ -66,7 +66,7 @@ pub(super) async fn volume(State(loki): State<Loki>, call: Call) -> Answered<Suc
     Ok(success(QueryData::of_volumes(volumes, end_ns, begun.elapsed())))
 }
 
-/// `index/volume_range`: the same as a query.
+/// `index/volume_range`, executed as a metric query.
 pub(super) async fn volume_range(State(loki): State<Loki>, call: Call) -> Answered<Success<QueryData>> {
     let begun = Instant::now();
     let (selector, targets) = volume_asked(&call)?;
@@ -79,7 +79,7 @@ pub(super) async fn volume_range(State(loki): State<Loki>, call: Call) -> Answer
     Ok(success(QueryData::new(answer, call.form(), end_ns, begun.elapsed())))
 }
 
-/// The streams whose volume is asked for, and the labels to join them by: those of the selector where none are named.
+/// Returns the selector and the target labels of a volume request. Without target labels, volumes are grouped by those of the selector.
 fn volume_asked(call: &Call) -> Result<(Selector, Vec<String>), LokiError> {
     if call.params.get("aggregateBy").is_some_and(|by| by != "series") {
         return Err(LokiError::Unsupported { name: "aggregateBy" });
@@ -88,7 +88,7 @@ fn volume_asked(call: &Call) -> Result<(Selector, Vec<String>), LokiError> {
     let targets = call.params.get("targetLabels").unwrap_or_default().split(',').map(str::trim);
     let targets: Vec<String> = targets.filter(|name| !name.is_empty()).map(str::to_owned).collect();
     for name in &targets {
-        // Streams without the label have no part in it.
+        // Streams without the label are excluded.
         if !selector.matchers.iter().any(|matcher| matcher.name == *name) {
             selector.matchers.push(Matcher { name: name.clone(), test: TextTest::IsNot(String::new()) });
         }
@@ -96,7 +96,7 @@ fn volume_asked(call: &Call) -> Result<(Selector, Vec<String>), LokiError> {
     Ok((selector, targets))
 }
 
-/// Volumes by some of their labels, the largest first.
+/// Sums volumes by the given labels, largest first.
 fn joined(volumes: Vec<(Labels, u64)>, names: &[String]) -> Vec<(Labels, u64)> {
     let mut sums: BTreeMap<Labels, u64> = BTreeMap::new();
     for (labels, bytes) in volumes {

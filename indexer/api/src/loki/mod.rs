@@ -1,7 +1,7 @@
-//! Loki's HTTP API, as Grafana's own data source, Logs Drilldown, `logcli` and push clients speak it.
+//! Loki's HTTP API, as used by Grafana's Loki data source, Logs Drilldown, `logcli` and push clients.
 //!
-//! Parameters come in and shapes go out here. What a query means is in [`siltstone_search::logql`], and entries come in as OTLP's do. What is deliberately not
-//! here: rules, which Grafana and Prometheus keep themselves, and deleting, since entries go by age alone.
+//! This module parses parameters and formats responses. Queries run in [`siltstone_search::logql`], and pushed entries take the same path as OTLP. Not
+//! supported: rules, which Grafana and Prometheus manage themselves, and deletes, since entries only expire by age.
 //!
 //! Source: Loki's documentation, "Loki HTTP API".
 
@@ -34,16 +34,16 @@ use siltstone_search::logql::LogQlAnswers;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Where streams are pushed to.
+/// The path of the push endpoint.
 pub(super) const PUSH: &str = "/loki/api/v1/push";
 
-/// A query is sent either way: as a form where it is too long for an address.
+/// Queries accept both methods. Clients post a form if the query is too long for a URL.
 const GET_OR_POST: MethodFilter = MethodFilter::GET.or(MethodFilter::POST);
 
-/// What a handler gives.
+/// The result of a handler.
 type Answered<T> = Result<Json<T>, LokiError>;
 
-/// What whoever asks needs.
+/// The state shared by the query handlers.
 #[derive(Clone)]
 pub(super) struct Loki {
     pub(super) logql: LogQlAnswers,
@@ -52,11 +52,11 @@ pub(super) struct Loki {
     pub(super) metadata: Arc<dyn MetadataClient>,
     pub(super) authenticator: Arc<dyn Authenticator>,
     pub(super) clock: Arc<dyn Clock>,
-    /// Tails end with the server.
+    /// Ends tails when the server shuts down.
     pub(super) stop: watch::Receiver<bool>,
 }
 
-/// All routes. Where a process does not answer queries, or takes no entries in, it says so.
+/// Returns all routes. Those of a role that the process does not have respond with an error.
 pub(super) fn routes(search: Result<Loki, RoleError>, ingest: Result<Otlp, RoleError>) -> Router {
     let asks = match search {
         Ok(loki) => asks(loki),

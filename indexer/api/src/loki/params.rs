@@ -1,4 +1,4 @@
-//! Parameters of requests, in all spellings that clients use.
+//! Request parameters, in all the formats that clients use.
 
 use super::error::LokiError;
 use axum::http::HeaderMap;
@@ -6,86 +6,86 @@ use siltstone_logql::{Direction, parse_duration_ns};
 
 const NS_PER_S: i64 = 1_000_000_000;
 
-/// Whole numbers of so many characters are seconds, longer ones nanoseconds.
+/// Integers up to this length are seconds, and longer ones are nanoseconds.
 const SECONDS_LEN_MAX: usize = 10;
 
-/// How far back a range goes that has no start.
+/// The default length of a range without a start.
 const SINCE_NS: i64 = 3_600 * NS_PER_S;
 
-/// Steps of a range for which nobody says how long they are.
+/// The number of steps in a range without an explicit step.
 const STEPS_DEFAULT: i64 = 250;
 
-/// Lines of an answer when nobody says how many, and at most.
+/// The default and maximum number of lines in a response.
 const LINES_DEFAULT: usize = 100;
 const LINES_MAX: usize = 5_000;
 
-/// Tenants, as Loki calls them: here they are namespaces.
+/// Loki's tenant header. Tenants map to namespaces.
 const TENANT_HEADER: &str = "x-scope-orgid";
 
-/// What a client asks of the shape of answers.
+/// The header with which a client selects the response encoding.
 const ENCODING_HEADER: &str = "x-loki-response-encoding-flags";
 
-/// Names with values, in their order.
+/// Name-value pairs, in request order.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Params(Vec<(String, String)>);
 
 impl Params {
-    /// Those of a form, and those of an address behind them. No bytes are wrong: what is no text is marked, and has no meaning then.
+    /// Parses a form body, followed by a URL query string. This never fails: invalid UTF-8 becomes replacement characters.
     pub(super) fn new(address: &str, form: &[u8]) -> Self {
         let all = form_urlencoded::parse(form).chain(form_urlencoded::parse(address.as_bytes()));
         Self(all.map(|(name, value)| (name.into_owned(), value.into_owned())).collect())
     }
 
-    /// The first value under a name. An empty one is none.
+    /// Returns the first non-empty value of a parameter.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(known, value)| known == name && !value.is_empty()).map(|(_, value)| value.as_str())
     }
 
-    /// All values under names.
+    /// Returns all non-empty values of these parameters.
     pub(super) fn all<'a>(&'a self, names: &'a [&str]) -> impl Iterator<Item = &'a str> {
         self.0.iter().filter(|(name, value)| names.contains(&name.as_str()) && !value.is_empty()).map(|(_, value)| value.as_str())
     }
 
-    /// Refuses what would be passed over without a word.
+    /// Rejects an unsupported parameter instead of silently ignoring it.
     pub(super) fn refuse(&self, name: &'static str) -> Result<(), LokiError> {
         if self.get(name).is_none_or(|value| value == "0" || value == "0s") { Ok(()) } else { Err(LokiError::Unsupported { name }) }
     }
 
     /// A time, in nanoseconds since the Unix epoch.
     pub(super) fn time_ns(&self, name: &'static str) -> Result<Option<i64>, LokiError> {
-        let expected = "a time: seconds or nanoseconds since 1970, or one such as 2026-03-02T04:00:00Z";
+        let expected = "seconds or nanoseconds since 1970, or a timestamp such as 2026-03-02T04:00:00Z";
         self.read(name, expected, time_ns)
     }
 
-    /// The start and the end of a range: without them the last hour.
+    /// Returns the start and end of the range. The default is the last hour.
     pub(super) fn range_ns(&self, now_ns: i64) -> Result<(i64, i64), LokiError> {
         let end_ns = self.time_ns("end")?.unwrap_or(now_ns);
         let since_ns = self.read("since", "a duration such as 3h", duration_ns)?.unwrap_or(SINCE_NS);
-        // Nothing has happened yet after now.
+        // If the end is in the future, count back from now.
         let start_ns = self.time_ns("start")?.unwrap_or_else(|| end_ns.min(now_ns).saturating_sub(since_ns));
         if end_ns < start_ns { Err(LokiError::Time) } else { Ok((start_ns, end_ns)) }
     }
 
-    /// The step of a range: where none is given, one that gives a chart of some width.
+    /// Returns the step. The default gives a reasonable number of points for a chart.
     pub(super) fn step_ns(&self, (start_ns, end_ns): (i64, i64)) -> Result<i64, LokiError> {
-        let expected = "a duration such as 15s, or seconds, and more than nothing";
+        let expected = "a positive duration such as 15s, or a number of seconds";
         let given = self.read("step", expected, |text| duration_ns(text).filter(|ns| *ns > 0))?;
         Ok(given.unwrap_or_else(|| (end_ns.saturating_sub(start_ns) / STEPS_DEFAULT / NS_PER_S).max(1) * NS_PER_S))
     }
 
-    /// A number of things, one or more.
+    /// Returns a positive integer parameter.
     pub(super) fn count(&self, name: &'static str, default: usize) -> Result<usize, LokiError> {
-        let count = self.read(name, "a whole number, 1 or more", |text| text.parse::<usize>().ok().filter(|count| *count > 0))?;
+        let count = self.read(name, "a positive integer", |text| text.parse::<usize>().ok().filter(|count| *count > 0))?;
         Ok(count.unwrap_or(default))
     }
 
-    /// How many lines an answer may have.
+    /// Returns the line limit.
     pub(super) fn lines(&self) -> Result<usize, LokiError> {
         let limit = self.count("limit", LINES_DEFAULT)?;
         if limit > LINES_MAX { Err(LokiError::Limit { limit, max: LINES_MAX }) } else { Ok(limit) }
     }
 
-    /// Which lines come first.
+    /// Returns the sort direction.
     pub(super) fn direction(&self) -> Result<Direction, LokiError> {
         let direction = self.read("direction", "forward or backward", |text| match text.to_ascii_lowercase().as_str() {
             "forward" => Some(Direction::Forward),
@@ -109,7 +109,7 @@ fn time_ns(text: &str) -> Option<i64> {
         return Some(if text.len() <= SECONDS_LEN_MAX { number.saturating_mul(NS_PER_S) } else { number });
     }
     if let Ok(seconds) = text.parse::<f64>() {
-        // Such a number is exact to the microsecond.
+        // A float timestamp is only accurate to the microsecond.
         return seconds.is_finite().then(|| ((seconds * 1e6).round() as i64).saturating_mul(1_000));
     }
     i64::try_from(text.parse::<jiff::Timestamp>().ok()?.as_nanosecond()).ok()
@@ -122,15 +122,15 @@ fn duration_ns(text: &str) -> Option<i64> {
     }
 }
 
-/// The tenants that a request names. None is no narrowing.
+/// Returns the tenants that a request specifies. `None` means no restriction.
 pub(super) fn tenants_of(headers: &HeaderMap) -> Option<Vec<String>> {
-    // One that is no text narrows too: to names that no namespace has.
+    // A header that is not valid text still restricts the request, to names that match no namespace.
     let header = String::from_utf8_lossy(headers.get(TENANT_HEADER)?.as_bytes()).into_owned();
     let tenants: Vec<String> = header.split('|').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect();
     (!tenants.is_empty()).then_some(tenants)
 }
 
-/// Whether each line is to have its own labels, by where they come from.
+/// Whether the client wants per-line labels, categorized by origin.
 pub(super) fn is_categorized(headers: &HeaderMap) -> bool {
     let flags = headers.get_all(ENCODING_HEADER).iter().filter_map(|flags| flags.to_str().ok());
     flags.flat_map(|flags| flags.split(',')).any(|flag| flag.trim() == super::shape::CATEGORIZE)

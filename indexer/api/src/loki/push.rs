@@ -1,4 +1,4 @@
-//! `push`: streams from Loki's senders, as protobuf in snappy or as JSON.
+//! The `push` endpoint. Accepts streams as snappy-compressed protobuf or as JSON.
 //!
 //! Sources: Loki's documentation, "Ingest logs"; `push.proto` of its client package, which has a licence of its own, Apache-2.0.
 
@@ -26,7 +26,7 @@ struct PushRequest {
 /// `logproto.StreamAdapter`.
 #[derive(Clone, PartialEq, prost::Message)]
 struct StreamMessage {
-    /// As a selector has them: `{app="shop"}`.
+    /// In selector syntax, such as `{app="shop"}`.
     #[prost(string, tag = "1")]
     labels: String,
     #[prost(message, repeated, tag = "2")]
@@ -38,7 +38,7 @@ struct StreamMessage {
 struct EntryMessage {
     #[prost(message, optional, tag = "1")]
     timestamp: Option<TimeMessage>,
-    /// A string to its senders, which does not make it UTF-8.
+    /// Declared as a string, but senders do not guarantee UTF-8.
     #[prost(bytes = "vec", tag = "2")]
     line: Vec<u8>,
     #[prost(message, repeated, tag = "3")]
@@ -63,7 +63,7 @@ struct PairMessage {
     value: String,
 }
 
-/// The same in JSON.
+/// The JSON form of a push request.
 #[derive(Deserialize)]
 struct JsonRequest {
     streams: Vec<JsonStream>,
@@ -75,7 +75,7 @@ struct JsonStream {
     values: Vec<JsonLine>,
 }
 
-/// A line with or without structured metadata. Times are text, and numbers with some senders.
+/// A line with optional structured metadata. Timestamps are strings, but some senders use numbers.
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum JsonLine {
@@ -96,8 +96,8 @@ pub(super) async fn push(State(otlp): State<Otlp>, request: Request) -> Response
     match take(&otlp, &headers, request).await {
         Ok((_, refusals)) if refusals.is_empty() => StatusCode::NO_CONTENT.into_response(),
         Ok((count, refusals)) => {
-            // Senders drop what is answered so, and tell it: that is all they could do, since the other lines are here.
-            let told = format!("refused {} of {count} lines, and took the others in: {}\n", refusals.len(), reasons_of(&refusals));
+            // On a 400, senders log the error and do not retry, which is right because the other lines are stored.
+            let told = format!("rejected {} of {count} lines and stored the others: {}\n", refusals.len(), reasons_of(&refusals));
             (StatusCode::BAD_REQUEST, told).into_response()
         }
         Err(failure) => {
@@ -107,7 +107,7 @@ pub(super) async fn push(State(otlp): State<Otlp>, request: Request) -> Response
     }
 }
 
-/// How many lines there were, and which of them were refused.
+/// Writes a push request. Returns the number of lines and the rejected ones.
 async fn take(otlp: &Otlp, headers: &HeaderMap, request: Request) -> Result<(usize, Vec<Refusal>), Failure> {
     let caller = otlp.identify(headers).await?;
     let tenant = tenant_of(headers)?;
@@ -117,20 +117,20 @@ async fn take(otlp: &Otlp, headers: &HeaderMap, request: Request) -> Result<(usi
     Ok((arrivals.len(), otlp.write(&caller, headers, arrivals).await?))
 }
 
-/// The namespace of what is sent without one; empty where the request names none either.
+/// Returns the namespace for entries that have none, or an empty string if the request has no tenant.
 pub(crate) fn tenant_of(headers: &HeaderMap) -> Result<String, Failure> {
     match tenants_of(headers).unwrap_or_default().as_slice() {
         [] => Ok(String::new()),
         // Each entry gets a copy of it.
         [tenant] if tenant.len() > NAMESPACE_NAME_LEN_MAX => {
-            Err(Failure::malformed("read X-Scope-OrgID: no namespace has so long a name".to_owned()))
+            Err(Failure::malformed("invalid X-Scope-OrgID: too long for a namespace name".to_owned()))
         }
         [tenant] => Ok(tenant.clone()),
-        _ => Err(Failure::malformed("push to one tenant: X-Scope-OrgID names several".to_owned())),
+        _ => Err(Failure::malformed("invalid X-Scope-OrgID: a push accepts only one tenant".to_owned())),
     }
 }
 
-/// What a body holds. Protobuf always is in snappy, whatever the headers say; where they say nothing it is protobuf.
+/// Decodes a body. The default content type is protobuf, which is always snappy-compressed regardless of the headers.
 fn streams_of(headers: &HeaderMap, body: Bytes, bytes_max: usize) -> Result<Vec<PushedStream>, Failure> {
     let packing = header_text(headers, header::CONTENT_ENCODING.as_str());
     let is_snappy = packing.trim().eq_ignore_ascii_case("snappy");
@@ -140,22 +140,22 @@ fn streams_of(headers: &HeaderMap, body: Bytes, bytes_max: usize) -> Result<Vec<
         "application/json" => json_streams(&if is_snappy { without_snappy(&body, bytes_max)? } else { body }),
         "" | "application/x-protobuf" | "application/protobuf" => protobuf_streams(without_snappy(&body, bytes_max)?),
         _ => {
-            Err(Failure::unknown_encoding(format!("read content-type {content_type:?}: send application/x-protobuf in snappy, or application/json")))
+            Err(Failure::unknown_encoding(format!("unsupported content-type {content_type:?}: send application/x-protobuf with snappy, or application/json")))
         }
     }
 }
 
 fn without_snappy(body: &Bytes, bytes_max: usize) -> Result<Bytes, Failure> {
-    let wrong = |error: snap::Error| Failure::malformed(format!("unpack the snappy body: {error}"));
-    // What it says of its length is checked before memory is taken for it.
+    let wrong = |error: snap::Error| Failure::malformed(format!("failed to decompress the snappy body: {error}"));
+    // Check the declared length before allocating.
     if snap::raw::decompress_len(body).map_err(wrong)? > bytes_max {
-        return Err(Failure::too_large(format!("unpack the snappy body: it has more than {bytes_max} bytes; send smaller requests")));
+        return Err(Failure::too_large(format!("failed to decompress the snappy body: it has more than {bytes_max} bytes; send smaller requests")));
     }
     if body.is_empty() { Ok(Bytes::new()) } else { snap::raw::Decoder::new().decompress_vec(body).map(Bytes::from).map_err(wrong) }
 }
 
 fn protobuf_streams(body: Bytes) -> Result<Vec<PushedStream>, Failure> {
-    let request = PushRequest::decode(body).map_err(|error| Failure::malformed(format!("decode PushRequest from protobuf: {error}")))?;
+    let request = PushRequest::decode(body).map_err(|error| Failure::malformed(format!("failed to decode PushRequest from protobuf: {error}")))?;
     request
         .streams
         .into_iter()
@@ -169,9 +169,9 @@ fn line_of(entry: EntryMessage) -> PushedLine {
     PushedLine { timestamp_ns: entry.timestamp.map(time), text: entry.line, metadata }
 }
 
-/// Labels as text are a selector that has no other tests than `=`.
+/// Parses a label set, which is a selector with only `=` matchers.
 fn labels_of(text: &str) -> Result<Pairs, Failure> {
-    let wrong = |reason: String| Failure::malformed(format!("read the labels {}: {reason}", text.chars().take(200).collect::<String>()));
+    let wrong = |reason: String| Failure::malformed(format!("invalid labels {}: {reason}", text.chars().take(200).collect::<String>()));
     let selector = parse_selector(text).map_err(|error| wrong(error.to_string()))?;
     let label = |matcher: siltstone_logql::Matcher| match matcher.test {
         TextTest::Is(value) => Ok((matcher.name, value)),
@@ -183,7 +183,7 @@ fn labels_of(text: &str) -> Result<Pairs, Failure> {
 fn json_streams(body: &[u8]) -> Result<Vec<PushedStream>, Failure> {
     let request: JsonRequest = serde_json::from_str(&String::from_utf8_lossy(body)).map_err(|error| {
         let shape = r#"{"streams": [{"stream": {"app": "shop"}, "values": [["1766574000000000000", "line"]]}]}"#;
-        Failure::malformed(format!("read the request from JSON: {error}; it looks like {shape}"))
+        Failure::malformed(format!("failed to decode the request from JSON: {error}; the expected form is {shape}"))
     })?;
     request.streams.into_iter().map(json_stream).collect()
 }
@@ -197,7 +197,7 @@ fn json_stream(JsonStream { stream, values }: JsonStream) -> Result<PushedStream
         let timestamp_ns = match time {
             JsonTime::Number(ns) => ns,
             JsonTime::Text(text) => {
-                text.parse().map_err(|_| Failure::malformed(format!("read the time {text:?}: it should be nanoseconds since 1970, as text")))?
+                text.parse().map_err(|_| Failure::malformed(format!("invalid timestamp {text:?}: expected nanoseconds since 1970, as a string")))?
             }
         };
         Ok(PushedLine { timestamp_ns: Some(timestamp_ns), text: text.into_bytes(), metadata: metadata.into_iter().collect() })

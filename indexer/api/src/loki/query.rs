@@ -1,4 +1,4 @@
-//! Queries: over a range of time, and at one time.
+//! Range and instant queries.
 
 use super::call::Call;
 use super::error::LokiError;
@@ -13,11 +13,11 @@ use std::time::Instant;
 pub(super) async fn range(State(loki): State<Loki>, call: Call) -> Answered<Success<QueryData>> {
     let begun = Instant::now();
     let (query, params) = (call.query()?, &call.params);
-    // It would leave lines out.
+    // This parameter would skip lines, so it cannot be ignored.
     params.refuse("interval")?;
     let (start_ns, end_ns) = params.range_ns(loki.clock.now_ns())?;
     let (step_ns, direction) = (params.step_ns((start_ns, end_ns))?, params.direction()?);
-    // Numbers have no limit, but clients send one with every query.
+    // The limit does not apply to metric queries, but clients send one with every query.
     let limit = if matches!(query, Query::Log(_)) { params.lines()? } else { params.count("limit", 1)? };
     let scope = call.scope(&loki, &query.selectors()).await?;
     let answer = loki.logql.query_range(&scope, call.tenants(), &query, start_ns, end_ns, step_ns, limit, direction).await?;
@@ -31,7 +31,7 @@ pub(super) async fn at(State(loki): State<Loki>, call: Call) -> Answered<Success
     if matches!(query, Query::Log(_)) {
         return Err(LokiError::LinesAtOnce);
     }
-    // Neither past nor future is refused: Grafana's health check asks for a year far ahead.
+    // Any time is accepted, because Grafana's health check queries a year far in the future.
     let time_ns = call.params.time_ns("time")?.unwrap_or_else(|| loki.clock.now_ns());
     let scope = call.scope(&loki, &query.selectors()).await?;
     let answer = loki.logql.query_at(&scope, call.tenants(), &query, time_ns).await?;

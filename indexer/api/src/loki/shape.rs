@@ -1,4 +1,4 @@
-//! Answers in the shapes that clients read. Fields stand in a fixed order: Grafana reads `encodingFlags` before the lines that it is about.
+//! The JSON responses of the Loki API. Field order matters: Grafana must read `encodingFlags` before the lines that it describes.
 
 use axum::Json;
 use serde::ser::{Serialize, Serializer};
@@ -7,25 +7,25 @@ use siltstone_search::logql::{DetectedField, LogPattern, LogQlAnswer};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The form in which each line has its own labels, by where they come from.
+/// The encoding flag for per-line labels, categorized by origin.
 pub(super) const CATEGORIZE: &str = "categorize-labels";
 
 const NS_PER_MS: i64 = 1_000_000;
 const MS_PER_S: i64 = 1_000;
 
-/// What most answers are wrapped in.
+/// The envelope of most responses.
 #[derive(serde::Serialize)]
 pub(super) struct Success<T> {
     status: &'static str,
     data: T,
 }
 
-/// An answer in its wrapping.
+/// Wraps a result in the envelope.
 pub(super) const fn success<T>(data: T) -> Json<Success<T>> {
     Json(Success { status: "success", data })
 }
 
-/// An answer to a query.
+/// A query result.
 #[derive(serde::Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct QueryData {
@@ -51,7 +51,7 @@ struct StreamShape {
     values: Vec<LineShape>,
 }
 
-/// The time is text: a number of so many digits is not exact everywhere.
+/// The timestamp is a string, because not all JSON parsers preserve that many digits.
 #[derive(serde::Serialize)]
 #[serde(untagged)]
 enum LineShape {
@@ -80,11 +80,11 @@ struct VectorSample {
     value: Sample,
 }
 
-/// A number is text: JSON knows no infinity.
+/// The value is a string, because JSON has no infinity.
 #[derive(serde::Serialize)]
 struct Sample(Seconds, String);
 
-/// What is told of the work. Only what is known: Grafana shows each number that stands here.
+/// Query statistics. Only known values are included, because Grafana displays every number.
 #[derive(serde::Serialize)]
 struct Stats {
     summary: Summary,
@@ -112,7 +112,7 @@ impl Serialize for LabelMap {
     }
 }
 
-/// Nanoseconds that are written as seconds, to the millisecond.
+/// Nanoseconds, serialized as seconds with millisecond precision.
 struct Seconds(i64);
 
 impl Serialize for Seconds {
@@ -123,7 +123,7 @@ impl Serialize for Seconds {
 }
 
 impl QueryData {
-    /// An answer to a query, whose instant is `time_ns` where it has one.
+    /// Formats a query result. `time_ns` is the timestamp of an instant result.
     pub(super) fn new(answer: LogQlAnswer, form: StreamForm, time_ns: i64, took: Duration) -> Self {
         let (result_type, result, lines) = match answer {
             LogQlAnswer::Lines(lines) => {
@@ -146,7 +146,7 @@ impl QueryData {
         Self { result_type, encoding_flags, result, stats: Stats { summary } }
     }
 
-    /// Bytes of streams, at one time.
+    /// Formats stream volumes as an instant vector.
     pub(super) fn of_volumes(volumes: Vec<(Labels, u64)>, time_ns: i64, took: Duration) -> Self {
         let sample =
             |(labels, bytes): (Labels, u64)| VectorSample { metric: LabelMap(Arc::new(labels)), value: Sample(Seconds(time_ns), bytes.to_string()) };
@@ -174,7 +174,7 @@ fn stream_shape(stream: siltstone_logql::Stream, form: StreamForm) -> StreamShap
     StreamShape { stream: LabelMap(stream.labels), values: stream.lines.into_iter().map(line).collect() }
 }
 
-/// What a live tail sends.
+/// A live tail message.
 #[derive(serde::Serialize)]
 pub(super) struct TailShape {
     streams: Vec<StreamShape>,
@@ -182,7 +182,7 @@ pub(super) struct TailShape {
     dropped_entries: Vec<DroppedShape>,
 }
 
-/// Entries that were left out. Which ones is not known, only how many.
+/// Dropped entries. Only their number is known.
 #[derive(serde::Serialize)]
 struct DroppedShape {
     timestamp: String,
@@ -213,14 +213,14 @@ impl From<LogPattern> for PatternShape {
     }
 }
 
-/// A field that lines have.
+/// A detected field.
 #[derive(serde::Serialize)]
 pub(super) struct FieldShape {
     label: String,
     #[serde(rename = "type")]
     kind: &'static str,
     cardinality: u64,
-    /// `null` where it is structured metadata.
+    /// `null` for structured metadata.
     parsers: Option<[&'static str; 1]>,
 }
 

@@ -1,23 +1,23 @@
-//! From pushed streams to arrivals.
+//! Converts pushed streams to entries.
 //!
-//! Labels of a stream become what an entry has a place for, or attributes of their own names; `loki.labels` tells which names were labels, so that
-//! they are labels again for whoever asks. Structured metadata becomes attributes.
+//! Stream labels map to the fixed fields of an entry where possible, and to attributes of the same name otherwise. `loki.labels` records which
+//! names were labels, so that queries see them as labels again. Structured metadata becomes attributes.
 //!
 //! Sources: Loki's documentation, "Ingest logs" and `discover_service_name` in "Grafana Loki configuration parameters".
 
 use siltstone_core::{Entry, Severity, Value};
 use siltstone_ingest::{Arrival, IngestError, REQUEST_BYTES_MAX};
 
-/// The attribute with the names of a stream's labels: sorted, joined by commas.
+/// The attribute that lists a stream's label names, sorted and separated by commas.
 const LABELS: &str = "loki.labels";
 
-/// Labels that name an entry's namespace, workload, pod and container; the first one that is there counts. Each collector has names of its own.
+/// The labels that supply an entry's namespace, workload, pod and container. Collectors use different names; the first one present is used.
 const NAMESPACES: [&str; 4] = ["namespace", "kubernetes_namespace_name", "k8s_namespace_name", "kubernetes_namespace"];
 const DEPLOYMENTS: [&str; 5] = ["deployment", "k8s_deployment_name", "kubernetes_deployment_name", "app", "app_kubernetes_io_name"];
 const PODS: [&str; 4] = ["pod", "kubernetes_pod_name", "k8s_pod_name", "pod_name"];
 const CONTAINERS: [&str; 4] = ["container", "kubernetes_container_name", "k8s_container_name", "container_name"];
 
-/// The label that Logs Drilldown begins with, and those that stand in for it.
+/// The label that Logs Drilldown starts from, and its fallbacks.
 const SERVICE: &str = "service_name";
 const SERVICES: [&str; 13] = [
     "service",
@@ -35,10 +35,10 @@ const SERVICES: [&str; 13] = [
     "kubernetes_container_name",
 ];
 
-/// Labels, structured metadata and fields of lines that say how bad it is.
+/// The labels, structured metadata and body fields that supply the severity.
 const LEVELS: [&str; 7] = ["detected_level", "level", "severity", "severity_text", "lvl", "log.level", "log_level"];
 
-/// Names with values.
+/// Name-value pairs.
 pub(super) type Pairs = Vec<(String, String)>;
 
 /// Lines with the same labels, as they were pushed.
@@ -56,10 +56,10 @@ pub(super) struct PushedLine {
     pub(super) metadata: Pairs,
 }
 
-/// Every line of a request, in order. `tenant` is the namespace of streams that name none.
+/// Converts every line of a request, in order. `tenant` is the namespace of streams that have none.
 ///
 /// # Errors
-/// [`IngestError::TooLarge`] where many lines share so many labels that memory would not hold them for each of them.
+/// [`IngestError::TooLarge`] if copying the labels to every line would use too much memory.
 pub(super) fn arrivals_of(streams: Vec<PushedStream>, tenant: &str) -> Result<Vec<Arrival>, IngestError> {
     let mut arrivals = Vec::new();
     let mut bytes = 0_usize;
@@ -79,9 +79,9 @@ fn text_len(value: &Value) -> usize {
     if let Value::Str(text) = value { text.len() } else { 0 }
 }
 
-/// What all entries of a stream have.
+/// Builds the fields shared by all entries of a stream.
 fn shared_of(mut labels: Pairs, tenant: &str) -> Entry {
-    // Without a value there is no label.
+    // A label with an empty value is treated as absent.
     labels.retain(|(_, value)| !value.is_empty());
     if value_of(&labels, &[SERVICE]).is_none()
         && let Some(service) = value_of(&labels, &SERVICES).map(str::to_owned)
@@ -101,7 +101,7 @@ fn shared_of(mut labels: Pairs, tenant: &str) -> Entry {
     names.sort_unstable();
     names.dedup();
     let names = names.join(",");
-    // What has a place of the same name needs no second one.
+    // A label named like a fixed field needs no attribute.
     let has_place = |name: &str| [NAMESPACES[0], DEPLOYMENTS[0], PODS[0], CONTAINERS[0]].contains(&name);
     let attributes = labels.into_iter().filter(|(name, _)| !has_place(name)).map(|(name, value)| (name, Value::Str(value)));
     entry.attributes = attributes.chain([(LABELS.to_owned(), Value::Str(names))]).collect();
@@ -116,7 +116,7 @@ fn entry_of(shared: &Entry, line: PushedLine) -> Entry {
     } else if entry.severity == Severity::UNSPECIFIED {
         entry.severity = severity_in(&line.text);
     }
-    // A label of the stream is not changed by one of its lines.
+    // A line's metadata cannot override a stream label.
     let is_free = |name: &str| !shared.attributes.iter().any(|(known, _)| known == name);
     entry.attributes.extend(line.metadata.into_iter().filter(|(name, _)| is_free(name)).map(|(name, value)| (name, Value::Str(value))));
     entry.timestamp_ns = line.timestamp_ns;
@@ -124,7 +124,7 @@ fn entry_of(shared: &Entry, line: PushedLine) -> Entry {
     entry
 }
 
-/// The value under the first of these names that has one.
+/// Returns the value of the first of these names that is present.
 fn value_of<'a>(pairs: &'a [(String, String)], names: &[&str]) -> Option<&'a str> {
     names.iter().find_map(|name| pairs.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str()))
 }
@@ -133,7 +133,7 @@ fn severity_of(pairs: &[(String, String)]) -> Severity {
     value_of(pairs, &LEVELS).map_or(Severity::UNSPECIFIED, |word| Severity::from_name(word.trim()))
 }
 
-/// What a line says of itself.
+/// Parses the severity from the fields of a line.
 fn severity_in(line: &[u8]) -> Severity {
     let fields = siltstone_line::fields(line);
     let levels = LEVELS.iter().filter_map(|level| fields.iter().find(|(name, _)| name == level));

@@ -1,7 +1,7 @@
-//! Live tails: new lines over a WebSocket, as they arrive.
+//! Live tail over a WebSocket.
 //!
-//! Lines come in the order of their arrival, so nothing is held back for late ones (`delay_for`). Namespaces that come to exist later are followed
-//! where the query names them.
+//! Lines are sent in arrival order, so none are delayed for late ones (`delay_for`). A namespace created later is included if the query names it
+//! explicitly.
 //!
 //! Sources: RFC 6455, section 4.2.2; Loki's documentation, "Stream logs".
 
@@ -35,16 +35,16 @@ use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role};
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-/// How far back a tail begins that has no start.
+/// How far back a tail starts by default.
 const SINCE_NS: i64 = 3_600 * 1_000_000_000;
 
-/// The newest entries that are looked at for the lines that a tail begins with.
+/// The number of newest entries scanned for the initial lines.
 const BACKLOG_ENTRIES: u32 = 5_000;
 
-/// Whoever is gone without a word is noticed, and proxies see that the connection lives.
+/// The ping interval. Pings detect dead clients and keep proxies from closing the connection.
 const PING_EVERY: Duration = Duration::from_secs(30);
 
-/// Bytes of a reason at most. Source: RFC 6455, section 5.5.
+/// The maximum length of a close reason. Source: RFC 6455, section 5.5.
 const REASON_BYTES_MAX: usize = 123;
 
 /// `tail`
@@ -67,7 +67,7 @@ pub(super) async fn tail(State(loki): State<Loki>, mut request: Request) -> Resu
         return Err(LokiError::OtherTenant);
     }
     let readable: Vec<String> = meant.iter().filter(|name| scope.may_read(name)).cloned().collect();
-    // Where nothing is left, the error names what may not be read.
+    // If no namespace is readable, pass them all, so that the error names one.
     let namespaces = if readable.is_empty() { meant.into_iter().collect() } else { readable };
     let ask = Ask { namespaces, start_ns: Some(start_ns), ..Ask::default() };
     let service = SearchService { answers: loki.answers.clone(), authenticator: loki.authenticator.clone(), stop: loki.stop.clone() };
@@ -82,25 +82,25 @@ pub(super) async fn tail(State(loki): State<Loki>, mut request: Request) -> Resu
                 let socket = WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, None).await;
                 follow.run(socket, frames, stop).await;
             }
-            Err(error) => tracing::debug!(%error, "a live tail did not begin"),
+            Err(error) => tracing::debug!(%error, "failed to start a live tail"),
         }
     });
     let headers = [(header::CONNECTION, "upgrade".to_owned()), (header::UPGRADE, "websocket".to_owned()), (header::SEC_WEBSOCKET_ACCEPT, accept)];
     Ok((StatusCode::SWITCHING_PROTOCOLS, headers).into_response())
 }
 
-/// What a request for a WebSocket is answered with; `None` for any other request.
+/// Returns the `Sec-WebSocket-Accept` value for an upgrade request, or `None` for any other request.
 fn accept_of(headers: &HeaderMap) -> Option<String> {
     let is_asked = header_text(headers, header::UPGRADE.as_str()).eq_ignore_ascii_case("websocket");
     let key = headers.get(header::SEC_WEBSOCKET_KEY).filter(|_| is_asked)?;
     Some(derive_accept_key(key.as_bytes()))
 }
 
-/// A tail that is under way.
+/// A running tail.
 struct Follow {
     query: LogQuery,
     form: StreamForm,
-    /// Lines of the first frame at most: those that were there before.
+    /// The line limit for the first frame, which holds the backlog.
     lines_max: Option<usize>,
 }
 
@@ -116,15 +116,15 @@ impl Follow {
                 frame = frames.next() => match frame {
                     Some(Ok(frame)) => self.message(frame),
                     Some(Err(status)) => break close(CloseCode::Error, status.message()),
-                    None => break close(CloseCode::Away, "the server goes down"),
+                    None => break close(CloseCode::Away, "the server is shutting down"),
                 },
                 heard = socket.next() => match heard {
-                    // What clients say means nothing; answers to pings are sent by the library.
+                    // Client messages are ignored. The library responds to pings.
                     Some(Ok(message)) if !message.is_close() => None,
                     _ => return,
                 },
                 _ = pings.tick() => Some(Message::Ping(Bytes::new())),
-                () = stopped(&mut stop) => break close(CloseCode::Away, "the server goes down"),
+                () = stopped(&mut stop) => break close(CloseCode::Away, "the server is shutting down"),
             };
             if let Some(message) = message
                 && socket.send(message).await.is_err()
@@ -132,11 +132,11 @@ impl Follow {
                 return;
             }
         };
-        // Whoever hung up need not be told.
+        // The client may have disconnected.
         let _ = socket.close(Some(end)).await;
     }
 
-    /// What is new for the client, if anything is.
+    /// Formats a frame, or returns `None` if it has nothing to send.
     fn message(&mut self, TailFrame { rows, dropped }: TailFrame) -> Option<Message> {
         let mut lines: Vec<LogLine> = rows.into_iter().filter_map(|row| self.query.line(&entry_of(row))).collect();
         if let Some(max) = self.lines_max.take() {
@@ -146,7 +146,7 @@ impl Follow {
             return None;
         }
         let text = serde_json::to_string(&TailShape::new(lines, self.form, dropped));
-        // Text and numbers always are JSON.
+        // Serializing strings and numbers cannot fail.
         text.ok().map(Message::text)
     }
 }

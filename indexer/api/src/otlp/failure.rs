@@ -1,7 +1,7 @@
-//! Why a request as a whole was not taken, as OTLP tells it: senders keep what they may send again, and drop the rest.
+//! OTLP errors for whole requests. Senders retry the retryable ones and drop the data otherwise.
 //!
-//! What is not the sender's fault is `UNAVAILABLE` or 503, with the time after which to try again. A full disk and a wrong key are mended one day,
-//! and senders have room until then.
+//! Errors that are not the sender's fault are `UNAVAILABLE` or 503, with a retry delay. A full disk or a wrong key is eventually fixed, and
+//! senders can buffer until then.
 //!
 //! Sources: OTLP specification 1.x, "Failures", "OTLP/gRPC Throttling" and "OTLP/HTTP Throttling"; googleapis, `google/rpc/status.proto` and
 //! `google/rpc/error_details.proto`.
@@ -15,17 +15,17 @@ use siltstone_core::ErrorKind;
 use siltstone_ingest::IngestError;
 use tonic::{Code, Status};
 
-/// Seconds after which a sender that may try again should.
+/// The retry delay for retryable errors, in seconds.
 const RETRY_AFTER_S: i64 = 1;
 
-/// How a message of OTLP over HTTP is written.
+/// The encoding of an OTLP/HTTP message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Encoding {
     Protobuf,
     Json,
 }
 
-/// Why none of a request's records was taken.
+/// A request of which no record was accepted.
 #[derive(Debug)]
 pub(crate) struct Failure {
     status: StatusCode,
@@ -40,7 +40,7 @@ struct RpcStatus {
     code: i32,
     #[prost(string, tag = "2")]
     message: String,
-    /// In JSON a header says the same.
+    /// Omitted in JSON, where a header carries the same information.
     #[prost(message, repeated, tag = "3")]
     #[serde(skip)]
     details: Vec<Detail>,
@@ -70,22 +70,22 @@ struct Delay {
 }
 
 impl Failure {
-    /// The request can't be understood.
+    /// The request is malformed.
     pub(crate) const fn malformed(message: String) -> Self {
         Self { status: StatusCode::BAD_REQUEST, code: Code::InvalidArgument, message }
     }
 
-    /// The request is written in a way that is not read here.
+    /// The request uses an unsupported encoding.
     pub(crate) const fn unknown_encoding(message: String) -> Self {
         Self { status: StatusCode::UNSUPPORTED_MEDIA_TYPE, code: Code::InvalidArgument, message }
     }
 
-    /// The request is too large, today and tomorrow.
+    /// The request is too large, and a retry cannot succeed.
     pub(crate) const fn too_large(message: String) -> Self {
         Self { status: StatusCode::PAYLOAD_TOO_LARGE, code: Code::ResourceExhausted, message }
     }
 
-    /// Nothing is wrong with the request.
+    /// The request is valid and can be retried.
     pub(super) const fn unavailable(message: String) -> Self {
         Self { status: StatusCode::SERVICE_UNAVAILABLE, code: Code::Unavailable, message }
     }
@@ -101,7 +101,7 @@ impl Failure {
         }
     }
 
-    /// A short name, where the same request can never be taken: then its sender drops it.
+    /// Returns a reason code if the failure is permanent, in which case the sender drops the request.
     pub(crate) fn reason(&self) -> Option<&'static str> {
         match self.status {
             StatusCode::SERVICE_UNAVAILABLE => None,
@@ -112,7 +112,7 @@ impl Failure {
         }
     }
 
-    /// For people.
+    /// The human-readable message.
     pub(crate) fn message(&self) -> &str {
         &self.message
     }
@@ -124,13 +124,13 @@ impl Failure {
         RpcStatus { code: self.code as i32, message: self.message.clone(), details }
     }
 
-    /// The same for gRPC.
+    /// Converts to a gRPC status.
     pub(super) fn into_status(self) -> Status {
         let details = self.rpc_status().encode_to_vec();
         Status::with_details(self.code, self.message, details.into())
     }
 
-    /// The same for HTTP.
+    /// Converts to an OTLP/HTTP response.
     pub(super) fn into_response(self, encoding: Encoding) -> Response {
         let status = self.rpc_status();
         let response = match encoding {
@@ -140,13 +140,13 @@ impl Failure {
         self.with_wait(response)
     }
 
-    /// The same for senders that know no OTLP: the message alone.
+    /// Converts to a plain-text response, for senders that do not use OTLP.
     pub(crate) fn into_text(self) -> Response {
         let response = (self.status, format!("{}\n", self.message)).into_response();
         self.with_wait(response)
     }
 
-    /// Tells a sender that may try again when it should.
+    /// Adds `Retry-After` to a retryable error.
     fn with_wait(&self, mut response: Response) -> Response {
         if self.reason().is_none() {
             response.headers_mut().insert(header::RETRY_AFTER, RETRY_AFTER_S.into());
@@ -173,14 +173,14 @@ impl From<IngestError> for Failure {
     }
 }
 
-/// What the gRPC library says before a request reaches us, and after.
+/// Converts errors that the gRPC library raises around the handler.
 impl From<Status> for Failure {
     fn from(status: Status) -> Self {
         let message = status.message().to_owned();
         match status.code() {
-            // It says so of a message that is too large. In OTLP's terms that would be repeated for ever.
+            // The library uses these codes for an oversized message. An OTLP sender would retry them forever.
             Code::OutOfRange | Code::ResourceExhausted => Self::too_large(message),
-            // It says so of what it can't read.
+            // The library uses these codes for a message that it cannot decode.
             Code::InvalidArgument | Code::Internal => Self::malformed(message),
             Code::Unimplemented => Self { status: StatusCode::NOT_IMPLEMENTED, code: Code::Unimplemented, message },
             Code::Unauthenticated => Self { status: StatusCode::UNAUTHORIZED, code: Code::Unauthenticated, message },
@@ -193,7 +193,7 @@ impl From<Status> for Failure {
 mod tests {
     use super::*;
 
-    /// Whether OTLP's senders send it again: over gRPC, and over HTTP.
+    /// Whether OTLP senders retry the failure, over gRPC and over HTTP.
     fn is_repeated(failure: fn() -> Failure) -> (bool, bool) {
         let status = failure().into_status();
         let details = RpcStatus::decode(status.details()).expect("a status").details;

@@ -1,7 +1,7 @@
 //! OTLP over gRPC.
 //!
-//! Not by the generated server: it decodes a request before anybody is asked who sends it, refuses one for a single wrong byte, and speaks gRPC's
-//! codes where senders act on OTLP's.
+//! The generated server is not used, because it decodes a request before authentication, rejects it for a single invalid byte, and returns gRPC's
+//! codes where senders expect OTLP's.
 
 use super::failure::Failure;
 use super::{Otlp, protobuf};
@@ -46,14 +46,14 @@ impl Service<Request<Body>> for OtlpService {
 
 async fn answer(otlp: Otlp, request: Request<Body>) -> Response<Body> {
     if request.uri().path() != EXPORT {
-        return Status::unimplemented(format!("{SERVICE_NAME} has no method but Export")).into_http();
+        return Status::unimplemented(format!("{SERVICE_NAME} only has the method Export")).into_http();
     }
     let headers = request.headers().clone();
     let mut encodings = EnabledCompressionEncodings::default();
     encodings.enable(CompressionEncoding::Gzip);
     let grpc = Grpc::new(Raw).apply_compression_config(encodings, EnabledCompressionEncodings::default());
     let response = grpc.apply_max_message_size_config(Some(otlp.bytes_max), None).unary(Export(otlp.clone(), headers.clone()), request).await;
-    // Of a success it stands behind the answer.
+    // On success, the status is in the trailers.
     let Some(status) = Status::from_header_map(response.headers()) else { return response };
     let failure = Failure::from(status);
     otlp.note(&headers, &failure).await;
@@ -73,14 +73,14 @@ impl UnaryService<Bytes> for Export {
         let taken = async move {
             let caller = otlp.identify(&headers).await?;
             let request = protobuf::request_of(request.into_inner());
-            let request = request.map_err(|error| Failure::malformed(format!("decode ExportLogsServiceRequest from protobuf: {error}")))?;
+            let request = request.map_err(|error| Failure::malformed(format!("failed to decode ExportLogsServiceRequest from protobuf: {error}")))?;
             otlp.take(&caller, &headers, "", request).await
         };
         Box::pin(async { taken.await.map(|answer| tonic::Response::new(answer.encode_to_vec().into())).map_err(Failure::into_status) })
     }
 }
 
-/// Messages as bytes.
+/// A codec that passes messages through as bytes.
 #[derive(Clone, Copy)]
 struct Raw;
 

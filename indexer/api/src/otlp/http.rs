@@ -1,5 +1,5 @@
-//! OTLP over HTTP: `POST /v1/logs`, protobuf or JSON, perhaps packed. Answers come in the encoding of the request; failures are a
-//! `google.rpc.Status`. Senders that know Loki find the same below `/otlp`.
+//! OTLP over HTTP: `POST /v1/logs` with protobuf or JSON, optionally compressed. Responses use the encoding of the request, and errors are a
+//! `google.rpc.Status`. The same endpoint is served under `/otlp` for senders configured for Loki.
 
 use super::failure::{Encoding, Failure};
 use super::unpack::unpacked;
@@ -18,42 +18,42 @@ use siltstone_core::ErrorKind;
 use siltstone_runtime::roles::RoleError;
 use std::time::Duration;
 
-/// A body that has not come by then is given up.
+/// The timeout for reading a body.
 const BODY_WAIT: Duration = Duration::from_secs(60);
 
-/// Where senders post that were set up for Loki. They name a tenant in a header.
+/// The path used by senders configured for Loki. They specify a tenant in a header.
 const LOKI_PATH: &str = "/otlp/v1/logs";
 
-/// The routes that take logs, and what probes ask.
+/// The routes for ingestion and the readiness probe.
 pub(crate) fn routes(otlp: Otlp) -> Router {
     let takes = Router::new().route("/v1/logs", post(export)).route(LOKI_PATH, post(export));
     let routes = takes.route("/ready", get(ready)).fallback(elsewhere);
     routes.layer(DefaultBodyLimit::max(otlp.bytes_max)).with_state(otlp)
 }
 
-/// The same where no entries are taken in: whoever sends some is told why, and probes hear that all is well.
+/// The routes of a process without the ingest role. Exports are rejected with the reason, and the readiness probe succeeds.
 pub(crate) fn routes_without_ingest(reason: &RoleError) -> Router {
     let (kind, message) = (reason.kind(), reason.to_string());
     let refuse = move |headers: HeaderMap| async move { refusal(&headers, kind, message) };
     Router::new().route("/v1/logs", post(refuse.clone())).route(LOKI_PATH, post(refuse)).route("/ready", get("ready\n"))
 }
 
-/// Exporters are often given an address without the path, or send traces and metrics to it as well.
+/// Exporters are often configured without the path, or also send traces and metrics to the same address.
 async fn elsewhere(path: Uri) -> (StatusCode, String) {
-    (StatusCode::NOT_FOUND, format!("nothing is at {}: OpenTelemetry's logs are taken at /v1/logs, traces and metrics nowhere\n", path.path()))
+    (StatusCode::NOT_FOUND, format!("{} not found: send OpenTelemetry logs to /v1/logs; traces and metrics are not supported\n", path.path()))
 }
 
-/// Whether this node takes entries now.
+/// The readiness probe: whether this node currently accepts entries.
 async fn ready(State(otlp): State<Otlp>) -> Response {
     otlp.ingest.trouble().map_or_else(|| "ready\n".into_response(), |trouble| not_ready(&trouble.cause))
 }
 
-/// What probes hear where entries are not taken in.
+/// The response of a failing readiness probe.
 pub(crate) fn not_ready(reason: &str) -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {reason}\n")).into_response()
 }
 
-/// A refusal before anything of a request but its headers was read.
+/// Rejects a request after reading only its headers.
 pub(crate) fn refusal(headers: &HeaderMap, kind: ErrorKind, reason: String) -> Response {
     Failure::of_kind(kind, reason).into_response(encoding_of(headers).unwrap_or(Encoding::Json))
 }
@@ -86,20 +86,20 @@ async fn take(otlp: &Otlp, headers: &HeaderMap, encoding: Encoding, request: Req
     })
 }
 
-/// The whole body, from whoever was allowed to send one.
+/// Reads the whole body of an authenticated request.
 pub(crate) async fn read(request: Request) -> Result<Bytes, Failure> {
     match tokio::time::timeout(BODY_WAIT, Bytes::from_request(request, &())).await {
         Ok(Ok(body)) => Ok(body),
         Ok(Err(rejection)) if is_no_room(&rejection) => Err(Failure::unavailable(NO_ROOM.to_owned())),
         Ok(Err(rejection)) if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE => Err(Failure::too_large(rejection.body_text())),
-        // Part of it never came.
+        // The body was cut off.
         Ok(Err(rejection)) => Err(Failure::unavailable(rejection.body_text())),
-        // Perhaps since it was read slowly.
-        Err(_) => Err(Failure::unavailable(format!("read the body: it has not come within {} s; send it again", BODY_WAIT.as_secs()))),
+        // The server may have slowed the read, so the error is retryable.
+        Err(_) => Err(Failure::unavailable(format!("failed to read the body: timed out after {} s; retry the request", BODY_WAIT.as_secs()))),
     }
 }
 
-/// The value of a header; empty where it has none that is text.
+/// Returns the value of a header, or an empty string if it is missing or not text.
 pub(crate) fn text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
     headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
@@ -109,7 +109,7 @@ fn encoding_of(headers: &HeaderMap) -> Result<Encoding, Failure> {
     match content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase().as_str() {
         "application/x-protobuf" | "application/protobuf" => Ok(Encoding::Protobuf),
         "application/json" => Ok(Encoding::Json),
-        _ => Err(Failure::unknown_encoding(format!("read content-type {content_type:?}: send application/x-protobuf or application/json"))),
+        _ => Err(Failure::unknown_encoding(format!("unsupported content-type {content_type:?}: send application/x-protobuf or application/json"))),
     }
 }
 
@@ -118,5 +118,5 @@ fn decoded(encoding: Encoding, body: Bytes) -> Result<ExportLogsServiceRequest, 
         Encoding::Protobuf => ("protobuf", protobuf::request_of(body).map_err(|error| error.to_string())),
         Encoding::Json => ("JSON", json::request_of(&body).map_err(|error| error.to_string())),
     };
-    decoded.map_err(|error| Failure::malformed(format!("decode ExportLogsServiceRequest from {name}: {error}")))
+    decoded.map_err(|error| Failure::malformed(format!("failed to decode ExportLogsServiceRequest from {name}: {error}")))
 }

@@ -1,8 +1,8 @@
-//! An export request from JSON, in every form that proto3's JSON mapping allows.
+//! Decodes an export request from JSON, accepting every form that proto3's JSON mapping allows.
 //!
-//! Numbers may be numbers or text, enums numbers or names, names camelCase or as in the `.proto`, and null stands for whatever is left out. Trace and
-//! span ids are hexadecimal, as OTLP has it, or base64, as libraries write them that do not know OTLP; other bytes are base64. Fields that are not
-//! known are passed over. A body without anything is an empty request, and a text that is no UTF-8 keeps what it has of it.
+//! Numbers may be numbers or strings, enums numbers or names, and field names camelCase or as in the `.proto`. Null is treated as absent. Trace
+//! and span ids are hexadecimal, as OTLP specifies, or base64, as generic protobuf libraries write them. Other bytes are base64. Unknown fields
+//! are ignored. An empty body is an empty request, and invalid UTF-8 is replaced.
 //!
 //! Sources: "ProtoJSON Format" of the protocol buffers documentation; OTLP specification, "JSON Protobuf Encoding".
 
@@ -12,18 +12,18 @@ use opentelemetry_proto::tonic::logs::v1::{LogRecord, ResourceLogs, ScopeLogs, S
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use serde_json::{Map, Value};
 
-/// Why a request is not understood: which field, and what it should be.
+/// Invalid JSON, or a field of the wrong type.
 #[derive(Debug, PartialEq, thiserror::Error)]
 pub(super) enum JsonError {
     #[error("{0}")]
     Syntax(String),
-    #[error("{field} is {found}, it should be {expected}")]
+    #[error("{field} is {found}, expected {expected}")]
     Shape { field: &'static str, expected: &'static str, found: String },
 }
 
 type Object = Map<String, Value>;
 
-/// The request that a body holds.
+/// Decodes a request body.
 pub(super) fn request_of(body: &[u8]) -> Result<ExportLogsServiceRequest, JsonError> {
     if body.trim_ascii().is_empty() {
         return Ok(ExportLogsServiceRequest::default());
@@ -97,7 +97,7 @@ fn any_value(mut object: Object) -> Result<AnyValue, JsonError> {
     Ok(AnyValue { value })
 }
 
-/// A field that is there and not null, by its JSON name or its name in the `.proto`.
+/// Takes a non-null field by its JSON name or its name in the `.proto`.
 fn take(object: &mut Object, name: &str) -> Option<Value> {
     let original = || name.chars().flat_map(|letter| letter.is_ascii_uppercase().then_some('_').into_iter().chain([letter.to_ascii_lowercase()]));
     let value = object.remove(name).or_else(|| object.remove(&original().collect::<String>()))?;
@@ -133,7 +133,7 @@ fn text(object: &mut Object, name: &'static str) -> Result<String, JsonError> {
 fn text_of(name: &'static str, value: Value) -> Result<String, JsonError> {
     match value {
         Value::String(text) => Ok(text),
-        other => Err(shape(name, "text", &other)),
+        other => Err(shape(name, "a string", &other)),
     }
 }
 
@@ -144,7 +144,7 @@ where
     take(object, name).map_or(Ok(T::default()), |value| number_of(name, &value))
 }
 
-/// A whole number: `5`, `"5"`, `5.0` or `"5e3"`.
+/// Parses an integer: `5`, `"5"`, `5.0` or `"5e3"`.
 fn number_of<T>(name: &'static str, value: &Value) -> Result<T, JsonError>
 where
     T: TryFrom<i128>,
@@ -158,7 +158,7 @@ where
     // A float of up to 2^53 that has no fraction is exact.
     let whole = || written.as_deref().and_then(|text| text.parse::<f64>().ok()).filter(|number| number.fract() == 0.0 && number.abs() <= 9e15);
     let number = exact.or_else(|| whole().map(|number| number as i128));
-    number.and_then(|number| T::try_from(number).ok()).ok_or_else(|| shape(name, "a whole number within its range", value))
+    number.and_then(|number| T::try_from(number).ok()).ok_or_else(|| shape(name, "an integer within its range", value))
 }
 
 fn double_of(value: &Value) -> Result<f64, JsonError> {
@@ -172,7 +172,7 @@ fn double_of(value: &Value) -> Result<f64, JsonError> {
         },
         _ => None,
     };
-    number.ok_or_else(|| shape("doubleValue", "a number, or a number as text", value))
+    number.ok_or_else(|| shape("doubleValue", "a number or a numeric string", value))
 }
 
 fn severity(object: &mut Object) -> Result<i32, JsonError> {
@@ -180,13 +180,13 @@ fn severity(object: &mut Object) -> Result<i32, JsonError> {
         None => Ok(0),
         Some(Value::String(name)) if name.starts_with("SEVERITY_NUMBER_") => match SeverityNumber::from_str_name(&name) {
             Some(severity) => Ok(severity as i32),
-            None => Err(shape("severityNumber", "a number from 0 to 24 or its name, as SEVERITY_NUMBER_WARN", &name.into())),
+            None => Err(shape("severityNumber", "a number from 0 to 24 or its name, such as SEVERITY_NUMBER_WARN", &name.into())),
         },
         Some(value) => number_of("severityNumber", &value),
     }
 }
 
-/// An id of so many bytes: as hexadecimal digits it is longer than as base64.
+/// Parses an id of `bytes` bytes. The length distinguishes hexadecimal from the shorter base64.
 fn id(object: &mut Object, name: &'static str, bytes: usize) -> Result<Vec<u8>, JsonError> {
     let text = text(object, name)?;
     if text.len() < 2 * bytes
@@ -199,7 +199,7 @@ fn id(object: &mut Object, name: &'static str, bytes: usize) -> Result<Vec<u8>, 
         [high, low] => Some(digit(*high)? << 4 | digit(*low)?),
         _ => None,
     });
-    id.collect::<Option<Vec<u8>>>().ok_or_else(|| shape(name, "hexadecimal digits, two a byte", &text.into()))
+    id.collect::<Option<Vec<u8>>>().ok_or_else(|| shape(name, "hexadecimal digits, two per byte", &text.into()))
 }
 
 /// Base64 of either alphabet, with or without padding (RFC 4648, sections 4 and 5).
@@ -226,7 +226,7 @@ fn base64(text: &str) -> Option<Vec<u8>> {
 }
 
 fn shape(field: &'static str, expected: &'static str, found: &Value) -> JsonError {
-    /// A value of any length must not fill the answer.
+    /// Values are truncated so that they cannot bloat the error message.
     const SHOWN: usize = 64;
     let mut found = found.to_string();
     if found.len() > SHOWN {

@@ -1,11 +1,13 @@
-//! From OTLP's log records to arrivals.
+//! Converts OTLP log records to entries.
 //!
-//! What a record's resource leaves open, its own attributes may name: its namespace, pod, container and workload. Kubernetes events and Envoy's
-//! access logs come so. Where both name one, the resource's counts and the record's stays an attribute.
+//! If the resource does not specify the namespace, pod, container or workload, the record's own attributes may, as in Kubernetes events and Envoy
+//! access logs. If both do, the resource wins and the record's value remains an attribute.
 //!
 //! Sources: OpenTelemetry protocol 1.x (`opentelemetry/proto/logs/v1/logs.proto`), its log data model, its semantic conventions for Kubernetes
-//! (`k8s.*`), and "Trace Context in non-OTLP Log Formats". What is deliberately not here: transport, admission, and a bound on nesting: the decoders
-//! have one (100 messages in protobuf, 128 levels in JSON) and refuse the request that passes it, so that nothing is cut.
+//! (`k8s.*`), and "Trace Context in non-OTLP Log Formats".
+//!
+//! Not handled here: transport, admission and the nesting limit. The decoders reject a request nested deeper than 100 messages in protobuf or 128
+//! levels in JSON, so nothing is truncated.
 
 use super::value::{body_of, hex, journald_severity, typed};
 use opentelemetry_proto::tonic::common::v1::{InstrumentationScope, KeyValue};
@@ -16,7 +18,7 @@ use siltstone_ingest::{Arrival, IngestError, REQUEST_BYTES_MAX};
 /// How resources become tags.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OtlpMapping {
-    /// Whether `k8s.cluster.name`, where it is given, stands before the namespace's name with a '/' between.
+    /// Whether to prefix the namespace with `k8s.cluster.name` and a '/', if that attribute is present.
     pub qualify_with_cluster: bool,
 }
 
@@ -25,12 +27,12 @@ const CLUSTER: &str = "k8s.cluster.name";
 const POD: &str = "k8s.pod.name";
 const CONTAINER: &str = "k8s.container.name";
 
-/// What a Kubernetes event is about.
+/// The attributes that identify the subject of a Kubernetes event.
 const OBJECT_KIND: &str = "k8s.object.kind";
 const OBJECT_NAME: &str = "k8s.object.name";
 
-/// Names of a workload, the most telling first: what owns the ReplicaSet or Job comes before it, `service.name` is for what runs outside Kubernetes.
-/// Beside them, the kind of object that has such a name.
+/// The attributes that name a workload, with their object kinds, in order of preference. An owner precedes its ReplicaSet or Job, and
+/// `service.name` covers workloads outside Kubernetes.
 const WORKLOADS: [(&str, &str); 7] = [
     ("k8s.deployment.name", "Deployment"),
     ("k8s.statefulset.name", "StatefulSet"),
@@ -42,10 +44,10 @@ const WORKLOADS: [(&str, &str); 7] = [
 ];
 const SERVICE: &str = "service.name";
 
-/// Every record of a request, in order.
+/// Converts every record of a request, in order.
 ///
 /// # Errors
-/// [`IngestError::TooLarge`] where many records share so much that memory would not hold it for each of them.
+/// [`IngestError::TooLarge`] if copying the shared attributes to every record would use too much memory.
 pub(super) fn arrivals_of(resources: Vec<ResourceLogs>, mapping: OtlpMapping) -> Result<Vec<Arrival>, IngestError> {
     let mut arrivals = Vec::new();
     let mut bytes = 0_usize;
@@ -66,8 +68,8 @@ pub(super) fn arrivals_of(resources: Vec<ResourceLogs>, mapping: OtlpMapping) ->
     Ok(arrivals)
 }
 
-/// What emitted the records: the names that OpenTelemetry gives to a scope's parts where there is no place for scopes, and its own attributes below
-/// the same prefix. Source: OpenTelemetry specification, "Mapping to non-OTLP formats", "InstrumentationScope".
+/// Converts an instrumentation scope to attributes, using OpenTelemetry's names for formats without scopes and the same prefix for the scope's
+/// own attributes. Source: OpenTelemetry specification, "Mapping to non-OTLP formats", "InstrumentationScope".
 fn scope_attributes(scope: InstrumentationScope) -> Vec<(String, Value)> {
     let named = [("otel.scope.name", scope.name), ("otel.scope.version", scope.version)];
     let mut attributes: Vec<_> =
@@ -76,20 +78,20 @@ fn scope_attributes(scope: InstrumentationScope) -> Vec<(String, Value)> {
     attributes
 }
 
-/// Where records belong, and their attributes: those of a resource, and then of each of its records.
+/// The tags and attributes collected from a resource and then from one of its records.
 #[derive(Clone, Debug, Default)]
 struct Tags {
     namespace: String,
     pod: String,
     container: String,
     cluster: String,
-    /// The place of its kind of name in [`WORKLOADS`], and the name.
+    /// The index of the attribute in [`WORKLOADS`], and the workload name.
     workload: Option<(usize, String)>,
     attributes: Vec<(String, Value)>,
 }
 
 impl Tags {
-    /// Adds attributes of one level. What an outer one has named stays.
+    /// Adds the attributes of one level. Tags set by an outer level are not overwritten.
     fn add(&mut self, attributes: Vec<KeyValue>) {
         let is_open = [&self.namespace, &self.pod, &self.container].map(String::is_empty);
         for KeyValue { key, value, .. } in attributes {
@@ -112,7 +114,7 @@ impl Tags {
         }
     }
 
-    /// A more telling name than the one that is known, which becomes an attribute. That of a service is one in any case.
+    /// Replaces the workload name with a preferred one and retains the old one as an attribute. A service name is always retained as an attribute.
     fn name_workload(&mut self, rank: usize, value: Value) {
         let former = self.workload.replace((rank, value.to_string()));
         if let Some((former, name)) = former.filter(|(former, _)| WORKLOADS[*former].0 != SERVICE) {
@@ -123,7 +125,7 @@ impl Tags {
         }
     }
 
-    /// An event of Kubernetes is found with the logs of what it is about.
+    /// Tags a Kubernetes event with its subject, so that it is found together with that object's logs.
     fn name_object(&mut self) {
         let text = |name: &str| self.attributes.iter().find(|(known, _)| known == name).map(|(_, value)| value.to_string());
         let (Some(kind), Some(name)) = (text(OBJECT_KIND), text(OBJECT_NAME)) else { return };
@@ -136,7 +138,7 @@ impl Tags {
         }
     }
 
-    /// What a copy takes.
+    /// The memory used by a copy.
     fn bytes(&self) -> usize {
         let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
         let attributes = self.attributes.iter().map(|attribute| size_of_val(attribute) + attribute.0.len() + text(&attribute.1));
@@ -148,7 +150,7 @@ fn arrival(record: LogRecord, mut tags: Tags, mapping: OtlpMapping) -> Arrival {
     tags.add(record.attributes);
     let mut add = |name: &str, value: Value| tags.attributes.push((name.to_owned(), value));
     for (name, id) in [("trace_id", &record.trace_id), ("span_id", &record.span_id)] {
-        // All zeros means "none", as W3C trace context has it.
+        // All zeros means "none" in W3C trace context.
         if id.iter().any(|byte| *byte != 0) {
             add(name, Value::Str(hex(id)));
         }
@@ -170,7 +172,7 @@ fn arrival(record: LogRecord, mut tags: Tags, mapping: OtlpMapping) -> Arrival {
     }
     let timestamp_ns = time(record.time_unix_nano);
     if timestamp_ns.is_none() && record.time_unix_nano != 0 {
-        // After the year 2262: a mistake of the source that costs it no entry.
+        // A time after the year 2262 is a bug in the source, but the entry is still accepted.
         add("time_unix_nano", Value::Str(record.time_unix_nano.to_string()));
     }
     let mut namespace = tags.namespace;
@@ -191,7 +193,7 @@ fn arrival(record: LogRecord, mut tags: Tags, mapping: OtlpMapping) -> Arrival {
     Arrival { entry, observed_ns: time(record.observed_time_unix_nano) }
 }
 
-/// The number, or what the text means where there is none.
+/// Returns the severity from the number, falling back to the text.
 fn severity_of(number: i32, text: &str) -> Severity {
     match u8::try_from(number).map(Severity::from_number) {
         Ok(severity) if severity != Severity::UNSPECIFIED => severity,
@@ -199,7 +201,7 @@ fn severity_of(number: i32, text: &str) -> Severity {
     }
 }
 
-/// Whether the source's own word for a severity tells more than the number: `NOTICE` does, `Warning` for a warning does not, nor does `INFO2` for 10.
+/// Whether the severity text adds information to the number. `NOTICE` does; `Warning` for a warning and `INFO2` for 10 do not.
 fn says_more(text: &str, severity: Severity) -> bool {
     let word = text.trim().to_ascii_lowercase();
     let name = severity.name();
@@ -217,7 +219,7 @@ fn says_more(text: &str, severity: Severity) -> bool {
     !is_usual
 }
 
-/// OTLP says 0 for "unknown".
+/// In OTLP, 0 means unknown.
 fn time(unix_nano: u64) -> Option<i64> {
     i64::try_from(unix_nano).ok().filter(|ns| *ns != 0)
 }

@@ -1,4 +1,4 @@
-//! OTLP logs in, over gRPC and over HTTP. Delivery is at least once: OTLP has no key.
+//! OTLP log ingestion over gRPC and HTTP. Delivery is at least once, because OTLP has no idempotency key.
 //!
 //! Source: OpenTelemetry protocol specification 1.x, "OTLP/gRPC", "OTLP/HTTP", "Partial Success" and "Failures".
 
@@ -27,17 +27,17 @@ use siltstone_ingest::{Arrival, Ingest, Refusal};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Reasons that an answer tells, with an example each; the number of rejected records is always exact.
+/// The maximum number of reasons in a response, each with an example. The count of rejected records is always exact.
 const REASONS_MAX: usize = 5;
 
-/// What every way in needs.
+/// The state shared by the OTLP and Loki push handlers.
 #[derive(Clone)]
 pub(super) struct Otlp {
     pub(super) ingest: Ingest,
     pub(super) authenticator: Arc<dyn Authenticator>,
     pub(super) mapping: OtlpMapping,
     pub(super) refused: Refused,
-    /// Bytes of a request, before and after it is unpacked.
+    /// The maximum size of a request, both compressed and decompressed.
     pub(super) bytes_max: usize,
 }
 
@@ -46,7 +46,7 @@ impl Otlp {
         Identified::new(self.authenticator.as_ref(), &credentials_of(headers)).await
     }
 
-    /// Takes the records of a request that `caller` may write. `tenant` is the namespace of those that name none.
+    /// Writes the records of a request that `caller` may write. `tenant` is the namespace of records that have none.
     async fn take(
         &self,
         caller: &Identified,
@@ -59,9 +59,9 @@ impl Otlp {
         Ok(response_of(&self.write(caller, headers, arrivals).await?))
     }
 
-    /// Takes entries, and gives those back that are refused.
+    /// Writes entries and returns the rejected ones.
     pub(super) async fn write(&self, caller: &Identified, headers: &HeaderMap, arrivals: Vec<Arrival>) -> Result<Vec<Refusal>, Failure> {
-        // Those without a namespace belong nowhere.
+        // Entries without a namespace need no permission check, because they are rejected.
         let names = arrivals.iter().map(|arrival| arrival.entry.namespace.as_str()).filter(|name| !name.is_empty()).collect::<BTreeSet<_>>();
         let names = names.into_iter().map(str::to_owned).collect();
         let scope = caller.scope(Right::Write, Asked::Namespaces(&names)).await?;
@@ -70,10 +70,10 @@ impl Otlp {
         Ok(receipt.refusals)
     }
 
-    /// Notes a request that its sender will drop.
+    /// Records a failed request that its sender will not retry.
     pub(super) async fn note(&self, headers: &HeaderMap, failure: &Failure) {
         let Some(reason) = failure.reason() else { return };
-        // Whoever nobody knows has no name.
+        // An unauthenticated caller has no principal.
         let scope = match self.identify(headers).await {
             Ok(caller) => caller.scope(Right::Write, Asked::Namespaces(&BTreeSet::new())).await.ok(),
             Err(_) => None,
@@ -82,7 +82,7 @@ impl Otlp {
     }
 }
 
-/// OTLP's answer: success, or how many records were rejected and why.
+/// Builds the OTLP response: success, or the number of rejected records and the reasons.
 fn response_of(refusals: &[Refusal]) -> ExportLogsServiceResponse {
     if refusals.is_empty() {
         return ExportLogsServiceResponse::default();
@@ -95,7 +95,7 @@ fn response_of(refusals: &[Refusal]) -> ExportLogsServiceResponse {
     }
 }
 
-/// Why entries were refused: the most frequent reasons, with an example each.
+/// Summarizes the most frequent rejection reasons, with an example each.
 pub(super) fn reasons_of(refusals: &[Refusal]) -> String {
     let mut reasons: BTreeMap<&str, (usize, String)> = BTreeMap::new();
     for refusal in refusals {

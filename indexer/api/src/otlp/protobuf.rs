@@ -1,7 +1,8 @@
-//! An export request from protobuf, whatever bytes its texts have.
+//! Decodes an export request from protobuf, tolerating invalid UTF-8.
 //!
-//! Protobuf's texts are UTF-8. Collectors pass on what they read, though, and one such text would cost a whole request. So where decoding fails,
-//! texts are mended in place: a record's body becomes bytes, which loses nothing; elsewhere a wrong byte becomes a question mark.
+//! Protobuf strings must be UTF-8, but collectors forward whatever they read, and one invalid string would fail the whole request. If decoding
+//! fails, the strings are repaired in place. A record's body is retagged as bytes, which is lossless. Elsewhere, each invalid byte becomes a
+//! question mark.
 //!
 //! Sources: protocol buffers documentation, "Encoding"; `opentelemetry/proto/{collector/logs,logs,resource,common}/v1/*.proto`.
 
@@ -9,17 +10,18 @@ use axum::body::Bytes;
 use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
 use prost::{DecodeError, Message};
 
-/// As deep as the decoder goes.
+/// The decoder's recursion limit.
 const DEPTH_MAX: usize = 100;
 
-/// The tags of [`AnyValue`](opentelemetry_proto::tonic::common::v1::AnyValue)'s text and bytes: a field's number, and that a length follows.
+/// The tags (field number and length-delimited wire type) of the string and bytes variants of
+/// [`AnyValue`](opentelemetry_proto::tonic::common::v1::AnyValue).
 const TEXT_TAG: u8 = 1 << 3 | 2;
 const BYTES_TAG: u8 = 7 << 3 | 2;
 
-/// The request that a body holds.
+/// Decodes a request body.
 ///
 /// # Errors
-/// What is wrong with it.
+/// If the body is not a valid request, even after its strings are repaired.
 pub(super) fn request_of(body: Bytes) -> Result<ExportLogsServiceRequest, DecodeError> {
     ExportLogsServiceRequest::decode(body.clone()).or_else(|error| {
         let mut mended = body.to_vec();
@@ -28,7 +30,7 @@ pub(super) fn request_of(body: Bytes) -> Result<ExportLogsServiceRequest, Decode
     })
 }
 
-/// What a stretch of a request is.
+/// The type of a message or string within a request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Part {
     Request,
@@ -46,7 +48,7 @@ enum Part {
 }
 
 impl Part {
-    /// What the field of a message is; `None` for what has no texts.
+    /// Returns the type of a field of this message, or `None` if the field cannot contain strings.
     const fn field(self, number: u64) -> Option<Self> {
         Some(match (self, number) {
             (Self::Request, 1) => Self::ResourceLogs,
@@ -68,7 +70,7 @@ impl Part {
     }
 }
 
-/// Makes the texts of a message UTF-8, without changing its length. `None` where it is no message.
+/// Repairs the strings of a message without changing its length. Returns `None` if the message is malformed.
 fn mend(part: Part, bytes: &mut [u8], depth: usize) -> Option<()> {
     let mut at = 0;
     while at < bytes.len() {
@@ -132,7 +134,7 @@ mod tests {
         KeyValue { key: key.to_owned(), value, ..KeyValue::default() }
     }
 
-    /// A request with a text in every place that has one.
+    /// A request with `word` in every string field.
     fn request(word: &str) -> ExportLogsServiceRequest {
         let inner = Any::KvlistValue(KeyValueList { values: vec![pair(word, text(word))] });
         let record = LogRecord {

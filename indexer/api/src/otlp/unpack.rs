@@ -1,19 +1,19 @@
-//! Bodies as HTTP's senders pack them.
+//! Decompresses HTTP request bodies.
 
 use super::failure::Failure;
 use axum::body::Bytes;
 use std::io::{self, Read};
 
-/// Two to this power is the window that a sender may have used. Source: RFC 9659.
+/// The base-2 logarithm of the largest window that a sender may use. Source: RFC 9659.
 const ZSTD_WINDOW_LOG_MAX: u32 = 23;
 
-/// A body without its packing: what `content-encoding` says, in any case.
+/// Decompresses a body according to its `content-encoding`, which is case-insensitive.
 ///
 /// # Errors
-/// [`Failure`] where it is not packed so, or has more than `bytes_max` bytes.
+/// [`Failure`] if the body does not have that encoding or exceeds `bytes_max` bytes.
 pub(crate) fn unpacked(encoding: &str, body: Bytes, bytes_max: usize) -> Result<Bytes, Failure> {
     let encoding = encoding.trim().to_ascii_lowercase();
-    // An empty request may come without the frame of its packing.
+    // An empty request may come without a compression frame.
     if body.is_empty() {
         return Ok(body);
     }
@@ -25,16 +25,16 @@ pub(crate) fn unpacked(encoding: &str, body: Bytes, bytes_max: usize) -> Result<
             unpacker.window_log_max(ZSTD_WINDOW_LOG_MAX)?;
             read(unpacker, bytes_max)
         }),
-        other => return Err(Failure::unknown_encoding(format!("read content-encoding {other:?}: send gzip, zstd, deflate, or none"))),
+        other => return Err(Failure::unknown_encoding(format!("unsupported content-encoding {other:?}: send gzip, zstd, deflate, or none"))),
     };
     match read {
         Ok(bytes) if bytes.len() <= bytes_max => Ok(bytes.into()),
-        Ok(_) => Err(Failure::too_large(format!("unpack the {encoding} body: it has more than {bytes_max} bytes; send smaller requests"))),
-        Err(error) => Err(Failure::malformed(format!("unpack the {encoding} body: {error}"))),
+        Ok(_) => Err(Failure::too_large(format!("failed to decompress the {encoding} body: it has more than {bytes_max} bytes; send smaller requests"))),
+        Err(error) => Err(Failure::malformed(format!("failed to decompress the {encoding} body: {error}"))),
     }
 }
 
-/// Up to one byte past the limit, which tells a body that is too large from one that just fits.
+/// Reads up to one byte past the limit, to distinguish an oversized body from one that fits exactly.
 fn read(unpacker: impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     unpacker.take(bytes_max as u64 + 1).read_to_end(&mut bytes)?;

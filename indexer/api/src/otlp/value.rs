@@ -1,17 +1,17 @@
-//! OTLP's values as bodies, attributes and JSON text.
+//! Converts OTLP values to bodies, attributes and JSON text.
 //!
 //! Sources: OpenTelemetry specification, "AnyValue representation for non-OTLP protocols"; systemd, "Journal Export Formats", "Journal JSON Format".
 
 use opentelemetry_proto::tonic::common::v1::{AnyValue, ArrayValue, KeyValue, any_value::Value as Any};
 use siltstone_core::{Severity, Value};
 
-/// The key under which journald has what was said.
+/// The journald field that holds the log message.
 const MESSAGE: &str = "MESSAGE";
 
-/// The names of syslog's priorities, which journald counts in, from 0.
+/// The names of the syslog priorities that journald uses, starting at 0.
 const PRIORITIES: [&str; 8] = ["emerg", "alert", "crit", "err", "warning", "notice", "info", "debug"];
 
-/// A body, byte for byte where it is text or bytes, else as JSON.
+/// Converts a body. Strings and bytes are preserved exactly, and other values become JSON.
 pub(super) fn body_of(body: Any) -> Vec<u8> {
     match body {
         Any::StringValue(text) => text.into_bytes(),
@@ -21,7 +21,7 @@ pub(super) fn body_of(body: Any) -> Vec<u8> {
     }
 }
 
-/// The severity that a whole entry of journald names.
+/// Returns the severity of a body that is a complete journald entry.
 pub(super) fn journald_severity(body: Option<&AnyValue>) -> Severity {
     let Some(Any::KvlistValue(entry)) = body.and_then(|body| body.value.as_ref()) else { return Severity::UNSPECIFIED };
     let value = |name: &str| entry.values.iter().find(|pair| pair.key == name).and_then(|pair| pair.value.as_ref()?.value.as_ref());
@@ -66,7 +66,7 @@ fn json(value: &Any) -> serde_json::Value {
         Any::StringValue(text) => text.as_str().into(),
         Any::BoolValue(truth) => (*truth).into(),
         Any::IntValue(number) => (*number).into(),
-        // JSON has neither: they become text rather than null.
+        // JSON has no NaN or infinity, so they become strings instead of null.
         Any::DoubleValue(number) if number.is_nan() => "NaN".into(),
         Any::DoubleValue(number) if number.is_infinite() => if *number > 0.0 { "Infinity" } else { "-Infinity" }.into(),
         Any::DoubleValue(number) => (*number).into(),
@@ -78,11 +78,11 @@ fn json(value: &Any) -> serde_json::Value {
     }
 }
 
-/// What journald writes as a list of numbers because it is not plain text: it has colour codes, or is no UTF-8. A list of few letters is a list.
+/// Decodes a message that journald wrote as a list of bytes because it has colour codes or invalid UTF-8. Returns `None` unless most are printable.
 fn bytes_in(list: &ArrayValue) -> Option<Vec<u8>> {
     let byte = |value: &AnyValue| match value.value.as_ref()? {
         Any::IntValue(number) => u8::try_from(*number).ok(),
-        // Who reads JSON without a schema has floats alone.
+        // A schemaless JSON parser produces only floats.
         Any::DoubleValue(number) if number.fract() == 0.0 && (0.0..256.0).contains(number) => Some(*number as u8),
         _ => None,
     };

@@ -1,4 +1,4 @@
-//! One unit's pack and segment, from the slices of its chunks. CPU work without I/O.
+//! Builds the pack and segment of one unit from the slices of its chunks. CPU-bound, with no I/O.
 
 use super::SealError;
 use siltstone_core::analyze::ANALYZER_VERSION;
@@ -9,16 +9,16 @@ use siltstone_format::pack::PackWriter;
 use siltstone_segment::SegmentBuilder;
 use std::sync::Arc;
 
-/// The version of the built-in `default` index: text on body, tags, severity, time, attributes. Version 1 had the words of the first analyzer, and
-/// none within attributes.
+/// The version of the built-in `default` index, which covers body text, tags, severity, time and attributes. Version 1 used the first analyzer
+/// and did not index words within attributes.
 pub(crate) const DEFAULT_DEFINITION_VERSION: u32 = 2;
 
-const _: () = assert!(ANALYZER_VERSION == 2, "other words are another version of the index");
+const _: () = assert!(ANALYZER_VERSION == 2, "a new analyzer version needs a new index version");
 
 /// A chunk with the rows of its slices and their first offsets.
 pub(super) type ChunkSlices = (ChunkId, Arc<ChunkRecord>, Vec<(u16, Arc<Rows>)>);
 
-/// What a unit becomes. Ranges are the object's once the sections are placed in it.
+/// The pack and segment of a unit. Their ranges become relative to the object when the sections are added to it.
 pub(super) struct Built {
     pub(super) pack: UnplacedPack,
     pub(super) pack_bytes: Vec<u8>,
@@ -26,11 +26,11 @@ pub(super) struct Built {
     pub(super) segment_bytes: Vec<u8>,
 }
 
-/// A pack's record whose ranges still count from the pack's own beginning.
+/// A pack record whose ranges are still relative to the start of the pack.
 pub(crate) struct UnplacedPack(pub(crate) PackRecord);
 
 impl UnplacedPack {
-    /// Moves the ranges to where the pack lies in its object.
+    /// Shifts the ranges to the pack's position in its object.
     pub(crate) fn place(&mut self, at: CheckedRange) {
         self.0.range = at.range();
         self.0.footer.offset += at.offset;
@@ -61,7 +61,7 @@ pub(super) fn build_unit(
         let offsets: Vec<u16> = slices.iter().flat_map(|(first, rows)| *first..*first + rows.len() as u16).collect();
         if rows.namespace != namespace || rows.len() != usize::from(record.rows) {
             return Err(SealError::Record(format!(
-                "chunk {id} has {} rows of namespace {}, the manifest says otherwise",
+                "chunk {id} has {} rows of namespace {}, which does not match the manifest",
                 rows.len(),
                 rows.namespace
             )));

@@ -1,6 +1,6 @@
-//! Closed chunks become packs and segments: read, encode, put, commit as one compare-and-swap, and the batches are no longer needed.
+//! Sealing turns closed chunks into packs and segments: read, encode, upload, and commit with one compare-and-swap. The batches are then obsolete.
 //!
-//! What is deliberately not here: which chunks are closed (the writer and the metadata group say that), merging.
+//! Not handled here: closing chunks (the writer and the metadata group) and merging.
 
 mod build;
 mod plan;
@@ -28,34 +28,34 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// Slices that are read at once. A member that takes over a namespace may have none of them in memory, and a slow chunk has hundreds.
+/// The number of slices read concurrently. A member that takes over a namespace may have none in memory, and a slowly filled chunk has hundreds.
 const SLICES_AT_ONCE: usize = 16;
 
-/// Why a round of sealing did nothing.
+/// A failure to build packs and segments while sealing, merging or expiring.
 #[derive(Debug, thiserror::Error)]
 pub enum SealError {
     /// Rows can't be read.
-    #[error("seal: {0}")]
+    #[error("failed to build packs and segments: {0}")]
     View(#[from] ViewError),
     /// A segment can't be built.
-    #[error("seal: {0}")]
+    #[error("failed to build packs and segments: {0}")]
     Segment(#[from] SegmentError),
-    /// Rows don't fit together: a bug.
-    #[error("seal: join the slices of a chunk: {0}")]
+    /// The slices of a chunk are inconsistent. This is a bug.
+    #[error("failed to join the slices of a chunk: {0}")]
     Rows(#[from] siltstone_format::RowsError),
-    /// A pack can't be built: a bug.
-    #[error("seal: {0}")]
+    /// A pack can't be built. This is a bug.
+    #[error("failed to build packs and segments: {0}")]
     Pack(#[from] siltstone_format::pack::PackError),
-    /// The records of what was built contradict themselves: a bug.
-    #[error("seal: {0}")]
+    /// The new records are inconsistent. This is a bug.
+    #[error("failed to build packs and segments: {0}")]
     Record(String),
-    /// The object is not committed.
-    #[error("seal: {0}")]
+    /// The commit failed.
+    #[error("failed to commit packs and segments: {0}")]
     Commit(#[from] CommitError),
 }
 
 impl SealError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -67,7 +67,7 @@ impl SealError {
     }
 }
 
-/// Seals what is closed.
+/// The background job that seals closed chunks.
 pub struct Sealer {
     config: SealConfig,
     job: Arc<JobLife>,
@@ -79,7 +79,7 @@ pub struct Sealer {
 }
 
 impl Sealer {
-    /// A sealer.
+    /// Creates a sealer.
     #[must_use]
     pub fn new(config: SealConfig, job: Arc<JobLife>, store: Arc<dyn ObjectStore>, packs: Arc<Packs>, live: Arc<LiveRows>) -> Self {
         let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
@@ -87,7 +87,7 @@ impl Sealer {
         Self { config, job, committer, packs, live, threads, round: Mutex::new(()) }
     }
 
-    /// Seals as chunks are closed, until the group stops.
+    /// Seals chunks as they are closed, until the metadata client shuts down.
     pub async fn run(self: Arc<Self>, problems: Problems) {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         let mut waiting_since: Option<Instant> = None;
@@ -118,7 +118,8 @@ impl Sealer {
         Ok(())
     }
 
-    /// One object's worth of what is closed now. Whether there was any. One round at a time: two would build the same chunks, and one in vain.
+    /// Seals one object's worth of closed chunks and returns whether there were any. Rounds run one at a time, because two would pick the same
+    /// chunks.
     async fn seal_round(&self, assignment: &Assignment) -> Result<bool, SealError> {
         let _round = self.round.lock().await;
         let manifest = self.job.metadata().manifest();
@@ -131,7 +132,7 @@ impl Sealer {
         Ok(true)
     }
 
-    /// Seals what a plan says: one object, one commit. A commit that loses its compare-and-swap is no error: somebody else was first.
+    /// Executes a plan as one object and one commit. Losing the compare-and-swap to a concurrent commit is not an error.
     async fn seal(&self, manifest: &Manifest, plan: SealPlan) -> Result<(), SealError> {
         let mut object = self.committer.begin(2 * plan.units.len()).await?;
         let id = object.id();
@@ -167,7 +168,7 @@ impl Sealer {
     }
 }
 
-/// Puts what was built into the object, and says what that changes in each namespace.
+/// Adds the built units to the object and returns the changes to each namespace.
 fn place(object: &mut NewObject, plan: &SealPlan, built: Vec<Built>) -> Vec<SealPart> {
     let mut parts: BTreeMap<_, SealPart> = BTreeMap::new();
     let part_of = |namespace| SealPart { namespace, inputs: Vec::new(), packs: Vec::new(), segments: Vec::new() };

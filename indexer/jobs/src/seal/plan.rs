@@ -1,21 +1,21 @@
-//! Which closed chunks are sealed together, and when. Pure.
+//! Plans which closed chunks are sealed together, and when. Pure functions.
 
 use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::manifest::{ChunkRecord, Manifest};
 use std::sync::Arc;
 
-/// When and how much is sealed.
+/// Sealing configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct SealConfig {
-    /// Closed chunks are sealed once they have so many bytes of bodies together.
+    /// Closed chunks are sealed when their bodies total this many bytes.
     pub body_bytes_min: u64,
-    /// Or once the sealer has known one of them for so long.
+    /// Closed chunks are also sealed when one of them has waited this long.
     pub wait_ms_max: u64,
-    /// Bytes of bodies in one object at most: what a sealer holds in memory, some times over.
+    /// The maximum body bytes per object. The sealer's memory use is a small multiple of this.
     pub body_bytes_max: u64,
-    /// Chunks in one object at most. The command that commits them has some hundred bytes for each namespace, and a log takes 4 MB.
+    /// The maximum number of chunks per object. The commit command needs a few hundred bytes per namespace, and the log accepts 4 MB.
     pub chunks_max: usize,
-    /// Chunks of one pack and one segment: the unit of parallel work.
+    /// The maximum number of chunks per pack and segment, which is the unit of parallel work.
     pub unit_chunks_max: usize,
 }
 
@@ -28,25 +28,25 @@ impl Default for SealConfig {
 /// Chunks that become one pack and one segment.
 #[derive(Clone, Debug)]
 pub struct SealUnit {
-    /// The one namespace of all of them (NS-1).
+    /// The namespace of all the chunks (NS-1).
     pub namespace: NamespaceId,
     /// Ascending by id; each has rows.
     pub chunks: Vec<(ChunkId, Arc<ChunkRecord>)>,
 }
 
-/// What one object seals.
+/// The contents of one sealed object.
 #[derive(Clone, Debug, Default)]
 pub struct SealPlan {
     /// In the order of the manifest.
     pub units: Vec<SealUnit>,
-    /// Bytes of bodies, or of slices where those have more.
+    /// The total body bytes, counting slice bytes instead for chunks where those are larger.
     pub body_bytes: u64,
-    /// No more fits into the object.
+    /// Whether the object is full.
     pub is_full: bool,
 }
 
 impl SealPlan {
-    /// The closed chunks of some namespaces, in the order of the manifest, until an object is full.
+    /// Selects the closed chunks of the assigned namespaces in manifest order, until the object is full.
     #[must_use]
     pub fn of(manifest: &Manifest, config: &SealConfig, is_assigned: &dyn Fn(NamespaceId) -> bool) -> Self {
         let mut plan = Self::default();
@@ -55,7 +55,7 @@ impl SealPlan {
                 plan.is_full = true;
                 break;
             }
-            // What has few bytes in bodies may have many in vectors.
+            // A chunk with small bodies may have large vectors.
             let slice_bytes = chunk.slices.iter().map(|slice| u64::from(slice.range.len)).sum();
             plan.body_bytes += chunk.body_bytes.max(slice_bytes);
             match plan.units.last_mut() {

@@ -1,4 +1,4 @@
-//! Why a view can't be opened or read.
+//! Errors from opening or reading a view.
 
 use crate::task::TaskError;
 use crate::usage::LimitError;
@@ -11,204 +11,204 @@ use siltstone_store::StoreError;
 use siltstone_vector::VectorError;
 use tokio::task::JoinError;
 
-/// Why a view can't be opened or read.
+/// A failure to open or read a view.
 #[derive(Debug, thiserror::Error)]
 pub enum ViewError {
-    /// The metadata group does not answer as it should.
-    #[error("open a view: {0}")]
+    /// A request to the metadata group failed.
+    #[error("failed to open a view: {0}")]
     Metadata(#[from] ClientError),
-    /// The commit that the query asks for is not here yet.
-    #[error("open a view that covers commit {token}: after {waited_ms} ms the newest here is {newest}; try again")]
+    /// The requested commit has not reached this process yet.
+    #[error("failed to open a view that covers commit {token}: after {waited_ms} ms, this server has only reached {newest}; try again")]
     Behind {
-        /// What was asked for.
+        /// The requested commit.
         token: CommitToken,
-        /// What is here.
+        /// The newest commit known to this process.
         newest: CommitToken,
-        /// How long it was waited for.
+        /// The time waited.
         waited_ms: u64,
     },
-    /// What the query asks about is more than this process may hold open.
+    /// The query needs more memory than this process allows for open data.
     #[error(
-        "open a view: the query needs {} MiB of memory, and this process has {} MiB for queries; ask about fewer namespaces, or give it more memory \
-         (--memory)",
+        "failed to open a view: the query needs {} MiB of memory, and this process has {} MiB for queries; query fewer namespaces, or give it more \
+         memory (--memory)",
         bytes >> 20,
         bytes_max >> 20
     )]
     TooLarge {
-        /// What it needs.
+        /// The memory needed.
         bytes: u64,
-        /// What there is for all queries together.
+        /// The limit for all queries together.
         bytes_max: u64,
     },
-    /// The entries of the answer take too much.
-    #[error("answer: its entries have more than {} MiB; ask for fewer (a lower limit), or give the server more memory (--memory)", bytes_max >> 20)]
+    /// The entries of the result exceed the size limit.
+    #[error("result too large: its entries exceed {} MiB; use a lower limit, or give the server more memory (--memory)", bytes_max >> 20)]
     LongAnswer {
-        /// What they may have.
+        /// The limit.
         bytes_max: u64,
     },
     /// The query was stopped.
     #[error(transparent)]
     Limit(#[from] LimitError),
     /// Other queries hold the memory that this one needs.
-    #[error("open a view: other queries take the {} MiB of memory that this one needs, for {waited_ms} ms now; try again", bytes >> 20)]
+    #[error("failed to open a view: timed out after {waited_ms} ms waiting for {} MiB of memory that other queries hold; try again", bytes >> 20)]
     Busy {
-        /// What it needs.
+        /// The memory needed.
         bytes: u64,
-        /// How long it waited.
+        /// The time waited.
         waited_ms: u64,
     },
-    /// The answers that are being made take too much together.
-    #[error("answer: long answers take all of the {} MiB that the server has for them (--memory); try again, or ask for fewer entries", bytes_max >> 20)]
+    /// The results in progress exceed their combined memory limit.
+    #[error("large results are using all {} MiB of the server's result memory (--memory); try again, or request fewer entries", bytes_max >> 20)]
     ManyAnswers {
-        /// What they may have.
+        /// The limit.
         bytes_max: u64,
     },
     /// An object can't be read.
-    #[error("read {what}: {source}")]
+    #[error("failed to read {what}: {source}")]
     Store {
-        /// What was to be read.
+        /// The data being read.
         what: String,
-        /// Why not.
+        /// The cause.
         source: StoreError,
     },
-    /// A stored block is damaged.
-    #[error("read {what} of {key}: {source}; restore the object from a backup")]
+    /// A stored block is corrupt.
+    #[error("failed to read {what} of {key}: {source}; restore the object from a backup")]
     Corrupt {
-        /// What was to be read.
+        /// The data being read.
         what: String,
         /// The object.
         key: String,
-        /// Why not.
+        /// The cause.
         source: DecodeError,
     },
-    /// What the manifest names for a namespace is of another one: a damaged manifest or object (NS-1).
-    #[error("NS-1: read {what} of {key}: it is of namespace {found}, the manifest says {namespace}")]
+    /// The data belongs to a different namespace than the manifest records, so the manifest or the object is corrupt (NS-1).
+    #[error("NS-1: failed to read {what} of {key}: it belongs to namespace {found}, but the manifest records {namespace}")]
     OtherNamespace {
-        /// What was to be read.
+        /// The data being read.
         what: String,
         /// The object.
         key: String,
-        /// The namespace of the manifest.
+        /// The namespace in the manifest.
         namespace: NamespaceId,
-        /// The namespace of the bytes.
+        /// The namespace in the stored data.
         found: NamespaceId,
     },
-    /// A slice has other rows than its record says: a damaged manifest or object (RA-1).
-    #[error("RA-1: read {what} of {key}: it has {found} rows, the manifest says {rows} from offset {first_offset} on")]
+    /// A slice's rows do not match its record, so the manifest or the object is corrupt (RA-1).
+    #[error("RA-1: failed to read {what} of {key}: it has {found} rows, but the manifest records {rows} from offset {first_offset}")]
     OtherRows {
-        /// What was to be read.
+        /// The data being read.
         what: String,
         /// The object.
         key: String,
-        /// The first offset of the manifest.
+        /// The first offset in the manifest.
         first_offset: u16,
-        /// The number of rows of the manifest.
+        /// The row count in the manifest.
         rows: u16,
-        /// The number of rows of the bytes.
+        /// The row count in the stored data.
         found: usize,
     },
-    /// The rows of a chunk are more than a block may hold: damaged columns.
-    #[error("read some rows of chunk {chunk}: {source}")]
+    /// The rows of a chunk exceed the size of a block, so its columns are corrupt.
+    #[error("failed to read rows of chunk {chunk}: {source}")]
     Cut {
         /// The chunk.
         chunk: ChunkId,
-        /// Why not.
+        /// The cause.
         source: RowsError,
     },
-    /// A stored segment is damaged.
-    #[error("open segment {segment} of {key}: {source}")]
+    /// A stored segment is corrupt.
+    #[error("failed to open segment {segment} of {key}: {source}")]
     Segment {
-        /// Which.
+        /// The segment.
         segment: SegmentId,
         /// The object.
         key: String,
-        /// Why not.
+        /// The cause.
         source: SegmentError,
     },
-    /// A stored set of pattern vectors is damaged.
-    #[error("open vector set {set} of {key}: {source}")]
+    /// A stored set of pattern vectors is corrupt.
+    #[error("failed to open vector set {set} of {key}: {source}")]
     VectorSet {
-        /// Which.
+        /// The vector set.
         set: VectorSetId,
         /// The object.
         key: String,
-        /// Why not.
+        /// The cause.
         source: Box<PatternVectorsError>,
     },
-    /// A set is of another model than the manifest says: a damaged manifest or a bug (VE-1).
-    #[error("VE-1: open vector set {set} of {key}: it is of model {found}, the manifest says {model}")]
+    /// A set belongs to a different model than the manifest records, due to a corrupt manifest or a bug (VE-1).
+    #[error("VE-1: failed to open vector set {set} of {key}: it belongs to model {found}, but the manifest records {model}")]
     OtherModel {
-        /// Which.
+        /// The vector set.
         set: VectorSetId,
         /// The object.
         key: String,
-        /// The model of the manifest.
+        /// The model in the manifest.
         model: ModelId,
         /// The model of the set.
         found: ModelId,
     },
-    /// A stored index over vectors is damaged.
-    #[error("read vector index {index} of {key}: {source}")]
+    /// A stored vector index is corrupt.
+    #[error("failed to read vector index {index} of {key}: {source}")]
     VectorIndex {
-        /// Which.
+        /// The index.
         index: VectorIndexId,
         /// The object.
         key: String,
-        /// Why not.
+        /// The cause.
         source: VectorError,
     },
-    /// The stored addresses of an index are damaged.
-    #[error("read the addresses of vector index {index} of {key}: {source}")]
+    /// The stored addresses of an index are corrupt.
+    #[error("failed to read the addresses of vector index {index} of {key}: {source}")]
     IndexAddresses {
-        /// Which.
+        /// The index.
         index: VectorIndexId,
         /// The object.
         key: String,
-        /// Why not.
+        /// The cause.
         source: DecodeError,
     },
-    /// An index is not as its record says: a damaged manifest or a bug.
-    #[error("open vector index {index} of {key}: its namespace, field, dimension or rows are not those of the manifest")]
+    /// An index does not match its record, due to a corrupt manifest or a bug.
+    #[error("failed to open vector index {index} of {key}: its namespace, field, dimension or rows do not match the manifest")]
     OtherIndex {
-        /// Which.
+        /// The index.
         index: VectorIndexId,
         /// The object.
         key: String,
     },
-    /// A stored index over vectors was found damaged before.
+    /// A vector index is already known to be damaged.
     #[error("{text}")]
     DamagedIndex {
-        /// What was said then.
+        /// The original message.
         text: String,
     },
-    /// Stored vectors have another dimension than their field: a damaged manifest or a bug.
-    #[error("read the vectors {field:?} of chunk {chunk}: they are not as the field was declared")]
+    /// Stored vectors have a different dimension than their field, due to a corrupt manifest or a bug.
+    #[error("failed to read the vectors {field:?} of chunk {chunk}: they do not match the field's declaration")]
     VectorDimension {
         /// The chunk.
         chunk: ChunkId,
         /// The field.
         field: String,
     },
-    /// The manifest names an object that it does not know: a bug.
-    #[error("read pack {pack}: the manifest does not know its object")]
+    /// A pack references an object that is not in the manifest. This is a bug.
+    #[error("failed to read pack {pack}: its object is not in the manifest")]
     UnknownObject {
         /// The pack.
         pack: PackId,
     },
-    /// The manifest names a slice of a batch that it does not know: a bug.
-    #[error("read a slice of batch {batch}: the manifest does not know the batch")]
+    /// A slice references a batch that is not in the manifest. This is a bug.
+    #[error("failed to read a slice of batch {batch}: the batch is not in the manifest")]
     UnknownBatch {
         /// The batch.
         batch: BatchId,
     },
-    /// No pack of this view has the chunk: a damaged manifest or a bug.
-    #[error("read chunk {chunk}: no pack of this view has it")]
+    /// No pack in this view contains the chunk, due to a corrupt manifest or a bug.
+    #[error("failed to read chunk {chunk}: no pack in this view contains it")]
     NoChunk {
         /// The chunk.
         chunk: ChunkId,
     },
     /// No row has this address in this view.
-    #[error("read row {address}: this view has none there")]
+    #[error("failed to read row {address}: it does not exist in this view")]
     NoRow {
         /// The address.
         address: RowAddress,
@@ -225,7 +225,7 @@ impl From<JoinError> for ViewError {
 }
 
 impl ViewError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -236,7 +236,7 @@ impl ViewError {
             Self::Limit(error) => error.kind(),
             Self::Busy { .. } | Self::ManyAnswers { .. } => ErrorKind::Throttled,
             Self::Store { source, .. } => match source.kind() {
-                // An object that the manifest names is gone: that is damage, not a wrong question.
+                // A missing object that the manifest references is corruption, not a client error.
                 ErrorKind::NotFound | ErrorKind::InvalidInput => ErrorKind::Corrupt,
                 kind => kind,
             },

@@ -1,7 +1,7 @@
-//! The live tier: rows of slices that lie in batches and not yet in packs, in memory.
+//! The live tier: the rows of unsealed slices, in memory.
 //!
-//! A cache and nothing more: what is not here is read back from the batch. So it is right whatever is in it. What is deliberately not here: which
-//! slices a query reads; the manifest says that.
+//! It is only a cache. Missing rows are read back from their batch, so its contents never affect correctness. The manifest determines which
+//! slices a query reads.
 
 use super::Held;
 use quick_cache::{Weighter, sync::Cache};
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// A slice: its batch, and where its bytes begin in it.
+/// Identifies a slice by its batch and its byte offset in it.
 type SliceId = (BatchId, u64);
 
 #[derive(Clone)]
@@ -30,39 +30,39 @@ pub struct LiveRows {
     cache: Cache<SliceId, Arc<Rows>, RowsWeight>,
 }
 
-/// Slices that the cache's tables are made for: some 100 KB each in the bytes that it may hold.
+/// The expected number of slices, for sizing the cache's tables. Assumes about 100 KB per slice.
 const SLICES_EXPECTED: usize = 4_096;
 
-/// The time between two looks for slices that nobody needs. A flush takes less from its push to its commit.
+/// The interval between sweeps for unreferenced slices. It is longer than a flush takes from push to commit.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3);
 
 impl LiveRows {
-    /// An empty tier that holds so many bytes at most.
+    /// Creates an empty tier that holds at most `bytes_max` bytes.
     #[must_use]
     pub fn new(bytes_max: u64) -> Self {
         Self { cache: Cache::with_weighter(SLICES_EXPECTED, bytes_max, RowsWeight) }
     }
 
-    /// What is kept now.
+    /// The current memory usage.
     pub fn held(&self) -> Held {
         Held::of(self.cache.weight(), self.cache.capacity())
     }
 
-    /// Keeps a slice's rows.
+    /// Caches a slice's rows.
     pub fn insert(&self, batch: BatchId, offset: u64, rows: Arc<Rows>) {
         self.cache.insert((batch, offset), rows);
     }
 
-    /// A slice's rows, if they are here.
+    /// Returns a slice's rows if they are cached.
     #[must_use]
     pub fn get(&self, batch: BatchId, offset: u64) -> Option<Arc<Rows>> {
         self.cache.get(&(batch, offset))
     }
 
-    /// A slice's rows, read where they are not here: once for all who ask at the same time, as after a start, when nothing is here yet.
+    /// Returns a slice's rows, reading them on a miss. Concurrent callers share one read, which matters after a restart.
     ///
     /// # Errors
-    /// That of `read`. Then the next who waits reads.
+    /// The error of `read`. The next waiting caller then does its own read.
     pub(crate) async fn get_or_read<E, R>(&self, batch: BatchId, offset: u64, read: R) -> Result<Arc<Rows>, E>
     where
         R: Future<Output = Result<Arc<Rows>, E>>,
@@ -70,17 +70,17 @@ impl LiveRows {
         self.cache.get_or_insert_async(&(batch, offset), read).await
     }
 
-    /// Drops a slice that no manifest names.
+    /// Drops a slice that no manifest references.
     pub fn remove(&self, batch: BatchId, offset: u64) {
         self.cache.remove(&(batch, offset));
     }
 
-    /// Drops the slices of a batch that no manifest names.
+    /// Drops the slices of a batch that no manifest references.
     pub fn remove_batch(&self, batch: BatchId) {
         self.cache.retain(|(other, _), _| *other != batch);
     }
 
-    /// Drops what other members have sealed, and what was pushed and never committed, until the group stops.
+    /// Periodically drops slices that other members have sealed or that were pushed but never committed, until the metadata client shuts down.
     pub async fn sweep(self: Arc<Self>, mut manifests: watch::Receiver<Manifest>) {
         let mut unnamed = FxHashSet::default();
         while !unnamed.is_empty() || manifests.changed().await.is_ok() {
@@ -90,7 +90,7 @@ impl LiveRows {
         }
     }
 
-    /// Drops slices that are unnamed for the second time, and returns those that are for the first: their commit may be on its way.
+    /// Drops slices that are unreferenced for the second time. Returns the newly unreferenced ones, whose commit may still be in flight.
     fn sweep_once(&self, manifest: &Manifest, unnamed_before: &FxHashSet<SliceId>) -> FxHashSet<SliceId> {
         let mut unnamed: FxHashSet<SliceId> = self.cache.iter().map(|(slice, _)| slice).collect();
         for slice in manifest.unsealed_namespaces().flat_map(|namespace| namespace.chunks.values()).flat_map(|chunk| chunk.slices.iter()) {

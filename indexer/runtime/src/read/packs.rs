@@ -1,6 +1,6 @@
-//! Chunks of packs and slices of batches, read by range and kept decoded for a while.
+//! Reads chunks of packs and slices of batches by range, and caches them decoded.
 //!
-//! What is deliberately not here: where a chunk lies (the manifest), and blocking (`chunks`).
+//! Not handled here: locating a chunk (the manifest) and blocking access (`chunks`).
 
 use super::read_ahead::ReadAhead;
 use super::{Held, LiveRows, ViewError};
@@ -34,7 +34,7 @@ impl Weighter<PackId, Arc<OpenedPack>> for Weights {
     }
 }
 
-/// A chunk of a pack, and the namespace that the manifest names them for.
+/// A chunk of a pack, with the namespace that the manifest records for it.
 #[derive(Clone, Copy)]
 pub struct PackedChunk<'a> {
     pub namespace: NamespaceId,
@@ -42,7 +42,8 @@ pub struct PackedChunk<'a> {
     pub chunk: ChunkId,
 }
 
-/// A chunk's place: repacking moves chunks, and both places are right. With the namespace, so that what is kept was checked for it (NS-1).
+/// The cache key of a chunk. Repacking moves chunks, and both locations stay valid. The namespace is included so that cached data was checked for
+/// it (NS-1).
 type ChunkPlace = (NamespaceId, PackId, ChunkId);
 
 impl PackedChunk<'_> {
@@ -63,7 +64,7 @@ impl Weighter<ChunkPlace, Arc<[i64]>> for Weights {
     }
 }
 
-/// A field of the body, by name, in a chunk.
+/// The cache key of a body field in a chunk.
 type FieldPlace = (ChunkPlace, Arc<str>);
 
 impl Weighter<FieldPlace, Arc<FieldColumn>> for Weights {
@@ -72,7 +73,7 @@ impl Weighter<FieldPlace, Arc<FieldColumn>> for Weights {
     }
 }
 
-/// The vectors of a chunk, by field; rows are those of the pack, which [`Packs::chunk_offsets`] gives the offsets of.
+/// The vectors of a chunk, by field. Rows are numbered as in the pack, and [`Packs::chunk_offsets`] maps them to offsets.
 pub type ChunkVectors = Arc<[VectorColumn]>;
 
 impl Weighter<ChunkPlace, ChunkVectors> for Weights {
@@ -93,16 +94,16 @@ pub struct Packs {
     vectors: Cache<ChunkPlace, ChunkVectors, Weights>,
 }
 
-/// Chunks that the caches' tables are made for: some 0.5 MB a decoded chunk.
+/// The expected number of chunks, for sizing the caches' tables. A decoded chunk has about 0.5 MB.
 const CHUNKS_EXPECTED: usize = 2_048;
 
-/// Footers and shared patterns that are kept, as a part of the memory for chunks.
+/// Cached footers and shared patterns may use 1/N of the chunk memory.
 const PACK_SHARE: u64 = 4;
 
-/// Timestamps that are kept: 16 KB a chunk, so many chunks in a small part of the memory.
+/// Cached timestamps may use 1/N of the chunk memory. At 16 KB per chunk, that covers many chunks.
 const TIMES_SHARE: u64 = 4;
 
-/// Fields of bodies that are kept: some 20 KB a field and chunk.
+/// Cached body fields may use 1/N of the chunk memory. They take about 20 KB per field and chunk.
 const FIELDS_SHARE: u64 = 4;
 
 impl Packs {
@@ -119,7 +120,7 @@ impl Packs {
         }
     }
 
-    /// What is kept now, of all kinds together.
+    /// The current memory usage of all the caches.
     pub fn held(&self) -> Held {
         let Self { packs, rows, times, fields, vectors, .. } = self;
         let bytes = packs.weight() + rows.weight() + times.weight() + fields.weight() + vectors.weight();
@@ -130,7 +131,7 @@ impl Packs {
         self.disk_cache.as_ref()
     }
 
-    /// Begins to read a namespace's newest packs into the disk cache.
+    /// Starts reading a namespace's newest packs into the disk cache.
     pub fn read_ahead(&self, manifest: &Manifest, namespace: &NamespaceManifest) {
         if let Some(cache) = &self.disk_cache {
             self.read_ahead.begin(cache, manifest, namespace);
@@ -142,7 +143,7 @@ impl Packs {
         self.disk_cache.is_some() && !self.rows.contains_key(&at.place())
     }
 
-    /// Begins to read a chunk into the disk cache. It is not decoded: the chunks of a long answer would push each other out of memory.
+    /// Starts reading a chunk into the disk cache. It is not decoded, because the chunks of a long result would evict each other from memory.
     pub async fn prefetch(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<(), ViewError> {
         let Some(cache) = &self.disk_cache else { return Ok(()) };
         let opened = self.open(manifest, at).await?;
@@ -151,7 +152,7 @@ impl Packs {
         Ok(())
     }
 
-    /// Drops an object from the disk cache if an error tells of damage in it.
+    /// Evicts an object from the disk cache if an error shows that it is corrupt.
     pub fn forget_damaged(&self, error: &ViewError) {
         if let Some(cache) = &self.disk_cache
             && let ViewError::Corrupt { key, .. } | ViewError::Segment { key, .. } | ViewError::VectorSet { key, .. } = error
@@ -160,12 +161,12 @@ impl Packs {
         }
     }
 
-    /// All rows of a chunk of a pack; of their vectors the fields alone.
+    /// Returns all rows of a chunk, with only the field names of their vectors.
     pub async fn chunk_rows(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ViewError> {
         self.rows.get_or_insert_async(&at.place(), self.read_chunk_rows(manifest, at, false)).await
     }
 
-    /// As [`chunk_rows`](Self::chunk_rows) with vectors, for one use: what queries keep is used, and nothing pushes it out.
+    /// Like [`chunk_rows`](Self::chunk_rows), but with vectors. Uses the cache without adding to it.
     pub async fn chunk_rows_once(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ViewError> {
         match self.rows.get(&at.place()) {
             Some(rows) if rows.rows.vectors.is_empty() => Ok(rows),
@@ -173,7 +174,7 @@ impl Packs {
         }
     }
 
-    /// As [`chunk_rows`](Self::chunk_rows), for one use.
+    /// Like [`chunk_rows`](Self::chunk_rows), but without adding to the cache.
     pub async fn chunk_texts_once(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ViewError> {
         match self.rows.get(&at.place()) {
             Some(rows) => Ok(rows),
@@ -199,7 +200,7 @@ impl Packs {
         self.vectors.get_or_insert_async(&at.place(), self.read_chunk_vectors(manifest, at)).await
     }
 
-    /// As [`chunk_vectors`](Self::chunk_vectors), for one use.
+    /// Like [`chunk_vectors`](Self::chunk_vectors), but without adding to the cache.
     pub async fn chunk_vectors_once(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkVectors, ViewError> {
         match self.vectors.get(&at.place()) {
             Some(vectors) => Ok(vectors),
@@ -226,7 +227,7 @@ impl Packs {
         Ok(offsets_of(entry, entry.rows as usize))
     }
 
-    /// Drops what is kept of packs that were replaced.
+    /// Evicts the cached data of replaced packs.
     pub fn forget(&self, replaced: &[PackId]) {
         self.packs.retain(|pack, _| !replaced.contains(pack));
         self.rows.retain(|(_, pack, _), _| !replaced.contains(pack));
@@ -249,7 +250,7 @@ impl Packs {
         self.times.get_or_insert_async(&at.place(), read).await
     }
 
-    /// A field of the body in a chunk of a pack: of its bodies, the slots alone that have it.
+    /// Returns a body field of a chunk, decoding only the slots that contain it.
     pub async fn chunk_field(&self, manifest: &Manifest, at: PackedChunk<'_>, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, ViewError> {
         let read = async {
             let opened = self.open(manifest, at).await?;
@@ -263,7 +264,7 @@ impl Packs {
         self.fields.get_or_insert_async(&(at.place(), Arc::clone(field.name())), read).await
     }
 
-    /// The rows of a slice of a namespace: from the live tier, else from its batch.
+    /// Returns the rows of a slice from the live tier, or else from its batch.
     pub async fn slice_rows(&self, manifest: &Manifest, namespace: NamespaceId, live: &LiveRows, slice: &SliceRef) -> Result<Arc<Rows>, ViewError> {
         let key = || {
             let epoch = manifest.batches.get(&slice.batch).ok_or(ViewError::UnknownBatch { batch: slice.batch })?.record.epoch;
@@ -304,7 +305,7 @@ impl Packs {
         let at = reader.patterns_range();
         let patterns = self.read(&key, pack.range, what, bytes_of(at)).await?;
         let patterns = reader.decode_patterns(&patterns).map_err(self.corrupt(&key, what))?;
-        // Patterns are kept decoded: a few times what they are compressed.
+        // Patterns are cached decoded, at several times their compressed size.
         let bytes = bytes.len() as u64 * 4 + u64::from(at.len) * 8 + 256;
         Ok(Arc::new(OpenedPack { key, reader, patterns, bytes }))
     }
@@ -333,7 +334,7 @@ impl Packs {
     }
 }
 
-/// NS-1 at the door: whatever reads rows, for queries or for jobs, reads those of the namespace that the manifest names them for.
+/// The error for NS-1. Every read, by a query or a job, checks that the rows belong to the namespace that the manifest records.
 pub(crate) fn other_namespace(key: &ObjectKey, what: String, namespace: NamespaceId, found: NamespaceId) -> ViewError {
     ViewError::OtherNamespace { what, key: key.to_string(), namespace, found }
 }

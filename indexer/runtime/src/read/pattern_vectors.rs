@@ -1,4 +1,4 @@
-//! Opened sets of pattern vectors, kept by their id: a set never changes.
+//! A cache of opened pattern vector sets, keyed by id. Sets are immutable.
 
 use super::{Held, ViewError};
 use crate::keys;
@@ -9,14 +9,14 @@ use siltstone_format::vectors::PatternVectors;
 use siltstone_store::{ObjectKey, ObjectStore};
 use std::sync::Arc;
 
-/// An opened set, and where it lies.
+/// An opened set and its location.
 #[derive(Clone)]
 pub struct VectorSet {
-    /// Which.
+    /// The set's id.
     pub id: VectorSetId,
     /// The object.
     pub key: ObjectKey,
-    /// What is in it.
+    /// The vectors.
     pub vectors: Arc<PatternVectors>,
 }
 
@@ -29,13 +29,13 @@ impl Weighter<VectorSetId, Arc<PatternVectors>> for SetWeight {
     }
 }
 
-/// Opens sets and keeps them.
+/// Opens and caches vector sets.
 pub struct VectorSets {
     store: Arc<dyn ObjectStore>,
     cache: Cache<VectorSetId, Arc<PatternVectors>, SetWeight>,
 }
 
-/// Sets that the cache's tables are made for.
+/// The expected number of sets, for sizing the cache's tables.
 const SETS_EXPECTED: usize = 1_024;
 
 impl VectorSets {
@@ -43,22 +43,22 @@ impl VectorSets {
         Self { store, cache: Cache::with_weighter(SETS_EXPECTED, bytes_max, SetWeight) }
     }
 
-    /// What is kept now.
+    /// The current memory usage.
     pub fn held(&self) -> Held {
         Held::of(self.cache.weight(), self.cache.capacity())
     }
 
-    /// A set that the manifest names.
+    /// Opens a set from the manifest.
     pub async fn open(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<Arc<PatternVectors>, ViewError> {
         self.cache.get_or_insert_async(&record.id, self.read(manifest, record)).await
     }
 
-    /// As [`open`](Self::open), with the set's name for what is to be said of it.
+    /// Like [`open`](Self::open), but also returns the set's id and key for error messages.
     pub async fn open_named(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<VectorSet, ViewError> {
         Ok(VectorSet { id: record.id, key: key_of(manifest, record), vectors: self.open(manifest, record).await? })
     }
 
-    /// As [`open`](Self::open), for one use.
+    /// Like [`open`](Self::open), but without adding to the cache.
     pub async fn open_once(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<Arc<PatternVectors>, ViewError> {
         match self.cache.get(&record.id) {
             Some(set) => Ok(set),
@@ -66,7 +66,7 @@ impl VectorSets {
         }
     }
 
-    /// Drops sets that were replaced. Queries under way keep theirs.
+    /// Evicts replaced sets. Running queries retain their references.
     pub fn forget(&self, replaced: &[VectorSetId]) {
         self.cache.retain(|set, _| !replaced.contains(set));
     }
@@ -78,7 +78,7 @@ impl VectorSets {
         let bytes = self.store.get_range(&key, range.offset..range.end()).await.map_err(|source| ViewError::Store { what: what(), source })?;
         let decoded = crate::usage::spawn_blocking(move || PatternVectors::decode(&bytes)).await.map_err(ViewError::from)?;
         let set = decoded.map_err(|source| ViewError::VectorSet { set: record.id, key: key.to_string(), source: Box::new(source) })?;
-        // VE-1 at the door: a set of another model would be a damaged manifest.
+        // VE-1: a set from another model means that the manifest is corrupt.
         if *set.model() != record.model || set.dimension() != usize::from(record.dimension) {
             return Err(ViewError::OtherModel { set: record.id, key: key.to_string(), model: record.model.clone(), found: set.model().clone() });
         }

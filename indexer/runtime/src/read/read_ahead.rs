@@ -1,6 +1,6 @@
 //! Reads a namespace's newest packs into the disk cache while its segments are opened.
 //!
-//! Ranking asks for timestamps one chunk after the other, each depending on what the last one held. Without this, each would be a round trip to the
+//! Ranking fetches timestamps one chunk at a time, each read depending on the previous one. Without read-ahead, each would be a round trip to the
 //! object store. Packs are about as large as the segments that a cold query reads anyway.
 
 use crate::keys;
@@ -13,24 +13,24 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A pack is not read ahead again within this time: where the cache is too small for all namespaces, each query would fetch its own anew.
+/// A pack is not read ahead again within this time. Otherwise every query would refetch its packs if the cache is too small for all namespaces.
 const REPEAT_AFTER: Duration = Duration::from_secs(600);
 
-/// Packs of one namespace that are read ahead.
+/// The maximum number of packs read ahead per namespace.
 const PACKS_MAX: usize = 64;
 
-/// Namespaces of which it is remembered.
+/// The maximum number of namespaces tracked.
 const NAMESPACES_MAX: usize = 8_192;
 
-/// What was read ahead of a namespace.
+/// The read-ahead state of a namespace.
 struct Done {
     since: Instant,
     packs: Vec<PackId>,
-    /// The number and the bytes of all its packs, if nothing was left to do: most queries look no further.
+    /// The number and total size of its packs if read-ahead is complete, which lets most queries return early.
     totals: Option<(u64, u64)>,
 }
 
-/// Knows what was read ahead.
+/// Tracks which packs have been read ahead.
 pub(crate) struct ReadAhead {
     done: Cache<NamespaceId, Arc<Done>>,
 }
@@ -40,7 +40,7 @@ impl ReadAhead {
         Self { done: Cache::new(NAMESPACES_MAX) }
     }
 
-    /// Begins the reads and does not wait for them. What there is no room for is left to the next query.
+    /// Starts the reads without waiting. Packs for which there is no capacity are left to the next query.
     pub(super) fn begin(&self, cache: &DiskCache, manifest: &Manifest, namespace: &NamespaceManifest) {
         let totals = Some((namespace.totals.packs, namespace.totals.pack_bytes));
         let before = self.done.get(&namespace.id).filter(|done| done.since.elapsed() < REPEAT_AFTER);

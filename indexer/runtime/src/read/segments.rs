@@ -1,4 +1,4 @@
-//! Opened segments, kept by their id: a segment never changes, so it is read once. One ranged read opens it.
+//! A cache of opened segments, keyed by id. Segments are immutable, and one ranged read opens each.
 
 use super::packs::other_namespace;
 use super::{Held, ViewError};
@@ -25,16 +25,16 @@ impl Weighter<SegmentId, Opened> for OpenedWeight {
     }
 }
 
-/// Opens segments and keeps them.
+/// Opens and caches segments.
 pub struct Segments {
     store: Arc<dyn ObjectStore>,
     cache: Cache<SegmentId, Opened, OpenedWeight>,
 }
 
-/// Segments that the cache's tables are made for.
+/// The expected number of segments, for sizing the cache's tables.
 const SEGMENTS_EXPECTED: usize = 1_024;
 
-/// A reader keeps the segment's bytes, and decoded patterns and indexes beside them: some as much again.
+/// A reader holds the segment's bytes, plus about as much again in decoded patterns and indexes.
 const MEMORY_FACTOR: u64 = 2;
 
 impl Segments {
@@ -42,18 +42,18 @@ impl Segments {
         Self { store, cache: Cache::with_weighter(SEGMENTS_EXPECTED, bytes_max, OpenedWeight) }
     }
 
-    /// What is kept now.
+    /// The current memory usage.
     pub fn held(&self) -> Held {
         Held::of(self.cache.weight(), self.cache.capacity())
     }
 
-    /// The reader of a segment that the manifest names for a namespace.
+    /// Opens a segment that the manifest records for a namespace.
     pub async fn open(&self, manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord) -> Result<Arc<SegmentReader>, ViewError> {
         let opened = self.cache.get_or_insert_async(&record.id, self.read(manifest, record)).await?;
         check(manifest, namespace, record, opened.reader)
     }
 
-    /// As [`open`](Self::open), for one use: what queries keep is used, and nothing pushes it out.
+    /// Like [`open`](Self::open), but uses the cache without adding to it.
     pub async fn open_once(&self, manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord) -> Result<Arc<SegmentReader>, ViewError> {
         let opened = match self.cache.get(&record.id) {
             Some(opened) => opened,
@@ -62,17 +62,17 @@ impl Segments {
         check(manifest, namespace, record, opened.reader)
     }
 
-    /// Whether a segment is kept now.
+    /// Whether a segment is cached.
     pub fn is_open(&self, segment: SegmentId) -> bool {
         self.cache.contains_key(&segment)
     }
 
-    /// What a segment takes in memory once it is open.
+    /// The memory that a segment uses once opened.
     pub fn memory_bytes(record: &SegmentRecord) -> u64 {
         u64::from(record.range.len) * MEMORY_FACTOR
     }
 
-    /// Drops segments that were replaced. Views that are open keep theirs.
+    /// Evicts replaced segments. Open views retain their references.
     pub fn forget(&self, replaced: &[SegmentId]) {
         self.cache.retain(|segment, _| !replaced.contains(segment));
     }
@@ -89,7 +89,7 @@ impl Segments {
     }
 }
 
-/// NS-1: a segment of another namespace is not read, whatever the manifest says.
+/// NS-1: rejects a segment that belongs to another namespace, regardless of the manifest.
 fn check(manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord, reader: Arc<SegmentReader>) -> Result<Arc<SegmentReader>, ViewError> {
     match reader.namespace() {
         found if found == namespace => Ok(reader),

@@ -1,7 +1,7 @@
-//! Opened indexes over entries' vectors, kept by their id: an index never changes.
+//! A cache of opened entry vector indexes, keyed by id. Indexes are immutable.
 //!
-//! An index is opened by range: its graph and codes are read, full vectors too where there is room for them; else they are fetched for the rows that
-//! are scored.
+//! An index is opened with ranged reads of its graph and codes, and of its full vectors if they fit. Otherwise, full vectors are fetched only for
+//! the rows that are scored.
 
 use super::damage::DamagedIndexes;
 use super::{Held, ViewError};
@@ -15,11 +15,11 @@ use siltstone_store::{ObjectKey, ObjectStore};
 use siltstone_vector::{ByteRange, Open, OpenStep, Residence, VectorIndex};
 use std::sync::Arc;
 
-/// An index whose head was read.
+/// An index whose header has been read.
 pub struct OpenedIndex {
     pub record: VectorIndexRecord,
     pub index: Box<dyn VectorIndex>,
-    /// Of each row, rising.
+    /// The address of each row, in ascending order.
     pub addresses: Vec<RowAddress>,
     pub key: ObjectKey,
 }
@@ -33,7 +33,7 @@ impl Weighter<VectorIndexId, Arc<OpenedIndex>> for IndexWeight {
     }
 }
 
-/// Opens indexes and keeps them.
+/// Opens and caches vector indexes.
 pub struct VectorIndexes {
     store: Arc<dyn ObjectStore>,
     cache: Cache<VectorIndexId, Arc<OpenedIndex>, IndexWeight>,
@@ -41,10 +41,10 @@ pub struct VectorIndexes {
     damaged: DamagedIndexes,
 }
 
-/// Indexes that the cache's tables are made for.
+/// The expected number of indexes, for sizing the cache's tables.
 const INDEXES_EXPECTED: usize = 256;
 
-/// An index is wholly in memory where it takes no more than this part of the memory for indexes.
+/// An index is loaded entirely if it takes at most 1/N of the index memory.
 const WHOLE_PART: u64 = 4;
 
 impl VectorIndexes {
@@ -52,12 +52,12 @@ impl VectorIndexes {
         Self { store, cache: Cache::with_weighter(INDEXES_EXPECTED, bytes_max, IndexWeight), bytes_max, damaged: DamagedIndexes::default() }
     }
 
-    /// What is kept now.
+    /// The current memory usage.
     pub fn held(&self) -> Held {
         Held::of(self.cache.weight(), self.cache.capacity())
     }
 
-    /// An index that the manifest names.
+    /// Opens an index from the manifest.
     pub async fn open(&self, manifest: &Manifest, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ViewError> {
         if let Some(text) = self.damaged.text_of(record.id) {
             return Err(ViewError::DamagedIndex { text });
@@ -66,30 +66,30 @@ impl VectorIndexes {
         self.cache.get_or_insert_async(&record.id, self.read(manifest, record, residence)).await
     }
 
-    /// The same for whoever needs no full vectors.
+    /// Opens an index without loading its full vectors.
     pub async fn open_codes(&self, manifest: &Manifest, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ViewError> {
         self.cache.get_or_insert_async(&record.id, self.read(manifest, record, Residence::CODES)).await
     }
 
-    /// Drops indexes that were replaced. Queries under way keep theirs.
+    /// Evicts replaced indexes. Running queries retain their references.
     pub fn forget(&self, replaced: &[VectorIndexId]) {
         self.cache.retain(|index, _| !replaced.contains(index));
         self.damaged.forget(replaced);
     }
 
-    /// Goes on without an index that can't be read, where that is for damage; what is to be said of the answer.
+    /// Marks an unreadable index as damaged, evicts it and returns the degradation message. Other errors are passed through.
     pub fn give_up(&self, record: &VectorIndexRecord, error: ViewError) -> Result<String, ViewError> {
         let text = self.damaged.note(record, error)?;
         self.cache.remove(&record.id);
         Ok(text)
     }
 
-    /// Those that were found damaged.
+    /// The indexes known to be damaged.
     pub const fn damaged(&self) -> &DamagedIndexes {
         &self.damaged
     }
 
-    /// Bytes of an opened index.
+    /// Fetches a range of an opened index.
     pub async fn fetch(&self, opened: &OpenedIndex, range: &ByteRange) -> Result<Bytes, ViewError> {
         self.fetch_of(&opened.record, &opened.key, range).await
     }
@@ -123,7 +123,7 @@ impl VectorIndexes {
                 }
             }
         };
-        // An index of another field, or with other rows, would be a damaged manifest.
+        // An index with a different field or rows means that the manifest is corrupt.
         let is_of_field = index.space().source() == record.field && index.space().dimension() == usize::from(record.dimension);
         if !is_of_field || index.rows() as usize != addresses.len() || index.rows() != record.vectors {
             return Err(ViewError::OtherIndex { index: record.id, key: key.to_string() });

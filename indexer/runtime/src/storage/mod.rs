@@ -1,8 +1,8 @@
-//! Whether the object store is there. Batches show it, and small requests where there are none or none gets through.
+//! Object store health, derived from batch uploads and from small probe requests when there are no uploads or none completes.
 //!
-//! A store is *away* when it does not answer: entries are refused until it does, and whoever waits for a read is told. One that answers and refuses
-//! (a full disk, a wrong key), or asks to slow down, is not: each write shows by itself whether that still holds. What is deliberately not here: what
-//! becomes of batches meanwhile (`ingest`).
+//! A store is *unavailable* when it does not respond. Entries are then rejected and waiting reads fail. A store that responds with an error (a
+//! full disk, a wrong key) or throttles is not unavailable, and each write finds out whether the error persists. Not handled here: what happens
+//! to batches during an outage (`ingest`).
 
 mod cache;
 mod reads;
@@ -24,13 +24,13 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior};
 
-/// A refusal is believed for so long; then senders may try again, and show whether it still holds.
+/// How long a write error is reported. After that, senders may retry and find out whether it persists.
 const BELIEVED: Duration = Duration::from_secs(30);
 
-/// How the object store is watched.
+/// Configuration of the object store health checks.
 #[derive(Clone, Copy, Debug)]
 pub struct StorageConfig {
-    /// A store that has not answered a small request by then is away: entries are refused until it answers. It is asked as often.
+    /// The probe timeout, which is also the probe interval. After a timeout, entries are rejected until the store responds.
     pub answer_ms_max: u64,
 }
 
@@ -40,24 +40,24 @@ impl Default for StorageConfig {
     }
 }
 
-/// Why no write succeeds at present.
+/// The reason why writes are currently failing.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct StorageTrouble {
-    /// What the store said.
+    /// The error message.
     pub cause: String,
-    /// Whether only a new start of the process can mend it.
+    /// Whether only a restart of the process can fix it.
     pub is_for_good: bool,
 }
 
-/// A store that does not answer.
+/// The error for an unresponsive store.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("the object store has not answered for {} s ({cause})", .since.elapsed().as_secs())]
+#[error("the object store has not responded for {} s ({cause})", .since.elapsed().as_secs())]
 pub struct StoreAway {
     cause: String,
     since: Instant,
 }
 
-/// What is known of the store. Cheap to clone; clones share it.
+/// The health of the store. Cheap to clone; clones share state.
 #[derive(Clone)]
 pub struct StorageHealth {
     refusal: Arc<Mutex<Option<(StorageTrouble, Instant)>>>,
@@ -66,26 +66,27 @@ pub struct StorageHealth {
     answer_max: Duration,
 }
 
-/// When the newest requests began: a put, one that was answered, and anything that was.
+/// The start times of the latest put, the latest completed put, and the latest completed request of any kind.
 #[derive(Clone, Copy)]
 struct Asked {
     put: Instant,
     put_done: Instant,
     answered: Instant,
-    /// How long a small request may take at present: a store that is slow is not away.
+    /// The current probe timeout. It adapts, so that a slow store is not considered unavailable.
     patience: Duration,
 }
 
-/// What the store is asked with.
+/// The requests used to probe the store.
 pub struct Questions {
     pub store: Arc<dyn ObjectStore>,
     /// Any key, whether it exists or not.
     pub head: ObjectKey,
-    /// A key that nothing else uses, where the process writes; it always gets the same bytes, and is collected with what else its epoch left behind.
+    /// The key for write probes, if the process writes. It is otherwise unused, always gets the same bytes, and is collected with its epoch's
+    /// orphans.
     pub put: Option<ObjectKey>,
 }
 
-/// What stands under the key that is put to ask.
+/// The contents of the write probe.
 const QUESTION: &[u8] = b"does this store take writes?";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -95,26 +96,26 @@ enum Question {
     Put,
 }
 
-/// A small request may take so many times as long as the last one took.
+/// The probe timeout as a multiple of the previous probe's duration.
 const SLOWER: u32 = 3;
 
-/// But no longer than so many times the usual bound: senders give up after some 5 s.
+/// The maximum probe timeout as a multiple of the configured one. Senders time out after about 5 s.
 const PATIENCE_MAX: u32 = 5;
 
 impl StorageHealth {
-    /// Nothing is known yet, and all is well.
+    /// Starts in the healthy state.
     pub fn new(config: StorageConfig) -> Self {
         let (now, answer_max) = (Instant::now(), Duration::from_millis(config.answer_ms_max));
         let asked = Arc::new(Mutex::new(Asked { put: now, put_done: now, answered: now, patience: answer_max }));
         Self { refusal: Arc::default(), away: Arc::new(watch::Sender::new(None)), asked, answer_max }
     }
 
-    /// How long a put that is not large may take, so that its senders hear of the end before they give up.
+    /// The timeout for a small put, short enough that its senders get an error before their own timeout.
     pub fn put_max(&self) -> Duration {
         (2 * self.asked.lock().patience).clamp(3 * self.answer_max, PATIENCE_MAX * self.answer_max)
     }
 
-    /// The trouble, if the store is away, or if writes were refused lately and none has succeeded since.
+    /// Returns the error if the store is unavailable, or if a write failed recently and none has succeeded since.
     pub fn trouble(&self) -> Option<StorageTrouble> {
         if let Some(away) = &*self.away.borrow() {
             return Some(StorageTrouble { cause: away.to_string(), is_for_good: false });
@@ -123,12 +124,12 @@ impl StorageHealth {
         refusal.as_ref().filter(|(trouble, at)| trouble.is_for_good || at.elapsed() < BELIEVED).map(|(trouble, _)| trouble.clone())
     }
 
-    /// Refuses while the store is away.
+    /// Fails while the store is unavailable.
     pub fn check(&self) -> Result<(), StoreAway> {
         self.away.borrow().clone().map_or(Ok(()), Err)
     }
 
-    /// Waits until the store is away.
+    /// Waits until the store is unavailable.
     pub async fn gone(&self) -> StoreAway {
         let mut away = self.away.subscribe();
         match away.wait_for(Option::is_some).await.map(|away| away.clone()) {
@@ -137,14 +138,14 @@ impl StorageHealth {
         }
     }
 
-    /// A put begins.
+    /// Records the start of a put.
     pub fn put_begins(&self) -> Instant {
         let now = Instant::now();
         self.asked.lock().put = now;
         now
     }
 
-    /// Learns from a put that began at that time.
+    /// Records the outcome of a put that started at `begun`.
     pub fn learn(&self, begun: Instant, put: Result<(), &StoreError>) {
         if let Err(error) = put
             && is_no_answer(error)
@@ -155,7 +156,7 @@ impl StorageHealth {
         (asked.put_done, asked.answered) = (begun.max(asked.put_done), begun.max(asked.answered));
         drop(asked);
         self.found();
-        // It takes writes, only fewer: nothing that a person should mend, and no reason to send nothing at all.
+        // A throttling store still accepts writes. That needs no operator and is no reason to stop sending.
         if put.is_err_and(|error| error.kind() == ErrorKind::Throttled) {
             return;
         }
@@ -168,15 +169,15 @@ impl StorageHealth {
         }
     }
 
-    /// The store has not answered what it was asked at that time; an error may tell more.
+    /// Records that a request started at `begun` got no response. `error` may give the cause.
     fn miss(&self, begun: Instant, error: Option<&StoreError>) {
         self.away.send_if_modified(|away| {
             let (known, since) = away.take().map_or((None, begun), |away| (Some(away.cause), away.since));
             let is_new = known.is_none();
-            let silence = || format!("a small request had no answer within {} ms", self.answer_max.as_millis());
+            let silence = || format!("a probe request timed out after {} ms", self.answer_max.as_millis());
             let cause = error.map(ToString::to_string).or(known).unwrap_or_else(silence);
             if is_new {
-                tracing::warn!(cause, "the object store does not answer: entries are refused until it does");
+                tracing::warn!(cause, "the object store is not responding; rejecting entries until it recovers");
             }
             *away = Some(StoreAway { cause, since });
             is_new
@@ -186,12 +187,12 @@ impl StorageHealth {
     fn found(&self) {
         self.away.send_if_modified(|away| {
             let Some(away) = away.take() else { return false };
-            tracing::info!(away_ms = away.since.elapsed().as_millis(), "the object store answers again: entries are taken in");
+            tracing::info!(away_ms = away.since.elapsed().as_millis(), "the object store has recovered; accepting entries again");
             true
         });
     }
 
-    /// What shows how the store is, unless a write has just done so.
+    /// Chooses the next probe, or returns `None` if a recent request has shown that the store responds.
     fn question(&self) -> Option<Question> {
         let asked = *self.asked.lock();
         if self.away.borrow().is_some() {
@@ -200,13 +201,13 @@ impl StorageHealth {
         if asked.answered.elapsed() < self.answer_max {
             return None;
         }
-        // A store may answer reads and hang on writes.
+        // A store may serve reads but hang on writes.
         Some(if asked.put > asked.put_done { Question::Put } else { Question::Head })
     }
 
-    /// Asks the store again and again.
+    /// Probes the store continuously.
     pub async fn follow(self, questions: Questions) -> Infallible {
-        // Several at once: the connection of the first may be dead, though the store is not.
+        // Probes may overlap, because the first one's connection may be dead while the store is up.
         let mut asks = FuturesUnordered::new();
         let mut waits_since = None;
         let mut asked_at = Instant::now();
@@ -221,7 +222,7 @@ impl StorageHealth {
                 },
                 _ = looks.tick() => {
                     let Asked { answered, patience, .. } = *self.asked.lock();
-                    // A write may have shown it meanwhile.
+                    // A write may have completed in the meantime.
                     waits_since = waits_since.filter(|since| answered < *since);
                     if let Some(since) = waits_since.filter(|since: &Instant| since.elapsed() >= patience) {
                         self.miss(since, None);
@@ -256,7 +257,7 @@ impl StorageHealth {
 }
 
 impl Questions {
-    /// What was asked and when, and the answer.
+    /// Sends a probe. Returns its kind, its start time and its result.
     async fn ask(&self, question: Question) -> (Question, Instant, Result<(), StoreError>) {
         let begun = Instant::now();
         match (question, &self.put) {
@@ -266,7 +267,7 @@ impl Questions {
     }
 }
 
-/// Whether an error says nothing but that there is no answer: a store that refuses is there.
+/// Whether an error means that the store did not respond, as opposed to rejecting the request.
 fn is_no_answer(error: &StoreError) -> bool {
     error.kind().is_retryable() && error.kind() != ErrorKind::Throttled
 }

@@ -1,6 +1,6 @@
-//! Reads that end when the store is away: whoever waits hears it instead of nothing.
+//! Fails reads while the store is unavailable, so that callers get an error instead of hanging.
 //!
-//! What is deliberately not here: how long a store that is there may take for an answer (`siltstone-store`).
+//! Not handled here: request timeouts for an available store (`siltstone-store`).
 
 use super::StorageHealth;
 use async_trait::async_trait;
@@ -12,17 +12,17 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A store that is away for longer than this answers no read: whoever waits is told. Shorter absences are waited out.
+/// Reads fail once the store has been unavailable for this long. Shorter outages are tolerated.
 const READS_WAIT: Duration = Duration::from_secs(3);
 
-/// Each read is given so long even then: a store that takes no writes may answer reads.
+/// The minimum time given to each read, because a store that fails writes may still serve reads.
 const READ_WAIT_MIN: Duration = Duration::from_millis(700);
 
-/// A store for reading: what waits for it does not wait longer than for the store to come back.
+/// A store wrapper whose reads fail during a prolonged outage.
 pub struct ReadStore {
     store: Arc<dyn ObjectStore>,
     health: StorageHealth,
-    /// When a read last succeeded. A store that still answers some is busy: reads that were given up would only come again, and keep it so.
+    /// When a read last succeeded. A store that still serves some reads is only busy, and abandoned reads would be retried and add to its load.
     answered: Mutex<Instant>,
 }
 
@@ -41,7 +41,7 @@ impl ReadStore {
                 let away = self.health.gone().await;
                 let answered = *self.answered.lock();
                 tokio::time::sleep_until((away.since.max(answered) + READS_WAIT).max(begun + READ_WAIT_MIN)).await;
-                // It may have been back, and be away anew.
+                // The store may have recovered and failed again in the meantime.
                 if let Err(still) = self.health.check()
                     && still.since == away.since
                     && *self.answered.lock() == answered

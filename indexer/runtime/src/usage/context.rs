@@ -1,4 +1,4 @@
-//! The context of one piece of work: whether it is to go on, and what it has cost.
+//! The context of one unit of work: its cancellation state and its cost.
 
 use super::queue::Turn;
 use super::{Cost, LimitError, Resource, Usage, WorkKind};
@@ -11,9 +11,9 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// The context of a query, a write or a step of a job. Cheap to clone; its cost is booked when the last clone is dropped.
+/// The context of a query, a write or a job step. Cheap to clone. Its cost is recorded when the last clone is dropped.
 ///
-/// The default one has no limits and counts nowhere.
+/// The default context has no limits and records nothing.
 #[derive(Clone, Default)]
 pub struct WorkContext(Option<Arc<Work>>);
 
@@ -26,29 +26,29 @@ struct Work {
     cost: [AtomicU64; Resource::ALL.len()],
     shares: Mutex<Vec<(String, u64)>>,
     is_parallel: AtomicBool,
-    /// In each queue that it has passed.
+    /// Its turn in each queue that it has passed.
     turns: Mutex<Vec<Turn>>,
 }
 
 #[derive(Clone, Copy)]
 enum Span {
-    /// Under the limits of queries. There is no deadline where it lies too far ahead to be told.
+    /// Subject to the query limits. The deadline is `None` if it is too far ahead to represent.
     Query {
         deadline: Option<Instant>,
     },
     Step,
-    /// It never ends, so its cost is booked as it comes.
+    /// Never ends, so its cost is recorded as it accrues.
     Background,
 }
 
 impl Usage {
-    /// The context of some work without limits.
+    /// Creates a context without limits.
     #[must_use]
     pub fn begin(&self, kind: WorkKind) -> WorkContext {
         WorkContext::new(self, kind, Span::Step)
     }
 
-    /// The context of a task that never ends. What it does not [`charge`](super::charge) to a namespace belongs to none.
+    /// Creates a context for a task that never ends. Work that it does not [`charge`](super::charge) to a namespace is unassigned.
     #[must_use]
     pub fn background(&self, kind: WorkKind) -> WorkContext {
         WorkContext::new(self, kind, Span::Background)
@@ -72,7 +72,8 @@ impl WorkContext {
         self.0.as_ref().map_or_else(Self::default, |work| work.usage.begin(work.kind))
     }
 
-    /// The context of work that this one begins and does not wait for, such as reading ahead: the same namespaces pay, and no limit or turn is held.
+    /// Creates a context for work that this one starts without waiting, such as read-ahead. The same namespaces are charged, but no limit or turn
+    /// applies.
     #[must_use]
     pub fn detached(&self) -> Self {
         let detached = self.step();
@@ -82,10 +83,10 @@ impl WorkContext {
         detached
     }
 
-    /// Whether the work is to go on.
+    /// Checks whether the work should continue.
     ///
     /// # Errors
-    /// [`LimitError`]: the first reason that there was.
+    /// [`LimitError`] with the first reason for stopping.
     pub fn check(&self) -> Result<(), LimitError> {
         let Some(work) = &self.0 else { return Ok(()) };
         match work.stopped.get() {
@@ -97,11 +98,11 @@ impl WorkContext {
         }
     }
 
-    /// Waits until the work is not to go on.
+    /// Waits until the work is stopped.
     pub async fn cancelled(&self) -> LimitError {
         let Some(work) = &self.0 else { return std::future::pending().await };
         loop {
-            // Before the look: a stop after it wakes us.
+            // Register before checking, so that a later stop wakes us.
             let stopped = work.on_stop.notified();
             if let Err(reason) = self.check() {
                 return reason;
@@ -110,23 +111,23 @@ impl WorkContext {
         }
     }
 
-    /// How long it may still take, where there is a limit.
+    /// The time left until the deadline, if there is one.
     #[must_use]
     pub fn time_left(&self) -> Option<Duration> {
         let Span::Query { deadline } = self.0.as_ref()?.span else { return None };
         Some(deadline?.saturating_duration_since(Instant::now()))
     }
 
-    /// What it has cost so far.
+    /// The cost so far.
     #[must_use]
     pub fn cost(&self) -> Cost {
         self.0.as_deref().map_or_else(Cost::default, Work::cost)
     }
 
-    /// Runs a future under this context until it ends or is stopped. Dropping it before that cancels the context, for all its tasks and threads.
+    /// Runs a future in this context until it completes or is stopped. Dropping it earlier cancels the context for all its tasks and threads.
     ///
     /// # Errors
-    /// [`LimitError`], in place of whatever error the stopped work made of it.
+    /// [`LimitError`], which replaces any error returned by the stopped work.
     pub fn run<F: Future>(&self, future: F) -> impl Future<Output = Result<F::Output, LimitError>> + use<F> {
         let (context, future) = (self.clone(), self.scope(future));
         async move {
@@ -140,31 +141,31 @@ impl WorkContext {
         }
     }
 
-    /// Names who pays, each with a weight.
+    /// Sets the namespaces that are charged, each with a weight.
     pub fn share_among<N: Into<String>>(&self, shares: impl IntoIterator<Item = (N, u64)>) {
         if let Some(work) = &self.0 {
             *work.shares.lock() = shares.into_iter().map(|(name, weight)| (name.into(), weight)).collect();
         }
     }
 
-    /// The same by ids.
+    /// Like `share_among`, with namespace ids.
     pub fn share_by_id(&self, manifest: &Manifest, shares: impl IntoIterator<Item = (NamespaceId, u64)>) {
         self.share_among(shares.into_iter().filter_map(|(id, weight)| Some((&*manifest.namespace(id)?.name, weight))));
     }
 
-    /// Has the namespaces of a query pay by their rows. Names that do not exist get no account: anybody can make them up.
+    /// Charges the namespaces of a query in proportion to their rows. Unknown names get no account, because callers can invent any number of them.
     pub fn share_by_rows(&self, manifest: &Manifest, names: &[String]) {
         self.share_among(names.iter().filter_map(|name| Some((name, manifest.namespace_by_name(name)?.totals.rows))));
     }
 
-    /// Says, before its turn, that a query will work on several threads.
+    /// Marks a query as multi-threaded. Must be called before it queues.
     pub fn mark_parallel(&self) {
         if let Some(work) = self.query() {
             work.is_parallel.store(true, Ordering::Relaxed);
         }
     }
 
-    /// Waits in the queue of the namespace that pays most. A query that is stopped keeps its turn until its threads have ended.
+    /// Waits in the queue of the namespace with the largest share. A stopped query retains its turn until its threads have finished.
     pub async fn wait_for_turn(&self) -> Result<(), LimitError> {
         let Some(work) = self.query() else { return Ok(()) };
         self.end_turn();
@@ -183,7 +184,7 @@ impl WorkContext {
         drop(self.query().map(|work| std::mem::take(&mut *work.turns.lock())));
     }
 
-    /// Counts rows that a query reads, and says whether it is to go on.
+    /// Counts rows read by a query and checks whether it should continue.
     pub fn read_rows(&self, rows: u64) -> Result<(), LimitError> {
         let Some(work) = self.query() else { return Ok(()) };
         let rows_max = work.usage.0.config.limits.rows_max;
@@ -193,7 +194,7 @@ impl WorkContext {
         self.check()
     }
 
-    /// Says whether a query may hold so many bytes in all.
+    /// Checks that a query may hold `bytes` in total.
     pub fn check_memory(&self, bytes: u64) -> Result<(), LimitError> {
         let Some(work) = self.query() else { return Ok(()) };
         let bytes_max = work.usage.0.config.limits.memory_bytes_max;
@@ -223,7 +224,7 @@ impl Work {
         Cost(self.cost.each_ref().map(|amount| amount.load(Ordering::Relaxed)))
     }
 
-    /// Gives the first reason that there was.
+    /// Stops the work and returns the first reason recorded.
     fn stop(&self, reason: LimitError) -> LimitError {
         let first = self.stopped.get_or_init(|| {
             *self.usage.0.ledger.lock().stopped.entry(reason.code()).or_default() += 1;

@@ -1,27 +1,27 @@
-//! What work costs, in whole numbers: sums are exact, also of a cost that was split. Pure.
+//! Resource usage as integers, so that sums are exact even after a cost is split.
 
 use std::ops::{AddAssign, Index};
 
-/// What work is for.
+/// The purpose of a unit of work.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum WorkKind {
     /// Queries, their parts for peers, and tails.
     Query,
-    /// Taking entries in, until they are durable.
+    /// Ingestion, until the entries are durable.
     Ingest,
     /// Sealing.
     Seal,
-    /// Merging, and building old segments anew.
+    /// Merging and rebuilding outdated segments.
     Merge,
-    /// Indexes over vectors of entries.
+    /// Building entry vector indexes.
     Index,
-    /// Vectors of patterns.
+    /// Embedding patterns.
     Embed,
     /// Retention.
     Expire,
     /// Garbage collection.
     Gc,
-    /// Requests to the object store outside of all these, such as the probes of its health.
+    /// All other object store requests, such as health probes.
     Other,
 }
 
@@ -29,7 +29,7 @@ impl WorkKind {
     /// Every kind.
     pub const ALL: [Self; 9] = [Self::Query, Self::Ingest, Self::Seal, Self::Merge, Self::Index, Self::Embed, Self::Expire, Self::Gc, Self::Other];
 
-    /// As a label.
+    /// The metric label value.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -46,10 +46,10 @@ impl WorkKind {
     }
 }
 
-/// What is counted. Requests are told apart as S3 prices them.
+/// A metered resource. Requests are grouped as S3 prices them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Resource {
-    /// Nanoseconds of a processor.
+    /// CPU time in nanoseconds.
     CpuNs,
     /// Rows that queries read.
     Rows,
@@ -63,7 +63,7 @@ pub enum Resource {
     ReadBytes,
     /// Bytes to the object store.
     WrittenBytes,
-    /// Nanoseconds of a worker of the GPU pool.
+    /// GPU worker time in nanoseconds.
     GpuNs,
 }
 
@@ -82,8 +82,8 @@ impl Cost {
         Self(Resource::ALL.map(|other| if other == resource { amount } else { 0 }))
     }
 
-    /// Parts by weight whose sum is the whole. `phase`, a fraction of 2^64, decides who gets what can't be divided: over evenly spread phases
-    /// everybody pays their share of single requests, too.
+    /// Splits the cost by weight into parts that sum to the whole. `phase`, a fraction of 2^64, decides who gets the remainder. With evenly
+    /// spread phases, even single requests are shared fairly over time.
     pub(super) fn split(self, weights: impl Iterator<Item = u64> + Clone, phase: u64) -> impl Iterator<Item = Self> {
         // Small enough that no product below overflows.
         let weights = weights.map(|weight| u128::from(weight.clamp(1, 1 << 40)));

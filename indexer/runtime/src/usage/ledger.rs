@@ -1,11 +1,11 @@
-//! Costs by kind of work and namespace. A namespace that is idle has no account. Pure.
+//! Costs by kind of work and namespace. An idle namespace has no account.
 
 use super::{Cost, WorkKind};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// An account is closed when nothing was booked to it for so long. Whoever reads more often than this misses nothing.
+/// An account is closed after this long without activity. A reader that polls more often misses nothing.
 const IDLE: Duration = Duration::from_secs(15 * 60);
 
 const SWEEP_EVERY: Duration = Duration::from_secs(60);
@@ -13,7 +13,7 @@ const SWEEP_EVERY: Duration = Duration::from_secs(60);
 /// 2^64 divided by the golden ratio: its multiples are spread evenly.
 const PHASE_STEP: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// What the work of one process has cost. For each kind, `totals` is exactly the sum of `namespaces`, `closed` and `unassigned`.
+/// The usage of one process. For each kind, `totals` is exactly the sum of `namespaces`, `closed` and `unassigned`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct UsageReport {
     /// The pool of the process.
@@ -22,22 +22,22 @@ pub struct UsageReport {
     pub totals: BTreeMap<WorkKind, Cost>,
     /// The open accounts, by kind and name.
     pub namespaces: Vec<NamespaceUsage>,
-    /// What was on accounts when they were closed, after 15 idle minutes.
+    /// The final usage of accounts that were closed after 15 idle minutes.
     pub closed: BTreeMap<WorkKind, Cost>,
-    /// What was done for no namespace in particular.
+    /// Usage not attributed to a namespace.
     pub unassigned: BTreeMap<WorkKind, Cost>,
 }
 
 /// One account.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NamespaceUsage {
-    /// Whose.
+    /// The namespace.
     pub namespace: String,
-    /// For what.
+    /// The kind of work.
     pub kind: WorkKind,
-    /// Another number than at the last reading means that the account was closed and began at zero again.
+    /// Changes when the account is closed and restarts at zero.
     pub generation: u64,
-    /// Since it was opened.
+    /// The usage since the account was opened.
     pub cost: Cost,
 }
 
@@ -54,7 +54,7 @@ struct Book {
     total: Cost,
     closed: Cost,
     unassigned: Cost,
-    /// Of no open account.
+    /// Unbilled usage that belongs to no open account.
     unbilled: Cost,
     phase: u64,
 }
@@ -63,7 +63,7 @@ pub(super) struct Ledger {
     books: [Book; WorkKind::ALL.len()],
     swept_at: Instant,
     sweeps: u64,
-    /// Queries that were stopped, by the code of the reason.
+    /// The number of stopped queries, by reason code.
     pub(super) stopped: BTreeMap<&'static str, u64>,
 }
 
@@ -72,7 +72,7 @@ impl Ledger {
         Self { books: Default::default(), swept_at: now, sweeps: 0, stopped: BTreeMap::new() }
     }
 
-    /// Books a cost to namespaces, by their weights.
+    /// Charges a cost to namespaces in proportion to their weights.
     pub(super) fn book(&mut self, kind: WorkKind, shares: &[(String, u64)], cost: Cost, now: Instant) {
         self.sweep(now);
         let book = &mut self.books[kind as usize];

@@ -1,27 +1,27 @@
-//! What a query may take, and what it is told when it takes more.
+//! Query limits and the errors for exceeding them.
 
 use siltstone_core::ErrorKind;
 use std::num::NonZero;
 use std::time::Duration;
 
-/// What a query may take in one process.
+/// The limits on queries in one process.
 #[derive(Clone, Copy, Debug)]
 pub struct QueryLimits {
-    /// From its arrival to its answer, waiting included.
+    /// The maximum query duration, including time in the queue.
     pub timeout: Duration,
-    /// Bytes of what it holds open, and of the entries of its answer.
+    /// The maximum bytes of a query's open data and result entries.
     pub memory_bytes_max: u64,
-    /// Rows that it reads.
+    /// The maximum number of rows that a query reads.
     pub rows_max: u64,
-    /// Queries that run at once.
+    /// The maximum number of concurrently running queries.
     pub running_max: usize,
-    /// Queries of one namespace that wait for their turn.
+    /// The maximum number of queued queries per namespace.
     pub waiting_max: usize,
 }
 
 impl Default for QueryLimits {
     fn default() -> Self {
-        // More than there are cores: a query waits for the object store and for peers, too.
+        // More than the number of cores, because queries also wait for the object store and for peers.
         let running_max = (4 * std::thread::available_parallelism().map_or(1, NonZero::get)).clamp(16, 128);
         Self { timeout: Duration::from_secs(600), memory_bytes_max: u64::MAX, rows_max: u64::MAX, running_max, waiting_max: 1_024 }
     }
@@ -30,36 +30,36 @@ impl Default for QueryLimits {
 /// Why a query was stopped.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum LimitError {
-    /// Nobody waits for the answer any more.
-    #[error("answer a query: whoever asked is gone")]
+    /// The caller is no longer waiting for the result.
+    #[error("query cancelled: the client disconnected")]
     Cancelled,
-    /// Its time is over.
-    #[error("answer a query: it takes longer than {timeout:?}, the server's --query-timeout; narrow the query or its time range")]
+    /// The query timed out.
+    #[error("query timed out: it took longer than {timeout:?}, the server's --query-timeout; narrow the query or its time range")]
     Time {
         /// The limit.
         timeout: Duration,
     },
     /// It needs too much memory.
     #[error(
-        "answer a query: it needs at least {bytes} bytes of memory, more than {bytes_max}, the server's --query-memory; ask about fewer namespaces, \
-         or for fewer entries"
+        "query memory limit exceeded: it needs at least {bytes} bytes of memory, more than {bytes_max}, the server's --query-memory; query fewer \
+         namespaces, or request fewer entries"
     )]
     Memory {
-        /// What it needed so far.
+        /// The memory needed so far.
         bytes: u64,
         /// The limit.
         bytes_max: u64,
     },
     /// It reads too many rows.
-    #[error("answer a query: it reads more than {rows_max} rows, the server's --query-rows; narrow the query or its time range")]
+    #[error("query row limit exceeded: it reads more than {rows_max} rows, the server's --query-rows; narrow the query or its time range")]
     Rows {
         /// The limit.
         rows_max: u64,
     },
-    /// Too many wait before it.
-    #[error("answer a query: {waiting_max} queries of namespace {namespace:?} wait already, the server's --query-queue; try again later")]
+    /// The namespace's queue is full.
+    #[error("query queue full: {waiting_max} queries of namespace {namespace:?} are already waiting, the server's --query-queue; try again later")]
     Queue {
-        /// Whose queue is full.
+        /// The namespace.
         namespace: String,
         /// The limit.
         waiting_max: usize,
@@ -67,10 +67,10 @@ pub enum LimitError {
 }
 
 impl LimitError {
-    /// All that [`code`](Self::code) gives.
+    /// All values that [`code`](Self::code) returns.
     pub(super) const CODES: [&str; 5] = ["cancelled", "query_timeout", "query_memory", "query_rows", "query_queue"];
 
-    /// What the caller should do about it. Only a full queue is worth a repeat: the others would cost the same again.
+    /// Returns the error category. Only a full queue is worth retrying; the other limits would be hit again.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
@@ -80,7 +80,7 @@ impl LimitError {
         }
     }
 
-    /// The limit's name, for programs.
+    /// Returns the machine-readable name of the limit.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         let [cancelled, time, memory, rows, queue] = Self::CODES;

@@ -1,4 +1,4 @@
-//! Usage for Prometheus. Only the namespaces that took the most processor time have series: a cluster has thousands.
+//! Usage metrics. Only the namespaces with the most CPU time get their own series, because a cluster can have thousands.
 
 use super::{LimitError, NamespaceUsage, Resource, Usage};
 use crate::metrics::PREFIX;
@@ -13,7 +13,7 @@ impl Usage {
         self.0.config.metric_namespaces_max
     }
 
-    /// Those that have series.
+    /// Returns the namespaces that have their own series.
     pub(crate) fn busiest_namespaces(&self) -> Vec<String> {
         busiest(&self.report().namespaces, self.metric_namespaces_max()).into_iter().map(str::to_owned).collect()
     }
@@ -21,9 +21,9 @@ impl Usage {
     pub fn metrics(&self) -> Vec<MetricFamily> {
         let mut families = Families::new(PREFIX);
         let (running, waiting) = self.load();
-        families.gauges("queries", "Queries that run, or wait for their turn.", "state", [("running", running as f64), ("waiting", waiting as f64)]);
+        families.gauges("queries", "Running and queued queries, by state.", "state", [("running", running as f64), ("waiting", waiting as f64)]);
         let stopped = LimitError::CODES.map(|code| (code, self.0.ledger.lock().stopped.get(code).map_or(0.0, |count| *count as f64)));
-        families.counters("queries_stopped_total", "Queries and parts of them that were cancelled or met a limit.", "reason", stopped);
+        families.counters("queries_stopped_total", "Queries and query parts that were cancelled or hit a limit.", "reason", stopped);
         let mut families = families.into_vec();
 
         let report = self.report();
@@ -34,7 +34,7 @@ impl Usage {
                 let named = Opts::new(format!("{PREFIX}_{family}_{name}_total"), help).const_label("pool", report.pool);
                 IntCounterVec::new(named, labels).expect("its name and labels are constants")
             };
-            // Not `namespace`: Prometheus gives that label to the namespace of the pod.
+            // Not `namespace`, which Prometheus uses for the namespace of the pod.
             let (totals, namespaces) = (counters("usage", &["work"]), counters("namespace_usage", &["work", "log_namespace"]));
             for (kind, cost) in &report.totals {
                 totals.with_label_values(&[kind.as_str()]).inc_by(cost[resource]);
@@ -60,7 +60,7 @@ fn busiest(accounts: &[NamespaceUsage], count: usize) -> BTreeSet<&str> {
 
 const fn describe(resource: Resource) -> (&'static str, &'static str) {
     match resource {
-        Resource::CpuNs => ("cpu_nanoseconds", "Processor time of work that has ended."),
+        Resource::CpuNs => ("cpu_nanoseconds", "CPU time of completed work."),
         Resource::GpuNs => ("gpu_nanoseconds", "Time that workers of the GPU pool spent on queries of this process."),
         Resource::Rows => ("rows", "Rows that queries read."),
         Resource::GetRequests => ("get_requests", "GET and HEAD requests to the object store."),

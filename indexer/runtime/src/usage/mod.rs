@@ -1,8 +1,8 @@
-//! What a query may take, and what all work costs.
+//! Query limits and usage accounting.
 //!
-//! Every query, write and step of a job runs under a [`WorkContext`], which the running task or thread carries (`current`). It stops a query at its
-//! `limits`, holds its turn in the `queue`, and sums up its [`Cost`], which goes to the `ledger` when the work has ended. What is deliberately not
-//! here: prices, and the memory that queries hold together (`view`).
+//! Every query, write and job step runs in a [`WorkContext`], carried by the running task or thread (`current`). The context enforces a query's
+//! `limits`, holds its turn in the `queue`, and accumulates its [`Cost`], which is recorded in the `ledger` when the work ends. Not handled here:
+//! prices, and the memory limit shared by all queries (`view`).
 
 mod context;
 mod cost;
@@ -28,17 +28,17 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// One running query in so many may work on several threads. More of them would take more memory and end no sooner.
+/// At most 1/N of the running queries may be multi-threaded. More would use more memory without finishing sooner.
 const PARALLEL_SHARE: usize = 8;
 
-/// How work is limited and counted.
+/// Configuration of limits and accounting.
 #[derive(Clone, Copy, Debug)]
 pub struct UsageConfig {
-    /// What a query may take.
+    /// Query limits.
     pub limits: QueryLimits,
     /// The pool of processes that this one belongs to.
     pub pool: &'static str,
-    /// So many namespaces have metrics of their own.
+    /// The maximum number of namespaces with their own metrics.
     pub metric_namespaces_max: usize,
 }
 
@@ -55,7 +55,7 @@ pub struct Usage(Arc<Shared>);
 struct Shared {
     config: UsageConfig,
     queue: Arc<FairQueue>,
-    /// Queries that work on several threads pass this one first.
+    /// Multi-threaded queries pass through this queue first.
     parallel_queue: Arc<FairQueue>,
     ledger: Mutex<Ledger>,
 }
@@ -67,7 +67,7 @@ impl Default for Usage {
 }
 
 impl Usage {
-    /// Nothing is counted yet.
+    /// Creates an empty ledger and queues.
     #[must_use]
     pub fn new(config: UsageConfig) -> Self {
         let queue = FairQueue::new(config.limits.running_max, config.limits.waiting_max);
@@ -75,20 +75,20 @@ impl Usage {
         Self(Arc::new(Shared { config, queue, parallel_queue, ledger: Mutex::new(Ledger::new(Instant::now())) }))
     }
 
-    /// The context of a query whose time begins now.
+    /// Creates the context of a query whose timeout starts now.
     #[must_use]
     pub fn query(&self) -> WorkContext {
         WorkContext::of_query(self, None)
     }
 
-    /// Runs a part of a peer's query. It is not queued: the query has its turn at the peer, and two full queues would wait for each other.
+    /// Runs a part of a peer's query. It is not queued, because the query already has its turn at the peer and two full queues could deadlock.
     pub async fn run_part<F: Future>(&self, namespace: &str, time_left: Option<Duration>, part: F) -> Result<F::Output, LimitError> {
         let context = WorkContext::of_query(self, time_left);
         context.share_among([(namespace, 1)]);
         context.run(part).await
     }
 
-    /// What the work that has ended has cost since the process started.
+    /// Returns the usage of all work completed since the process started.
     #[must_use]
     pub fn report(&self) -> UsageReport {
         self.0.ledger.lock().report(self.0.config.pool, Instant::now())
@@ -103,18 +103,18 @@ impl Usage {
         self.0.config.pool
     }
 
-    /// What was booked since the last call, by namespace. The empty name stands for none.
+    /// Takes the usage recorded since the last call, by namespace. Unassigned usage has the empty name.
     pub(crate) fn take_unbilled(&self) -> Vec<(String, WorkKind, Cost)> {
         self.0.ledger.lock().take_unbilled()
     }
 
-    /// Queries that run or wait for their turn.
+    /// The number of running and queued queries.
     pub fn queries_under_way(&self) -> usize {
         let (running, waiting) = self.load();
         running + waiting
     }
 
-    /// How many queries run, and how many wait in either queue.
+    /// Returns the number of running queries and the number waiting in either queue.
     fn load(&self) -> (usize, usize) {
         let (running, waiting) = self.0.queue.load();
         (running, waiting + self.0.parallel_queue.load().1)

@@ -1,10 +1,10 @@
-//! Parts of one query on several threads, under its limits and at its cost.
+//! Runs parts of one query on several threads, within its limits and charged to it.
 
 use super::WorkContext;
 use std::panic::resume_unwind;
 use tokio::runtime::Handle;
 
-/// Runs both at once, and gives both results. Where no thread is to be had, they run one after the other.
+/// Runs both closures concurrently and returns both results. If no thread can be spawned, they run sequentially.
 pub fn join<A, B: Send>(here: impl FnOnce() -> A, beside: impl Fn() -> B + Sync) -> (A, B) {
     let (context, runtime) = (WorkContext::current(), Handle::try_current().ok());
     std::thread::scope(|scope| {

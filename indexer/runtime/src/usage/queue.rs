@@ -1,6 +1,6 @@
-//! Whose query runs next: that of the namespace with the fewest running, and among equals the one that was served longest ago.
+//! Fair query scheduling. The next query comes from the namespace with the fewest running queries; ties go to the least recently served.
 //!
-//! A running query is never interrupted for another. So a quarter of the places is kept from any one namespace: others find room at once.
+//! Running queries are never preempted, so one namespace may use at most three quarters of the slots. Other namespaces can then start immediately.
 
 use super::LimitError;
 use parking_lot::Mutex;
@@ -16,7 +16,7 @@ pub(super) struct FairQueue {
 
 #[derive(Default)]
 struct State {
-    /// Only namespaces with queries have one.
+    /// Only namespaces with running or waiting queries have a lane.
     lanes: BTreeMap<Arc<str>, Lane>,
     running: usize,
     /// Counts arrivals and starts, to order them.
@@ -30,7 +30,7 @@ struct Lane {
     waiting: BTreeMap<u64, oneshot::Sender<()>>,
 }
 
-/// A query's place, waiting or running, until it is dropped.
+/// A query's position in the queue or its running slot, released on drop.
 pub(super) struct Turn {
     queue: Arc<FairQueue>,
     namespace: Arc<str>,
@@ -60,7 +60,7 @@ impl FairQueue {
         started.await.map(|()| turn).map_err(|_| LimitError::Cancelled)
     }
 
-    /// How many run, and how many wait.
+    /// Returns the numbers of running and waiting queries.
     pub(super) fn load(&self) -> (usize, usize) {
         let state = self.state.lock();
         (state.running, state.lanes.values().map(|lane| lane.waiting.len()).sum())
@@ -77,7 +77,7 @@ impl State {
             self.clock += 1;
             self.running += 1;
             (lane.running, lane.served_at) = (lane.running + 1, self.clock);
-            // Whoever has stopped waiting is about to drop the turn, which frees the place.
+            // If the receiver is gone, its turn is about to be dropped, which frees the slot.
             let _ = start.send(());
         }
     }

@@ -1,4 +1,4 @@
-//! Counts requests to the object store for whoever makes them: when they begin, since one that is given up is paid for, too.
+//! Charges object store requests to the current context. They are counted when they start, because abandoned requests are billed too.
 
 use super::{Resource, Usage, WorkContext, WorkKind};
 use async_trait::async_trait;
@@ -13,7 +13,7 @@ struct MeteredStore {
 }
 
 impl Usage {
-    /// The same store, whose requests are counted here.
+    /// Wraps a store so that its requests are counted.
     pub fn metered(&self, store: Arc<dyn ObjectStore>) -> Arc<dyn ObjectStore> {
         Arc::new(MeteredStore { store, other: self.background(WorkKind::Other) })
     }

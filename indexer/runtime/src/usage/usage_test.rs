@@ -1,11 +1,11 @@
-//! Contexts over tasks and threads.
+//! Tests of work contexts across tasks and threads.
 
 use super::*;
 use cpu_time::ThreadTime;
 use futures::FutureExt;
 use tokio::sync::oneshot;
 
-/// Works until it is told to stop.
+/// Spins until the context is stopped.
 fn spin() -> LimitError {
     let began = std::time::Instant::now();
     loop {

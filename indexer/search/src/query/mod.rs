@@ -1,6 +1,6 @@
-//! Answers over one view: each namespace by itself, its sources added up, the namespaces' answers put together.
+//! Query execution on one view. Each namespace is evaluated separately over its sources, and the results are combined.
 //!
-//! Synchronous: it runs on query threads, where fetchers may block. What is deliberately not here: opening a view, transport, parsing.
+//! This code is synchronous and runs on query threads, where fetchers may block. Not handled here: opening a view, transport and parsing.
 
 mod changes;
 mod count;
@@ -44,32 +44,32 @@ use siltstone_runtime::read::ViewError;
 use siltstone_runtime::usage::LimitError;
 use siltstone_segment::SegmentError;
 
-/// Why a query has no answer.
+/// A failure during query execution.
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
-    /// A source could not answer.
-    #[error("search namespace {namespace:?}: {}", with_causes(.source))]
+    /// Searching a source failed.
+    #[error("failed to search namespace {namespace:?}: {}", with_causes(.source))]
     Source {
-        /// Where.
+        /// The namespace.
         namespace: String,
-        /// Why.
+        /// The cause.
         source: SegmentError,
     },
-    /// Vectors of entries are not there as they are asked for.
-    #[error("search vectors: {reason}")]
+    /// A vector search does not match the stored entry vectors.
+    #[error("vector search failed: {reason}")]
     EntryVectors {
-        /// Why.
+        /// The reason.
         reason: String,
     },
-    /// Exact counts would take too much memory.
-    #[error("count the {what}: there are more than {most}, or more than fit into the server's --memory; narrow the query or its time")]
+    /// Exact counts would use too much memory.
+    #[error("failed to count the {what}: there are more than {most}, or more than fit into the server's --memory; narrow the query or its time range")]
     TooManyGroups {
-        /// What was counted.
+        /// The items being counted.
         what: String,
         /// The limit.
         most: usize,
     },
-    /// Rows could not be had.
+    /// Reading rows failed.
     #[error(transparent)]
     View(#[from] ViewError),
 }
@@ -81,7 +81,7 @@ impl From<LimitError> for QueryError {
 }
 
 impl QueryError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -92,17 +92,17 @@ impl QueryError {
     }
 }
 
-/// What is asked of every namespace of a view.
+/// The filter applied to every namespace of a view.
 #[derive(Clone, Debug)]
 pub struct RowFilter {
-    /// The query's expression, as it was parsed.
+    /// The parsed expression.
     pub expr: Expr,
-    /// The time range that stands beside the query.
+    /// The time range of the request.
     pub range: TimeRange,
 }
 
 impl RowFilter {
-    /// The expression as it is asked of one namespace: the time range in it, the namespace's name folded away, simplified.
+    /// Specializes the expression for one namespace: adds the time range, resolves conditions on the namespace name, and simplifies.
     #[must_use]
     pub fn for_namespace(&self, name: &str) -> Expr {
         let expr = self.expr.fold_namespace(name);

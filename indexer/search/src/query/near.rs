@@ -1,7 +1,8 @@
-//! Ranking by meaning: patterns by the likeness of their vectors, rows within each; beside words, one score of both.
+//! Semantic ranking. Patterns are ranked by vector similarity, and rows within each pattern. If the query has words, both are combined into one
+//! score.
 //!
-//! Candidates are the best rows by words and the rows of the nearest patterns; each gets one score ([`Fusion`]) of its words and its vector, which
-//! depends on the row and the query alone (RK-1). What is deliberately not here: models, and where vectors are kept.
+//! The candidates are the best rows by words and the rows of the nearest patterns. Each gets a [`Fusion`] score from its words and its vector,
+//! which depends only on the row and the query (RK-1). Not handled here: models and vector storage.
 
 use super::search::{Hit, best_in, first_in};
 use super::{QueryError, RowFilter, in_namespace};
@@ -17,63 +18,63 @@ use siltstone_runtime::usage;
 use siltstone_segment::{PatternLookup, ScoredRow, ScoringTerms, SegmentError, SourcePatterns, TextStatistics, TimeOrder, words_bound};
 use siltstone_vector::fusion::{Fusion, Outcome};
 
-/// Nearest patterns whose rows are candidates, where words rank too; as many as rows are asked for, if that is more.
+/// The minimum number of nearest patterns whose rows are candidates in hybrid ranking. The row limit is used if it is higher.
 const PATTERNS_MIN: usize = 50;
 
-/// Rows by words that are candidates, for each row that is asked for, and at least.
+/// The number of word-ranked candidates per requested row, and their minimum number.
 const WORD_ROWS_FACTOR: usize = 5;
 const WORD_ROWS_MIN: usize = 200;
 
-/// How often words are asked again for rows of other patterns, where one row a pattern is wanted.
+/// The maximum number of word searches for rows of further patterns when results are collapsed by pattern.
 const COLLAPSE_ROUNDS_MAX: usize = 16;
 
-/// What rows are to be like.
+/// The parameters of a semantic search.
 #[derive(Clone)]
 pub struct Near {
-    /// The model that made the query's vector and those in `sets` (VE-1).
+    /// The model that produced the query vector and the vectors in `sets` (VE-1).
     pub model: ModelId,
-    /// Whether what is asked tells of a failure or a success.
+    /// Whether the query describes a failure or a success.
     pub outcome: Outcome,
     /// The query's vector.
     pub vector: QueryVector,
     /// The sets of the model's pattern vectors, by namespace of the view.
     pub sets: Vec<Vec<VectorSet>>,
-    /// Words that rank beside the vectors: those of the query, or of the question in plain English.
+    /// The words that also contribute to the score, from the query or the plain-English question.
     pub words: Expr,
-    /// One row a pattern.
+    /// Whether to return one row per pattern.
     pub is_collapsed: bool,
 }
 
 impl Near {
-    /// The outcome that a source's pattern tells of. Nothing opposes what says nothing of its outcome, so patterns are not read then.
+    /// Returns the outcome that a pattern describes. If the query has no outcome, nothing can contradict it, so the pattern is not read.
     pub(super) fn outcome_of(&self, source: &dyn PatternLookup, pattern: u32) -> Result<Outcome, SegmentError> {
         if self.outcome == Outcome::Open { Ok(Outcome::Open) } else { Ok(Outcome::of(&pattern_text(source.bytes(pattern)?))) }
     }
 }
 
-/// Why a row stands where it stands.
+/// The components of a row's score.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Ranks {
     /// The row's pattern.
     pub pattern: PatternHash,
-    /// How many matching rows of its namespace have it.
+    /// The number of matching rows with this pattern in the row's namespace.
     pub pattern_count: u64,
-    /// The cosine of the pattern's vector and the query's; `None` while the pattern waits for a vector.
+    /// The cosine similarity of the pattern and the query, or `None` if the pattern has no vector yet.
     pub similarity: Option<f32>,
-    /// BM25 of the words that rank.
+    /// The BM25 score of the words.
     pub words: f32,
 }
 
-/// Rows like what was asked.
+/// The result of a semantic search.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct NearRows {
     /// The best first.
     pub rows: Vec<Hit>,
-    /// Patterns of matching rows that have no vector yet: they rank by words alone.
+    /// The number of matching patterns that have no vector yet. They are ranked by words alone.
     pub patterns_waiting: u64,
 }
 
-/// Finds the `limit` rows that are most like what is asked.
+/// Finds the `limit` rows most similar to the query.
 pub fn search_near(views: &[NamespaceView], filter: &RowFilter, near: &Near, limit: usize) -> Result<NearRows, QueryError> {
     let mut answer = NearRows::default();
     let mut best: Vec<(usize, ScoredRow, Ranks)> = Vec::new();
@@ -97,8 +98,8 @@ pub fn search_near(views: &[NamespaceView], filter: &RowFilter, near: &Near, lim
     Ok(answer)
 }
 
-/// The similarity of each pattern of the sets to the query. A set of another model is an error (VE-1): its numbers would mean nothing beside the
-/// query's.
+/// Returns the similarity of each pattern in the sets to the query. A set from another model is an error, because its vectors are not comparable
+/// (VE-1).
 pub(super) fn similarities(near: &Near, sets: &[VectorSet]) -> Result<FxHashMap<PatternHash, f32>, ViewError> {
     let mut similarities = FxHashMap::default();
     for VectorSet { id, key, vectors } in sets {
@@ -110,10 +111,10 @@ pub(super) fn similarities(near: &Near, sets: &[VectorSet]) -> Result<FxHashMap<
     Ok(similarities)
 }
 
-/// A pattern of matching rows.
+/// Statistics of a pattern among the matching rows.
 struct Known {
     rows: u64,
-    /// When it was seen last, as [`siltstone_segment::PatternRows`] knows it.
+    /// When it was last seen, according to [`siltstone_segment::PatternRows`].
     latest_ns: i64,
     outcome: Outcome,
 }
@@ -157,7 +158,7 @@ impl<'a> NearNamespace<'a> {
         Ok(Self { view, expr, near, terms, statistics, fusion, patterns, similarities, waiting })
     }
 
-    /// The nearest patterns and their scores without words, best first; of equals the one that was seen last.
+    /// Returns the patterns with their scores without words, best first. Ties go to the most recently seen.
     fn nearest(&self) -> Vec<(f32, PatternHash)> {
         let mut nearest: Vec<(f32, i64, PatternHash)> =
             self.patterns.iter().map(|(hash, pattern)| (self.score(*hash, 0.0), pattern.latest_ns, *hash)).collect();
@@ -165,7 +166,7 @@ impl<'a> NearNamespace<'a> {
         nearest.into_iter().map(|(score, _, hash)| (score, hash)).collect()
     }
 
-    /// The score of a row of a pattern, whose words have this BM25 score.
+    /// Returns the score of a row, given its pattern and its BM25 score.
     fn score(&self, hash: PatternHash, words: f32) -> f32 {
         let similarity = self.similarities.get(&hash).copied().unwrap_or(0.0);
         let outcome = self.patterns.get(&hash).map_or(Outcome::Open, |pattern| pattern.outcome);
@@ -177,7 +178,7 @@ impl<'a> NearNamespace<'a> {
         Ranks { pattern: hash, pattern_count, similarity: self.similarities.get(&hash).copied(), words }
     }
 
-    /// Pattern by pattern, the newest rows of each.
+    /// Returns the newest rows of each pattern, nearest pattern first.
     fn by_vector(&self, limit: usize) -> Result<Vec<(ScoredRow, Ranks)>, QueryError> {
         let mut rows = Vec::new();
         for (score, hash) in self.nearest() {
@@ -191,7 +192,7 @@ impl<'a> NearNamespace<'a> {
         Ok(rows)
     }
 
-    /// The best rows by words and the rows of the nearest patterns, by one score.
+    /// Returns the best rows by words and the rows of the nearest patterns, with combined scores.
     fn by_both(&self, limit: usize) -> Result<Vec<(ScoredRow, Ranks)>, QueryError> {
         let mut candidates: Vec<(ScoredRow, PatternHash)> = Vec::new();
         let words = Expr::And(vec![self.near.words.clone(), self.expr.clone()]).simplify();
@@ -212,7 +213,7 @@ impl<'a> NearNamespace<'a> {
         Ok(ranked.collect())
     }
 
-    /// The best rows by words, of as many patterns as rows are wanted: patterns that were found are left out when words are asked again.
+    /// Collects the best rows by words from enough distinct patterns. Each round excludes the patterns already found.
     fn word_rows_by_pattern(&self, words: &Expr, limit: usize, candidates: &mut Vec<(ScoredRow, PatternHash)>) -> Result<(), QueryError> {
         let mut seen: FxHashSet<PatternHash> = FxHashSet::default();
         for _ in 0..COLLAPSE_ROUNDS_MAX {

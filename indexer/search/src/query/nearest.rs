@@ -1,4 +1,4 @@
-//! The patterns that are most like what is asked, whatever rows a query wants of them.
+//! Finds the patterns most similar to a query, independently of any row filter.
 
 use super::near::similarities;
 use super::{Near, QueryError, in_namespace};
@@ -10,10 +10,10 @@ use siltstone_runtime::usage;
 use siltstone_segment::SourcePatterns;
 use siltstone_vector::fusion::Fusion;
 
-/// Patterns whose words are looked at, for each that is wanted: what they tell of failure or success may move them.
+/// The number of candidates per requested pattern. Their text is read because a failure or success outcome can change the order.
 const CANDIDATES_FACTOR: usize = 10;
 
-/// Finds the `count` patterns with rows that are most like what is asked, by rising hash.
+/// Finds the `count` patterns with rows that are most similar to the query, sorted by hash.
 pub fn nearest_patterns(views: &[NamespaceView], near: &Near, count: usize) -> Result<Vec<PatternHash>, QueryError> {
     let mut by_hash: FxHashMap<PatternHash, f32> = FxHashMap::default();
     for sets in &near.sets {
@@ -42,7 +42,7 @@ pub fn nearest_patterns(views: &[NamespaceView], near: &Near, count: usize) -> R
     Ok(best_of(&mut scored, count))
 }
 
-/// The hashes with the highest scores, by rising hash; of equal scores those with the lower hash.
+/// Returns the hashes with the highest scores, sorted by hash. Ties go to the lower hash.
 fn best_of(scored: &mut Vec<(f32, PatternHash)>, count: usize) -> Vec<PatternHash> {
     scored.sort_unstable_by(|(left, one), (right, other)| right.total_cmp(left).then(one.cmp(other)));
     scored.truncate(count);

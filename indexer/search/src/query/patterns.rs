@@ -1,4 +1,4 @@
-//! The patterns of matching rows, joined by hash over sources and namespaces. All are counted; no more is asked of those that are not shown.
+//! The patterns of matching rows, merged by hash across sources and namespaces. All are counted, but details are read only for those returned.
 
 use super::near::{Near, similarities};
 use super::{QueryError, RowFilter, in_namespace, search::found_row};
@@ -19,27 +19,27 @@ pub struct FoundPattern {
     pub pattern: PatternCount,
     /// A matching row.
     pub example: FoundRow,
-    /// The cosine of its vector and the query's, where patterns are asked for by meaning and it has a vector.
+    /// For a semantic search, the cosine similarity to the query, if the pattern has a vector.
     pub similarity: Option<f32>,
 }
 
-/// The most frequent patterns of an answer.
+/// The top patterns of the matching rows.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Patterns {
-    /// By count, most first; equal counts by hash. By likeness, where patterns are asked for by meaning.
+    /// Sorted by descending count and then by hash. A semantic search sorts by similarity first.
     pub patterns: Vec<FoundPattern>,
-    /// Distinct patterns among the matches, those past the limit included.
+    /// The number of distinct matching patterns, including those beyond the limit.
     pub patterns_total: u64,
     /// Rows that match.
     pub rows_total: u64,
-    /// Patterns that have no vector yet, where patterns are asked for by meaning.
+    /// For a semantic search, the number of patterns that have no vector yet.
     pub patterns_waiting: u64,
 }
 
-/// A source that was asked, and the number of its namespace in the view.
+/// The index of a source's namespace in the view, and its pattern lookup.
 type Asked<'a> = (usize, Box<dyn PatternLookup + 'a>);
 
-/// A pattern in one source. There may be a million of them: they are small.
+/// A pattern in one source. Kept small because there may be a million.
 struct Part {
     hash: PatternHash,
     rows: u64,
@@ -47,7 +47,7 @@ struct Part {
     number: u32,
 }
 
-/// A pattern in all sources.
+/// A pattern merged across all sources.
 struct Joined {
     hash: PatternHash,
     rows: u64,
@@ -55,7 +55,7 @@ struct Joined {
     parts: Range<usize>,
 }
 
-/// Finds the `limit` most frequent patterns of the matching rows, or those that are most like what is asked.
+/// Finds the `limit` most frequent patterns of the matching rows, or those most similar to `near`.
 pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&Near>, limit: usize) -> Result<Patterns, QueryError> {
     let mut sources: Vec<Asked<'_>> = Vec::new();
     let mut parts: Vec<Part> = Vec::new();
@@ -72,7 +72,7 @@ pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&Near>
             sources.push((at, lookup));
         }
     }
-    // Large sources give them in this order: what is sorted in stretches is sorted quickly.
+    // Large sources return patterns in hash order, and the stable sort is fast on sorted runs.
     parts.sort_by_key(|part| part.hash);
     let mut by_meaning: FxHashMap<PatternHash, f32> = FxHashMap::default();
     if let Some(near) = near {
@@ -82,7 +82,7 @@ pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&Near>
     }
     let score = |part: &Part| -> Result<f32, QueryError> {
         let Some(near) = near else { return Ok(0.0) };
-        // What waits for a vector comes last.
+        // Patterns without a vector come last.
         let Some(similarity) = by_meaning.get(&part.hash) else { return Ok(f32::MIN) };
         let (at, lookup) = &sources[part.source as usize];
         let outcome = near.outcome_of(&**lookup, part.number).map_err(in_namespace(&views[*at]))?;
@@ -118,7 +118,7 @@ pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&Near>
     Ok(Patterns { patterns, patterns_total, rows_total, patterns_waiting })
 }
 
-/// All that the sources know of one pattern, and the namespace of its example.
+/// Merges the details of a pattern from all sources, and returns them with the namespace of its example.
 fn look_up(views: &[NamespaceView], sources: &[Asked<'_>], parts: &[Part]) -> Result<Option<(usize, PatternCount)>, QueryError> {
     let mut joined: Option<(usize, PatternCount)> = None;
     for part in parts {

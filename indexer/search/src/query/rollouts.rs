@@ -1,4 +1,4 @@
-//! Rollouts in a window of time: counts rows by pod and version, and looks up when each new revision wrote first.
+//! Rollout detection. Counts rows by pod and version, and finds the first entry of each new revision.
 
 use super::QueryError;
 use super::changes::{having, series_by};
@@ -10,19 +10,19 @@ use siltstone_segment::{Column, TimeOrder};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Each takes a search of its own.
+/// The maximum number of rollouts. Each needs a separate search.
 const ROLLOUTS_MAX: usize = 100;
 
-/// A rollout with its place and time.
+/// A rollout with its location and time.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FoundRollout {
-    /// Where.
+    /// The namespace.
     pub namespace: String,
-    /// Of what.
+    /// The deployment.
     pub deployment: String,
-    /// The first entry of the new revision.
+    /// The timestamp of the new revision's first entry.
     pub at_ns: i64,
-    /// From what to what.
+    /// The old and new revisions.
     pub rollout: Rollout,
 }
 
@@ -31,11 +31,11 @@ pub struct FoundRollout {
 pub struct Rollouts {
     /// Oldest first.
     pub rollouts: Vec<FoundRollout>,
-    /// There were too many rollouts or pods to look at all.
+    /// Whether there were too many rollouts or pods to examine all.
     pub is_partial: bool,
 }
 
-/// Finds the rollouts of all deployments: the one that causes trouble may log none.
+/// Finds the rollouts of all deployments, because the one that caused a problem may log no errors itself.
 pub fn rollouts(views: &[NamespaceView], periods: &Periods) -> Result<Rollouts, QueryError> {
     let mut found = Rollouts::default();
     for view in views.iter().filter(|_| periods.has_baseline()) {
@@ -44,7 +44,7 @@ pub fn rollouts(views: &[NamespaceView], periods: &Periods) -> Result<Rollouts, 
         found.is_partial |= counted.is_none();
         let mut workloads: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (values, series) in counted.into_iter().flatten() {
-            // Without a deployment, pods of different workloads would pass for revisions of one.
+            // Without a deployment, pods of different workloads would be mistaken for revisions of one.
             let [pod, Some(deployment), versions @ ..] = values.as_slice() else { continue };
             let text = |value: Option<&Arc<str>>| value.map(ToString::to_string).unwrap_or_default();
             let pod = PodSeries { pod: text(pod.as_ref()), version: text(versions.iter().flatten().next()), series: *series };

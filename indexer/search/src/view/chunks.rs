@@ -1,4 +1,4 @@
-//! Sealed chunks of one namespace: where a segment gets the columns that it does not hold.
+//! The sealed chunks of one namespace, from which segments fetch the columns that they do not hold.
 
 use super::NamespaceView;
 use bytes::Bytes;
@@ -15,19 +15,19 @@ use siltstone_vector::ByteRange;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
-/// The sealed chunks of a namespace at one version. Its reads block: they are made on query threads.
+/// The sealed chunks of a namespace at one version. Reads block and must run on query threads.
 pub(super) struct Chunks {
     packs: Arc<Packs>,
     indexes: Arc<VectorIndexes>,
     manifest: Manifest,
     namespace: Arc<NamespaceManifest>,
     runtime: tokio::runtime::Handle,
-    /// Made when the first chunk is asked for: many answers come from segments alone.
+    /// Built on first use, because many queries need only segments.
     places: OnceLock<FxHashMap<ChunkId, Arc<PackRecord>>>,
 }
 
 impl Chunks {
-    /// Begins to read the newest packs ahead.
+    /// Also starts reading ahead the newest packs.
     pub(super) fn new(packs: Arc<Packs>, indexes: Arc<VectorIndexes>, manifest: Manifest, namespace: Arc<NamespaceManifest>) -> Self {
         packs.read_ahead(&manifest, &namespace);
         Self { packs, indexes, manifest, namespace, runtime: tokio::runtime::Handle::current(), places: OnceLock::new() }
@@ -41,7 +41,7 @@ impl Chunks {
         Ok(PackedChunk { namespace: self.namespace.id, pack, chunk })
     }
 
-    /// The place of a chunk whose rows the running query looks at one by one, if it may.
+    /// Locates a chunk that the current query scans, and counts its rows against the query's limit.
     fn place_to_scan(&self, chunk: ChunkId) -> Result<PackedChunk<'_>, ViewError> {
         let at = self.place_of(chunk)?;
         WorkContext::current().read_rows(at.pack.chunks.iter().find(|packed| packed.chunk == chunk).map_or(0, |packed| packed.rows.into()))?;
@@ -75,28 +75,28 @@ impl Chunks {
         })
     }
 
-    /// An index over vectors.
+    /// Opens a vector index.
     pub(super) fn vector_index(&self, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ViewError> {
         self.runtime.block_on(self.indexes.open(&self.manifest, record))
     }
 
-    /// What is to be said where an index is damaged; any other error stays one.
+    /// Returns the degradation message if the error means that the index is damaged, and the error otherwise.
     pub(super) fn give_up_index(&self, record: &VectorIndexRecord, error: ViewError) -> Result<String, ViewError> {
         self.indexes.give_up(record, error)
     }
 
-    /// Bytes of an opened index.
+    /// Fetches a range of an opened index.
     pub(super) fn fetch_of_index(&self, opened: &OpenedIndex, range: &ByteRange) -> Result<Bytes, ViewError> {
         usage::check()?;
         self.runtime.block_on(self.indexes.fetch(opened, range))
     }
 
-    /// A chunk's rows as slices that can be scanned: one for each run of offsets without a gap.
+    /// Returns a chunk's rows as scannable slices, one per contiguous run of offsets.
     pub(super) fn scan_slices(&self, chunk: ChunkId) -> Result<Vec<ScanSlice>, ViewError> {
         self.scan_slices_from(chunk, 0)
     }
 
-    /// Those of the rows at `first_offset` and after.
+    /// Like `scan_slices`, for the rows from `first_offset` on.
     pub(super) fn scan_slices_from(&self, chunk: ChunkId, first_offset: u16) -> Result<Vec<ScanSlice>, ViewError> {
         let ChunkRows { rows, offsets } = self.rows(chunk)?;
         let mut slices = Vec::new();
@@ -115,7 +115,7 @@ impl Chunks {
 }
 
 impl NamespaceView {
-    /// Begins to fetch a sealed chunk whose rows will be read. What fails here fails again for the reader, who is told.
+    /// Starts fetching a sealed chunk whose rows will be read. Errors are ignored, because the actual read reports them.
     pub(crate) fn prefetch(&self, chunk: ChunkId) {
         let chunks = self.chunks().clone();
         if chunks.place_of(chunk).is_ok_and(|at| chunks.packs.is_worth_prefetching(at)) {
@@ -141,7 +141,7 @@ impl ChunkFetcher for Chunks {
     }
 }
 
-/// Some of a block's rows as a block of their own. Rare: only chunks with burned offsets, and the rows that a tail has not seen, are cut.
+/// Copies a range of rows into a new block. This is rare: it is needed only for chunks with burned offsets and for the unseen rows of a tail.
 fn part_of(rows: &Rows, range: Range<usize>) -> Result<Rows, RowsError> {
     let mut builder = RowsBuilder::new(rows.namespace);
     for row in range {

@@ -1,4 +1,4 @@
-//! The vectors of a namespace's entries, wherever they live.
+//! Access to the entry vectors of a namespace, whether live or sealed.
 
 use super::NamespaceView;
 use bytes::Bytes;
@@ -17,19 +17,19 @@ impl NamespaceView {
         self.manifest().vector_fields.keys().map(AsRef::as_ref)
     }
 
-    /// Numbers in the vectors of a field; `None` where there is no such field.
+    /// The dimension of a vector field, or `None` if the field does not exist.
     #[must_use]
     pub fn vector_dimension(&self, field: &str) -> Option<usize> {
         self.manifest().vector_fields.get(field).map(|record| usize::from(record.dimension))
     }
 
-    /// Whether a chunk is this namespace's.
+    /// Whether a chunk belongs to this namespace.
     #[must_use]
     pub fn has_chunk(&self, chunk: ChunkId) -> bool {
         !self.live_slices_of(chunk).is_empty() || self.chunks().has(chunk)
     }
 
-    /// The vectors of the entry at an address, with their numbers. Blocks when they are not in memory.
+    /// Returns the vectors of the entry at an address, including their values. Blocks if they are not in memory.
     pub fn entry_vectors_of(&self, address: RowAddress) -> Result<Vec<EntryVector>, ViewError> {
         if !self.live_slices_of(address.chunk()).is_empty() {
             return Ok(self.entry(address)?.0.vectors);
@@ -41,12 +41,12 @@ impl NamespaceView {
         Ok(vectors.iter().filter_map(of_row).collect())
     }
 
-    /// What the manifest says of the indexes over a field.
+    /// The manifest records of a field's indexes.
     pub(crate) fn vector_index_records(&self, field: &str) -> impl Iterator<Item = &Arc<VectorIndexRecord>> {
         self.manifest().vector_indexes.values().filter(move |record| record.field == field)
     }
 
-    /// The indexes over a field; of those that are damaged, what is to be said. Blocks when they are not in memory.
+    /// Opens the indexes of a field, and returns a message for each damaged one. Blocks if they are not in memory.
     pub(crate) fn open_vector_indexes(&self, field: &str) -> Result<(Vec<Arc<OpenedIndex>>, Vec<String>), ViewError> {
         let (mut opened, mut degraded) = (Vec::new(), Vec::new());
         for record in self.vector_index_records(field) {
@@ -63,29 +63,28 @@ impl NamespaceView {
         if opened.index.space().namespace() == self.id() {
             return Ok(opened);
         }
-        // NS-1: whatever lies there, it is not this namespace's.
+        // NS-1: the stored index belongs to another namespace.
         Err(ViewError::OtherIndex { index: record.id, key: opened.key.to_string() })
     }
 
-    /// Goes on without an index that is damaged; what is to be said of the answer. Any other error stays one.
+    /// Skips a damaged index and returns the degradation message. Other errors are passed through.
     pub(crate) fn give_up_index(&self, record: &VectorIndexRecord, error: ViewError) -> Result<String, ViewError> {
         self.chunks().give_up_index(record, error)
     }
 
-    /// Bytes of an opened index. Blocks.
+    /// Fetches a range of an opened index. Blocks.
     pub(crate) fn fetch_of_index(&self, opened: &OpenedIndex, range: &ByteRange) -> Result<Bytes, ViewError> {
         self.chunks().fetch_of_index(opened, range)
     }
 
-    /// Rows of chunks that are not among these.
+    /// The number of rows outside these chunks.
     pub(crate) fn row_count_outside(&self, chunks: &FxHashSet<ChunkId>) -> u64 {
         let live = self.manifest().chunks.values().map(|chunk| u64::from(chunk.rows)).sum::<u64>();
         let sealed = self.manifest().sealed_chunks().filter(|(_, chunk)| !chunks.contains(&chunk.chunk));
         live + sealed.map(|(_, chunk)| u64::from(chunk.rows)).sum::<u64>()
     }
 
-    /// Visits the vectors of a field: those of `rows`, which ascend, or all; not those of chunks that are `covered`. Blocks when they are not in
-    /// memory.
+    /// Visits a field's vectors in `rows`, which must be sorted, or in all rows. Skips `covered` chunks. Blocks if the vectors are not in memory.
     pub(crate) fn scan_entry_vectors<F>(
         &self,
         field: &str,
@@ -114,7 +113,7 @@ impl NamespaceView {
         Ok(())
     }
 
-    /// Visits the vectors of one chunk: those of `rows`, which ascend, or all.
+    /// Visits the vectors of one chunk in `rows`, which must be sorted, or in all rows.
     fn scan_chunk<F>(&self, chunk: ChunkId, field: &str, dimension: usize, rows: Option<&[RowAddress]>, visit: &mut F) -> Result<(), ViewError>
     where
         F: FnMut(RowAddress, &[f32]),

@@ -1,4 +1,4 @@
-//! What came into a namespace since one looked last: the rows that a tail shows.
+//! Finds the rows added to a namespace since the last check, for live tails.
 
 use super::NamespaceView;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -6,19 +6,19 @@ use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_runtime::read::ViewError;
 use siltstone_segment::ScanSlice;
 
-/// How far a follower has seen a namespace. Rows are seen once, whether they are found in batches or, sealed meanwhile, in packs.
+/// A tail's position in a namespace. Each row is returned once, whether it is found in a batch or has been sealed into a pack since.
 #[derive(Default)]
 pub struct Cursor {
     namespace: Option<NamespaceId>,
-    /// Chunks that were not sealed when one looked last, and the offset after the last that was seen.
+    /// The chunks that were unsealed at the last check, each with its first unseen offset.
     open: FxHashMap<ChunkId, u16>,
     sealed: FxHashSet<ChunkId>,
-    /// Sealed chunks, and bytes of their packs: as many may have been removed meanwhile as came.
+    /// The number of sealed chunks and the bytes of their packs. The number alone would miss changes that add and remove equally many.
     sealed_totals: (u64, u64),
 }
 
 impl Cursor {
-    /// A cursor at the end of a view: what is in it counts as seen.
+    /// Creates a cursor at the end of a view, so that its rows count as seen.
     #[must_use]
     pub fn at_end_of(view: &NamespaceView) -> Self {
         let manifest = view.manifest();
@@ -30,14 +30,14 @@ impl Cursor {
         }
     }
 
-    /// The rows of a newer view that were not seen, and moves past them. Blocks when their columns are not in memory.
+    /// Returns the unseen rows of a newer view and advances past them. Blocks if their columns are not in memory.
     ///
     /// # Errors
-    /// [`ViewError`]; the cursor may then have moved.
+    /// [`ViewError`]. The cursor may have advanced.
     pub fn advance(&mut self, view: &NamespaceView) -> Result<Vec<ScanSlice>, ViewError> {
         let manifest = view.manifest();
         if self.namespace != Some(manifest.id) {
-            // A name that was made, or made anew: all of it is new.
+            // The namespace was created or recreated, so all of it is new.
             *self = Self { namespace: Some(manifest.id), ..Self::default() };
         }
         let mut slices = Vec::new();

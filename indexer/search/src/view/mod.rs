@@ -1,7 +1,7 @@
-//! Views: one manifest version and what it names, pinned together. A query runs on exactly one view.
+//! A view pins one manifest version and the data that it references. A query runs on exactly one view.
 //!
-//! Opening a view loads the segments and live slices of the namespaces that are asked about; rows are fetched when an answer needs them. What is
-//! deliberately not here: what a query asks (`query`), and who may ask (`serve`).
+//! Opening a view loads the segments and live slices of the requested namespaces. Rows are fetched when a result needs them. Not handled here:
+//! query execution (`query`) and authorization (`serve`).
 
 mod chunks;
 mod entry_vectors;
@@ -30,27 +30,27 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// Namespaces of one view that are read side by side.
+/// The number of namespaces of one view that are read concurrently.
 const NAMESPACES_AT_ONCE: usize = 32;
 
-/// How much memory views may keep.
+/// Memory limits for views.
 #[derive(Clone, Copy, Debug)]
 pub struct ViewConfig {
     /// Bytes of opened segments.
     pub segment_bytes_max: u64,
     /// Bytes of decoded chunks of packs.
     pub chunk_bytes_max: u64,
-    /// Bytes of opened indexes over vectors of entries.
+    /// Bytes of opened entry vector indexes.
     pub index_bytes_max: u64,
     /// Bytes of opened sets of pattern vectors.
     pub vector_set_bytes_max: u64,
-    /// Bytes of segments and live rows that queries hold open at once, kept ones included.
+    /// Bytes of segments and live rows held open by all running queries, including cached ones.
     pub query_bytes_max: u64,
-    /// Bytes of opened segments up to which a view searches here what is here. Larger ones are searched on all indexers side by side.
+    /// A view whose opened segments fit into this many bytes uses the locally available ones. Larger views are searched on all indexers in parallel.
     pub small_view_bytes_max: u64,
-    /// Bytes of the entries of one answer.
+    /// Bytes of the entries of one result.
     pub answer_bytes_max: u64,
-    /// How long a query waits for the commit that it asks for, and for memory.
+    /// How long a query waits for its requested commit, and for memory.
     pub min_commit_wait_ms: u64,
 }
 
@@ -84,7 +84,7 @@ struct Inner {
     indexes: Arc<VectorIndexes>,
     live: Arc<LiveRows>,
     pins: Arc<Pins>,
-    /// Empty where the process works alone.
+    /// Unset in a standalone process.
     placement: OnceLock<Arc<Placement>>,
 }
 
@@ -94,31 +94,31 @@ pub struct View {
     pub token: CommitToken,
     /// The manifest.
     pub manifest: Manifest,
-    /// The namespaces that were asked for and exist, in that order.
+    /// The requested namespaces that exist, in request order.
     pub namespaces: Vec<NamespaceView>,
-    /// Names that were asked for and do not exist: they are empty.
+    /// The requested namespaces that do not exist. They are treated as empty.
     pub unknown: Vec<String>,
-    /// How long before it was opened the metadata group was last heard.
+    /// The time since the last contact with the metadata group when the view was opened.
     pub age: Duration,
 }
 
-/// What a view covers, and who has searched it.
+/// The data that a view covers and the indexers that searched it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Searched {
     /// Entries, matching or not.
     pub entries: u64,
-    /// Those of them that are not sealed yet.
+    /// The entries that are not sealed yet.
     pub live_entries: u64,
     /// Segments.
     pub segments: u64,
-    /// Indexers that have searched some of it, this one included.
+    /// The number of indexers that searched part of it, including this one.
     pub indexers: u32,
-    /// How often a part went to another indexer, because the first was slow or gone.
+    /// The number of parts sent to another indexer because the first was slow or unavailable.
     pub retries: u32,
 }
 
 impl View {
-    /// What it covers, and who has searched it so far.
+    /// Returns the search statistics so far.
     #[must_use]
     pub fn searched(&self) -> Searched {
         let (mut searched, mut peers) = (Searched::default(), BTreeSet::new());
@@ -133,7 +133,7 @@ impl View {
         Searched { indexers: 1 + peers.len() as u32, ..searched }
     }
 
-    /// Whoever answers in parts has room for each of them.
+    /// Resets the result memory before the next part of a response that is sent in parts.
     pub(crate) fn begin_part(&self) {
         self.namespaces.iter().for_each(NamespaceView::begin_part);
     }
@@ -146,7 +146,7 @@ impl Views {
         Self::with_cache(config, metadata, store, None, live)
     }
 
-    /// Views that read through the store's disk cache, where it has one.
+    /// Like `new`, but reads through the disk cache if there is one.
     pub fn with_cache(
         config: ViewConfig,
         metadata: Arc<dyn MetadataClient>,
@@ -163,13 +163,13 @@ impl Views {
         Self { inner: Arc::new(Inner { config, metadata, segments, packs, vector_sets, indexes, live, pins, placement: OnceLock::new() }) }
     }
 
-    /// The newest view of these namespaces that covers a commit.
+    /// Opens the newest view of these namespaces that covers `min_commit`.
     pub async fn open(&self, names: &[String], min_commit: Option<CommitToken>) -> Result<View, ViewError> {
         let manifest = self.manifest(min_commit).await?;
         self.open_at(&manifest, names).await
     }
 
-    /// The view of these namespaces at one version.
+    /// Opens a view of these namespaces at the given manifest version.
     pub async fn open_at(&self, manifest: &Manifest, names: &[String]) -> Result<View, ViewError> {
         let (mut known, mut unknown) = (Vec::new(), Vec::new());
         for (at, name) in names.iter().enumerate() {
@@ -188,7 +188,7 @@ impl Views {
         Ok(View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown, age })
     }
 
-    /// Room for all that a view of these namespaces holds open.
+    /// Reserves memory for everything that a view of these namespaces holds open.
     async fn pin(&self, namespaces: &[Split]) -> Result<Arc<Pinned>, ViewError> {
         let mut wanted = Vec::new();
         for Split { namespace, here, .. } in namespaces {
@@ -198,10 +198,10 @@ impl Views {
         Ok(Arc::new(self.inner.pins.pin(wanted, Duration::from_millis(self.inner.config.min_commit_wait_ms)).await?))
     }
 
-    /// The newest manifest that covers a commit.
+    /// Returns the newest manifest, waiting until it covers `min_commit`.
     ///
     /// # Errors
-    /// [`ViewError::Behind`] when it does not come in time.
+    /// [`ViewError::Behind`] if the commit does not arrive in time.
     pub async fn manifest(&self, min_commit: Option<CommitToken>) -> Result<Manifest, ViewError> {
         let Some(token) = min_commit else {
             return Ok(self.inner.metadata.manifest());
@@ -213,7 +213,7 @@ impl Views {
         }
     }
 
-    /// What is in memory, by what it is for.
+    /// Returns the memory usage by purpose.
     pub fn held(&self) -> [(&'static str, Held); 6] {
         let Inner { segments, packs, vector_sets, indexes, live, pins, .. } = self.inner.as_ref();
         [
@@ -233,19 +233,19 @@ impl Views {
         Readers { live: live.clone(), packs: packs.clone(), segments: segments.clone(), vector_sets: vector_sets.clone(), indexes: indexes.clone() }
     }
 
-    /// The vectors that a model gave to the patterns of one namespace of a view.
+    /// Opens a model's pattern vectors for one namespace of a view.
     pub async fn pattern_vectors(&self, view: &View, namespace: &NamespaceView, model: &ModelId) -> Result<Vec<VectorSet>, ViewError> {
         let records = namespace.manifest().vectors.values().filter(|record| record.model == *model);
         let opening: Vec<_> = records.map(|record| self.inner.vector_sets.open_named(&view.manifest, record)).collect();
         try_join_all(opening).await
     }
 
-    /// The same for all namespaces of a view, in their order.
+    /// Opens a model's pattern vectors for all namespaces of a view, in order.
     pub(crate) async fn pattern_vectors_by_namespace(&self, view: &View, model: &ModelId) -> Result<Vec<Vec<VectorSet>>, ViewError> {
         self.side_by_side(view.namespaces.iter().map(|namespace| self.pattern_vectors(view, namespace, model)).collect()).await
     }
 
-    /// Runs a read for each namespace.
+    /// Runs one read per namespace, concurrently.
     async fn side_by_side<T>(&self, reads: Vec<impl Future<Output = Result<T, ViewError>>>) -> Result<Vec<T>, ViewError> {
         stream::iter(reads).buffered(NAMESPACES_AT_ONCE).try_collect().await.inspect_err(|error| self.inner.packs.forget_damaged(error))
     }
@@ -257,7 +257,7 @@ impl Views {
     }
 }
 
-/// About what the rows of a namespace that are not sealed take in memory.
+/// Estimates the memory used by the unsealed rows of a namespace.
 fn live_bytes(namespace: &NamespaceManifest) -> u64 {
     const ROW_BYTES: u64 = 64;
     namespace.chunks.values().map(|chunk| chunk.body_bytes + ROW_BYTES * u64::from(chunk.rows)).sum()

@@ -14,10 +14,10 @@ use siltstone_segment::{OutdatedSegment, ScanSlice, ScanSource, SegmentReader, S
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Segments that are read at once when a view is opened cold.
+/// The number of segments read concurrently when a view is opened cold.
 const READS_AT_ONCE: usize = 64;
 
-/// Slices of batches that are read at once then. They are small, and there are many: one for each flush of the last minutes or hours.
+/// The number of slices read concurrently. Slices are small and numerous: one per flush over the last minutes or hours.
 const SLICES_AT_ONCE: usize = 64;
 
 /// One namespace at one version.
@@ -27,12 +27,12 @@ pub struct NamespaceView {
     live: BTreeMap<ChunkId, Vec<ScanSlice>>,
     chunks: Arc<Chunks>,
     segments: usize,
-    /// Those of them that another version of the analyzer made.
+    /// The number of segments built by a different analyzer version.
     segments_outdated: usize,
     pub(super) live_rows: u64,
-    /// The segments that are asked where they are placed.
+    /// The segments that are searched on the members that hold them.
     pub(super) gather: Option<Arc<Gather>>,
-    /// Memory for all of it, and for what is read of it.
+    /// The memory reserved for the view and for the rows read from it.
     pinned: Arc<Pinned>,
 }
 
@@ -49,14 +49,14 @@ impl NamespaceView {
         self.manifest.id
     }
 
-    /// How many bytes a body has on average.
+    /// The mean size of a body in bytes.
     #[must_use]
     pub fn mean_body_bytes(&self) -> f64 {
         let totals = &self.manifest.totals;
         totals.body_bytes as f64 / totals.rows.max(1) as f64
     }
 
-    /// All that holds rows; their rows are disjoint.
+    /// All sources of rows. Their rows are disjoint.
     #[must_use]
     pub fn sources(&self) -> &[Box<dyn Source>] {
         &self.sources
@@ -74,12 +74,12 @@ impl NamespaceView {
         self.live.get(&chunk).map_or(&[], Vec::as_slice)
     }
 
-    /// Chunks with rows that lie in batches.
+    /// The chunks whose rows are still in batches.
     pub(super) fn live_chunks(&self) -> impl Iterator<Item = ChunkId> {
         self.live.keys().copied()
     }
 
-    /// Memory of this view's query; none yet.
+    /// Creates an empty memory reservation for this view's query.
     pub(crate) fn reservation(&self) -> Arc<Reservation> {
         Reservation::new(self.pinned.clone())
     }
@@ -88,17 +88,17 @@ impl NamespaceView {
         self.pinned.begin_part();
     }
 
-    /// What the sources are, in words.
+    /// Describes the sources for a query plan.
     #[must_use]
     pub fn describe(&self) -> String {
         let outdated = match self.segments_outdated {
             0 => String::new(),
-            outdated => format!(", {outdated} of them of an earlier version and being built anew"),
+            outdated => format!(", {outdated} of them outdated and being rebuilt"),
         };
         format!("{} segments{outdated}; {} live rows that are scanned", self.segments, self.live_rows)
     }
 
-    /// The entry at an address; of its vectors the fields alone where it is sealed. Blocks when its columns are not in memory.
+    /// Reads the entry at an address. A sealed entry has only the field names of its vectors. Blocks if its columns are not in memory.
     pub fn entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ViewError> {
         let (entry, flags) = self.read_entry(address)?;
         self.pinned.read(&entry)?;
@@ -164,7 +164,7 @@ impl Views {
         Ok(NamespaceView { manifest: namespace.clone(), sources, live, chunks, segments, segments_outdated, live_rows, gather, pinned })
     }
 
-    /// Sealed chunks that no segment covers are scanned, never silently missing.
+    /// Loads the sealed chunks that no segment covers, so that they are scanned instead of silently omitted.
     async fn uncovered(&self, namespace: &Arc<NamespaceManifest>, chunks: &Arc<Chunks>) -> Result<Vec<ScanSlice>, ViewError> {
         let covered: rustc_hash::FxHashSet<_> = namespace.segments.values().flat_map(|segment| segment.chunks.iter()).collect();
         let missing: Vec<_> =

@@ -1,7 +1,7 @@
-//! What queries hold open at once, in bytes: one that would not fit waits for others to end, or is refused.
+//! Limits the memory that running queries hold open. A query that does not fit waits for others to finish or is rejected.
 //!
-//! Counted once, however many queries hold it: most ask about the same. What is deliberately not here: what is kept for later queries, since each
-//! cache has a bound of its own.
+//! Data is counted once however many queries hold it, since most use the same data. Not handled here: data cached for later queries, which each
+//! cache limits itself.
 
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -22,11 +22,11 @@ pub(super) enum PinId {
     Live(NamespaceId),
 }
 
-/// All that queries hold open.
+/// Tracks everything that queries hold open.
 pub(super) struct Pins {
     bytes_max: u64,
     answer_bytes_max: u64,
-    /// Of all answers that are being made.
+    /// The total bytes of all results in progress.
     answer_bytes: AtomicU64,
     state: Mutex<State>,
     freed: Notify,
@@ -34,37 +34,37 @@ pub(super) struct Pins {
 
 #[derive(Default)]
 struct State {
-    /// How many hold it, and its bytes.
+    /// The reference count and size of each pinned item.
     held: FxHashMap<PinId, (usize, u64)>,
     bytes: u64,
 }
 
-/// What one query holds, until it is dropped.
+/// The memory held by one query, released on drop.
 pub(super) struct Pinned {
     pins: Arc<Pins>,
     ids: Vec<PinId>,
     bytes: u64,
     read: AtomicU64,
-    /// For counts.
+    /// The bytes reserved for counts.
     reserved: AtomicU64,
 }
 
 impl Pinned {
-    /// What was read is on its way: the next part of the answer has all the room.
+    /// Releases the entries read so far, which have been sent, so that the next part of the result can use the full limit.
     pub(super) fn begin_part(&self) {
         self.pins.answer_bytes.fetch_sub(self.read.swap(0, Ordering::Relaxed), Ordering::Relaxed);
     }
 
-    /// An entry becomes part of the answer.
+    /// Accounts for an entry added to the result.
     ///
     /// # Errors
-    /// [`ViewError::LongAnswer`] where that gets too long, [`ViewError::ManyAnswers`] where all together do, [`ViewError::Limit`].
+    /// [`ViewError::LongAnswer`] if this result is too large, [`ViewError::ManyAnswers`] if all results together are, or [`ViewError::Limit`].
     pub(super) fn read(&self, entry: &Entry) -> Result<(), ViewError> {
         self.grow(&self.read, (entry.body.len() + ENTRY_BYTES) as u64)?;
         Ok(WorkContext::current().read_rows(1)?)
     }
 
-    /// Takes memory for a count, within the bounds of [`read`](Self::read). It is to be released even if it is refused.
+    /// Reserves memory for a count, within the limits of [`read`](Self::read). The bytes must be released even if this fails.
     pub(super) fn reserve(&self, bytes: u64) -> Result<(), ViewError> {
         self.grow(&self.reserved, bytes)
     }
@@ -80,7 +80,7 @@ impl Pinned {
         let read = self.read.load(Ordering::Relaxed);
         let own = read.saturating_add(self.reserved.load(Ordering::Relaxed));
         let bytes_max = self.pins.answer_bytes_max.saturating_mul(LONG_ANSWERS_MAX);
-        // Entries are copied on their way out. A count is not, so it may have the room of all answers.
+        // Entries are copied when they are sent. A count is not, so it may use the combined limit.
         if read > self.pins.answer_bytes_max || own > bytes_max {
             return Err(ViewError::LongAnswer { bytes_max: self.pins.answer_bytes_max });
         }
@@ -91,30 +91,30 @@ impl Pinned {
     }
 }
 
-/// What an entry takes beside its body.
+/// The memory overhead of an entry, excluding its body.
 const ENTRY_BYTES: usize = 256;
 
-/// All answers together may be as long as so many of the longest.
+/// The combined limit for all results, as a multiple of the limit for one.
 const LONG_ANSWERS_MAX: u64 = 3;
 
-/// An answer up to this size is never refused for what others take: the queue bounds how many there are.
+/// A result up to this size is never rejected because of other results. The query queue bounds their number.
 const SHORT_ANSWER_BYTES: u64 = 2 << 20;
 
 impl Pins {
-    /// Lets queries hold so many bytes open together, and each read entries of so many.
+    /// Sets the limit on open data for all queries together, and the limit on the entries of each result.
     pub(super) fn new(bytes_max: u64, answer_bytes_max: u64) -> Self {
         Self { bytes_max, answer_bytes_max, answer_bytes: AtomicU64::new(0), state: Mutex::default(), freed: Notify::new() }
     }
 
-    /// What is held now.
+    /// The current memory usage.
     pub(super) fn held(&self) -> Held {
         Held::of(self.state.lock().bytes, self.bytes_max)
     }
 
-    /// Holds all of this, each named once, or nothing of it.
+    /// Pins all of the items or none. `wanted` must have no duplicates.
     ///
     /// # Errors
-    /// [`ViewError::TooLarge`] where it would never fit, [`ViewError::Busy`] where others have held too much for too long.
+    /// [`ViewError::TooLarge`] if they can never fit, or [`ViewError::Busy`] if the wait for memory times out.
     pub(super) async fn pin(self: &Arc<Self>, wanted: Vec<(PinId, u64)>, wait: Duration) -> Result<Pinned, ViewError> {
         let bytes: u64 = wanted.iter().map(|(_, bytes)| bytes).sum();
         if bytes > self.bytes_max {
@@ -123,7 +123,7 @@ impl Pins {
         WorkContext::current().check_memory(bytes)?;
         let room = async {
             loop {
-                // Before the look: what is freed after it wakes us.
+                // Register before checking, so that a later release wakes us.
                 let freed = self.freed.notified();
                 if self.state.lock().add(&wanted, self.bytes_max) {
                     return;

@@ -1,4 +1,4 @@
-//! Memory that a query takes for counts by value. It is bounded together with the entries of answers.
+//! Memory that a query reserves for grouped counts. It shares a limit with result entries.
 
 use super::pins::Pinned;
 use parking_lot::Mutex;
@@ -7,7 +7,7 @@ use siltstone_segment::MemoryBudget;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Grows on request, and is given back when it is dropped.
+/// A memory reservation that grows on request and is released on drop.
 pub(crate) struct Reservation {
     pinned: Arc<Pinned>,
     bytes: AtomicU64,
@@ -19,7 +19,7 @@ impl Reservation {
         Arc::new(Self { pinned, bytes: AtomicU64::new(0), refusal: Mutex::default() })
     }
 
-    /// Why it could not grow, unless the count is too large by itself: its caller says that in its own words, or finds another way.
+    /// Returns the error that stopped it from growing, unless the count alone is too large. The caller reports that case itself or falls back.
     pub(crate) fn check(&self) -> Result<(), ViewError> {
         self.refusal.lock().take().filter(|refusal| !matches!(refusal, ViewError::LongAnswer { .. })).map_or(Ok(()), Err)
     }

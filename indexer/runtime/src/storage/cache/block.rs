@@ -1,9 +1,9 @@
-//! How parts of objects are cut into blocks. Pure.
+//! Divides parts of objects into blocks. Pure functions.
 
 use siltstone_store::ObjectKey;
 use std::ops::Range;
 
-/// A range of an object that is fetched and kept as one. Never empty.
+/// A range of an object that is fetched and cached as a unit. Never empty.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Block {
     pub(super) key: ObjectKey,
@@ -11,9 +11,9 @@ pub(super) struct Block {
 }
 
 impl Block {
-    /// The blocks of `part` that hold `wanted`, ascending; none where that is empty or does not lie in the part.
+    /// Returns the blocks of `part` that cover `wanted`, in ascending order. Returns none if `wanted` is empty or not within the part.
     ///
-    /// They are counted from the part's end, so that one block has a pack's footer, its patterns and its newest chunks.
+    /// Blocks are aligned to the end of the part, so that one block holds a pack's footer, its patterns and its newest chunks.
     pub(super) fn covering(key: &ObjectKey, part: &Range<u64>, wanted: &Range<u64>, block_bytes: u64) -> Vec<Self> {
         if wanted.is_empty() || wanted.start < part.start || wanted.end > part.end {
             return Vec::new();

@@ -30,7 +30,7 @@ impl Bed {
         Self { cache, store, metrics, key, object, directory, _temporary: temporary }
     }
 
-    /// Reads, compares with the object, and waits for the files. How many requests it took.
+    /// Reads a range, compares it with the object, and waits for the cache files. Returns the number of store requests.
     async fn read(&self, wanted: Range<u64>) -> u64 {
         let before = self.requests();
         let bytes = self.cache.read(&self.key, &PART, wanted.clone()).await.unwrap();

@@ -1,6 +1,6 @@
-//! The files of the disk cache, one for each block; the least recently used go first.
+//! The files of the disk cache, one per block, with LRU eviction.
 //!
-//! Names and checksums are kept in memory, so nothing on the disk is believed and nothing needs a sync. No lock is held while the disk works.
+//! Names and checksums are held in memory, so nothing on disk is trusted and nothing needs a sync. No lock is held during disk I/O.
 
 use super::block::Block;
 use bytes::Bytes;
@@ -17,28 +17,28 @@ use tokio::time::Instant;
 /// Each page of a block has a checksum, so that a small read need not read the whole block.
 const PAGE_BYTES: usize = 64 << 10;
 
-/// File systems give space in such units.
+/// The allocation unit of typical file systems.
 const ALLOCATION_BYTES: u64 = 4 << 10;
 
-/// After a write has failed, none is tried for so long.
+/// How long writes are suspended after a write fails.
 pub(super) const WRITE_PAUSE: Duration = Duration::from_secs(10);
 
-/// Only files whose names end so are ever removed.
+/// Only files with this suffix are ever removed.
 const SUFFIX: &str = ".block";
 
-/// Where the disk cache lies.
+/// The location of the disk cache.
 #[derive(Clone)]
 pub struct CacheDirectory {
     /// The disk.
     pub disk: Arc<dyn Disk>,
-    /// A directory of this process alone. It is made whenever it is missing.
+    /// A directory used only by this process. It is created whenever it is missing.
     pub path: PathBuf,
 }
 
-/// What the files take, and what has happened to them.
+/// Disk usage and event counts.
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct FileCounts {
-    /// With those of files that are being written.
+    /// Includes files that are being written.
     pub(super) bytes: u64,
     pub(super) evictions: u64,
     pub(super) failures: u64,
@@ -46,7 +46,7 @@ pub(super) struct FileCounts {
 
 #[derive(Clone)]
 struct BlockFile {
-    /// Its name; never used twice.
+    /// The number in its file name. Never reused.
     number: u64,
     checksums: Arc<[u32]>,
 }
@@ -56,11 +56,11 @@ struct State {
     counts: FileCounts,
     next_number: u64,
     write_failed_at: Option<Instant>,
-    /// Numbers of files that are yet to be removed, with their bytes, which still count.
+    /// The numbers and sizes of files that are waiting to be removed. Their bytes still count toward the limit.
     unremoved: Vec<(u64, u64)>,
 }
 
-/// Blocks on a disk. Reading, writing and removing block.
+/// The cached blocks on disk. Reads, writes and removals are blocking.
 pub(super) struct BlockFiles {
     directory: CacheDirectory,
     bytes_max: u64,
@@ -91,14 +91,14 @@ impl BlockFiles {
         self.state.lock().write_failed_at.is_none_or(|at| at.elapsed() >= WRITE_PAUSE)
     }
 
-    /// Some bytes of a block, if it is here and whole. A damaged one is removed.
+    /// Reads a range of a block if it is cached and intact. A corrupt block is removed.
     pub(super) fn read(&self, block: &Block, within: Range<usize>) -> Option<Bytes> {
         let file = self.state.lock().files.get(block)?.clone();
         let error = match self.read_pages(&file, block.len() as usize, within) {
             Ok(bytes) => return Some(bytes),
             Err(error) => error,
         };
-        // One that was evicted meanwhile is no failure.
+        // A concurrent eviction is not a failure.
         if self.state.lock().files.peek(block).is_some_and(|known| known.number == file.number) {
             self.note_failure("read", &error);
             self.remove(block);
@@ -116,7 +116,7 @@ impl BlockFiles {
         Ok(Bytes::from(bytes).slice(within.start - start..within.end - start))
     }
 
-    /// Keeps a block that is not here, if the disk takes it.
+    /// Stores a block that is not cached yet. Disk errors are only logged and counted.
     pub(super) fn write(&self, block: Block, bytes: &[u8]) {
         let Some(number) = self.reserve(allocated_bytes(&block)) else { return };
         let CacheDirectory { disk, path } = &self.directory;
@@ -129,7 +129,7 @@ impl BlockFiles {
                 self.state.lock().write_failed_at = Some(Instant::now());
                 self.note_failure("write", &error);
                 self.delete(number, allocated_bytes(&block));
-                // Else a disk that is smaller than the bound would keep its first blocks for ever.
+                // Otherwise, a disk smaller than the limit would retain its first blocks forever.
                 if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
                     let kept_bytes = self.counts().bytes.saturating_sub(2 * block.len());
                     while self.counts().bytes > kept_bytes && self.evict() {}
@@ -138,7 +138,7 @@ impl BlockFiles {
         }
     }
 
-    /// Makes room for a file before it is written, so that the bound holds at every moment. Its number.
+    /// Reserves space before a file is written, so that the limit always holds. Returns the file's number.
     fn reserve(&self, bytes: u64) -> Option<u64> {
         loop {
             let mut state = self.state.lock();
@@ -154,7 +154,7 @@ impl BlockFiles {
         }
     }
 
-    /// Whether it made room.
+    /// Evicts the least recently used block and returns whether that freed space.
     fn evict(&self) -> bool {
         let Some((block, file)) = self.state.lock().files.pop_lru() else { return false };
         self.state.lock().counts.evictions += 1;
@@ -178,7 +178,7 @@ impl BlockFiles {
         }
     }
 
-    /// Removes what an earlier process left, and what the disk would not remove before.
+    /// Removes the files of an earlier process and those whose removal failed before.
     pub(super) fn remove_unused(&self) {
         let unremoved = std::mem::take(&mut self.state.lock().unremoved);
         for (number, bytes) in unremoved {
@@ -186,10 +186,10 @@ impl BlockFiles {
         }
     }
 
-    /// Whether the file is gone.
+    /// Deletes a file and returns whether it is gone.
     fn delete(&self, number: u64, bytes: u64) -> bool {
         let (disk, path) = (&self.directory.disk, self.path(number));
-        // A read-only disk also refuses to remove what it does not have.
+        // A read-only disk also fails to remove a file that does not exist.
         let is_missing = || disk.stat(&path).is_err_and(|error| matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory));
         match disk.remove_file(&path) {
             Err(error) if !is_missing() => {
@@ -206,7 +206,7 @@ impl BlockFiles {
         }
     }
 
-    /// A broken disk fails for every file, so the log tells of ever fewer.
+    /// Counts a failure and logs at exponentially growing intervals, because a broken disk fails for every file.
     fn note_failure(&self, operation: &str, error: &io::Error) {
         let mut state = self.state.lock();
         state.counts.failures += 1;
@@ -214,7 +214,7 @@ impl BlockFiles {
         drop(state);
         if failures.is_power_of_two() {
             let directory = self.directory.path.display();
-            tracing::warn!(operation, %error, %directory, failures, "a file of the disk cache failed: the object store is read instead");
+            tracing::warn!(operation, %error, %directory, failures, "disk cache file operation failed; reading from the object store instead");
         }
     }
 

@@ -1,9 +1,9 @@
-//! The disk cache: ranges of objects, which never change, in files on the local disk.
+//! The disk cache. Stores ranges of immutable objects in files on the local disk.
 //!
-//! A *part* is a range that the manifest names, such as a pack or a segment. It is cached in blocks that never reach beyond it: objects hold parts of
-//! many namespaces, and the bytes of one that expires must be able to leave alone. Whatever goes wrong with the disk is a miss.
+//! A *part* is a range that the manifest references, such as a pack or a segment. It is cached in blocks that never extend beyond it, because an
+//! object holds parts of many namespaces and an expired part must be removable on its own. Any disk error is treated as a miss.
 //!
-//! What is deliberately not here: which packs are worth reading ahead (`view`), and keeping anything over a restart.
+//! Not handled here: choosing packs to read ahead (`view`). The cache does not survive a restart.
 
 mod block;
 mod files;
@@ -27,16 +27,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-/// How much the disk cache may take.
+/// Disk cache limits.
 #[derive(Clone, Copy, Debug)]
 pub struct CacheConfig {
-    /// Bytes of all files. With 0 there is no cache.
+    /// The maximum total size of the files. 0 disables the cache.
     pub bytes_max: u64,
-    /// Files. Each takes some memory.
+    /// The maximum number of files. Each uses some memory.
     pub files_max: usize,
-    /// Bytes of a block. S3 sends 2 MiB in about the time that it takes to begin.
+    /// The block size. S3 transfers 2 MiB in about its time to first byte.
     pub block_bytes: u64,
-    /// Bytes in memory on their way from the store to the disk. Reading ahead takes half of them at most.
+    /// The maximum bytes in memory in transit from the store to the disk. Read-ahead uses at most half.
     pub transfer_bytes_max: u64,
     /// Bytes of a namespace's newest packs that are read ahead.
     pub read_ahead_bytes_max: u64,
@@ -48,19 +48,19 @@ impl Default for CacheConfig {
     }
 }
 
-/// Transfers are counted in units of so many bytes, so that the bound on their bytes is one on connections too.
+/// Transfers are counted in units of this size, so that the byte limit also bounds the number of connections.
 const TRANSFER_UNIT_BYTES: u64 = 256 << 10;
 
-/// No single read pushes out more than one part in so many of the cache.
+/// A single read may fill at most 1/N of the cache.
 const READ_SHARE: u64 = 4;
 
-/// Blocks of one read that are fetched at once.
+/// The number of blocks of one read that are fetched concurrently.
 const BLOCKS_AT_ONCE: usize = 32;
 
-/// A block on its way from the store. `None` when the process is ending.
+/// A block being fetched from the store. Yields `None` if the process is shutting down.
 type Transfer = Shared<BoxFuture<'static, Option<Result<Bytes, StoreError>>>>;
 
-/// A store whose ranges are kept on disk. Cheap to clone; clones share it.
+/// A store wrapper that caches ranges on disk. Cheap to clone; clones share state.
 #[derive(Clone)]
 pub struct DiskCache {
     inner: Arc<Inner>,
@@ -70,7 +70,7 @@ struct Inner {
     config: CacheConfig,
     store: Arc<dyn ObjectStore>,
     files: BlockFiles,
-    /// A block stays here until its file is written, so that it is always found in one of the two.
+    /// A block stays here until its file is written, so that it is always in one of the two places.
     transfers: Mutex<FxHashMap<Block, Transfer>>,
     transfer_units: Semaphore,
     prefetch_units: Arc<Semaphore>,
@@ -86,10 +86,10 @@ enum Lookup {
 }
 
 impl DiskCache {
-    /// An empty cache before a store. Removes the files that an earlier process left.
+    /// Creates an empty cache in front of a store, and removes the files of an earlier process.
     pub async fn open(config: CacheConfig, directory: CacheDirectory, store: Arc<dyn ObjectStore>) -> Self {
         let config = CacheConfig { block_bytes: config.block_bytes.max(1), ..config };
-        // However little memory there is, one block is read ahead beside one that is waited for.
+        // Even with little memory, allow one read-ahead block in addition to one that a reader is waiting for.
         let half = units_of((config.transfer_bytes_max / 2).max(config.block_bytes)) as usize;
         let inner = Inner {
             config,
@@ -104,21 +104,21 @@ impl DiskCache {
         };
         let cache = Self { inner: Arc::new(inner) };
         cache.on_disk(BlockFiles::find_leftovers).await;
-        // Removing thousands of files takes many seconds, which a start must not wait for.
+        // Removing thousands of files takes many seconds and must not delay startup.
         let inner = cache.inner.clone();
         tokio::task::spawn_blocking(move || inner.files.remove_unused());
         cache
     }
 
-    /// How many bytes of one namespace are worth reading ahead.
+    /// The maximum read-ahead per namespace, in bytes.
     pub(crate) fn read_ahead_bytes_max(&self) -> u64 {
         self.inner.config.read_ahead_bytes_max.min(self.inner.config.bytes_max / READ_SHARE)
     }
 
-    /// The bytes of `wanted`, which lies in `part`.
+    /// Reads `wanted`, which must be within `part`.
     ///
     /// # Errors
-    /// Those of the store, never of the disk.
+    /// Only store errors. Disk errors are treated as misses.
     pub async fn read(&self, key: &ObjectKey, part: &Range<u64>, wanted: Range<u64>) -> Result<Bytes, StoreError> {
         match self.blocks(key, part, &wanted).as_slice() {
             [] => {
@@ -138,7 +138,7 @@ impl DiskCache {
         }
     }
 
-    /// Begins to fetch `wanted` of `part`, from its end, and does not wait. False where there is no room for all of it at present.
+    /// Starts fetching `wanted` from its end, without waiting. Returns false if there is currently no capacity for all of it.
     pub fn prefetch(&self, key: &ObjectKey, part: &Range<u64>, wanted: &Range<u64>) -> bool {
         let Inner { files, transfers, prefetch_units, prefetches, .. } = self.inner.as_ref();
         for block in self.blocks(key, part, wanted).into_iter().rev() {
@@ -156,7 +156,7 @@ impl DiskCache {
         true
     }
 
-    /// Drops what is kept of an object in which damage was found: the store may have sent it wrongly, or get it back from a backup.
+    /// Evicts the blocks of an object found to be corrupt. The store may have sent wrong bytes, or the object may be restored from a backup.
     pub fn forget(&self, key: &str) {
         let (cache, key) = (self.clone(), key.to_owned());
         tokio::spawn(async move {
@@ -164,25 +164,25 @@ impl DiskCache {
         });
     }
 
-    /// What Prometheus is told.
+    /// Adds the cache's Prometheus metrics.
     pub fn families(&self, families: &mut Families) {
         let Inner { config, files, hits, misses, prefetches, .. } = self.inner.as_ref();
         let counts = files.counts();
-        families.gauge("disk_cache_bytes", "Bytes of the files of the disk cache.", counts.bytes as f64);
-        families.gauge("disk_cache_bytes_max", "How many that may be.", config.bytes_max as f64);
+        families.gauge("disk_cache_bytes", "Bytes in the disk cache.", counts.bytes as f64);
+        families.gauge("disk_cache_bytes_max", "Size limit of the disk cache in bytes.", config.bytes_max as f64);
         let reads = [("hit", hits), ("miss", misses), ("prefetch", prefetches)].map(|(name, count)| (name, count.load(Ordering::Relaxed) as f64));
-        families.counters("disk_cache_reads_total", "Blocks that were read; a miss or a prefetch asks the object store.", "result", reads);
-        families.counter("disk_cache_evictions_total", "Blocks that were removed to make room.", counts.evictions as f64);
-        families.counter("disk_cache_failures_total", "Files that were damaged or could not be read, written or removed.", counts.failures as f64);
+        families.counters("disk_cache_reads_total", "Block reads, by result. A miss or a prefetch reads from the object store.", "result", reads);
+        families.counter("disk_cache_evictions_total", "Blocks evicted from the disk cache.", counts.evictions as f64);
+        families.counter("disk_cache_failures_total", "Cache files that were corrupt or could not be read, written or removed.", counts.failures as f64);
     }
 
-    /// The blocks that hold `wanted`; none where it is not to be cached.
+    /// Returns the blocks that cover `wanted`, or none if the read should bypass the cache.
     fn blocks(&self, key: &ObjectKey, part: &Range<u64>, wanted: &Range<u64>) -> Vec<Block> {
         let blocks = Block::covering(key, part, wanted, self.inner.config.block_bytes);
         if blocks.iter().map(Block::len).sum::<u64>() <= self.inner.config.bytes_max / READ_SHARE { blocks } else { Vec::new() }
     }
 
-    /// What a block has of `wanted`.
+    /// Reads the part of `wanted` that is in a block.
     async fn read_block(&self, block: &Block, wanted: &Range<u64>) -> Result<Bytes, StoreError> {
         let wanted = wanted.start.max(block.range.start)..wanted.end.min(block.range.end);
         let within = (wanted.start - block.range.start) as usize..(wanted.end - block.range.start) as usize;
@@ -204,7 +204,7 @@ impl DiskCache {
         self.inner.store.get_range(&block.key, wanted).await
     }
 
-    /// Where a block comes from. Begins its transfer where there is none and its file could be written.
+    /// Locates a block. On a miss, starts a transfer if the cache currently accepts writes.
     fn look_up(&self, block: &Block) -> Lookup {
         let mut transfers = self.inner.transfers.lock();
         if let Some(transfer) = transfers.get(block) {
@@ -223,7 +223,7 @@ impl DiskCache {
         Lookup::Transfer(transfer)
     }
 
-    /// Fetches a block in a task of its own: whoever asked first may hang up while others wait. They have it before it is written.
+    /// Fetches a block in its own task, because the first reader may cancel while others wait. Readers get the bytes before they are written to disk.
     fn transfer(&self, block: Block, prefetch_permit: Option<OwnedSemaphorePermit>) -> Transfer {
         let (cache, (sender, receiver)) = (self.clone(), oneshot::channel());
         tokio::spawn(WorkContext::current().detached().scope(async move {
@@ -236,7 +236,7 @@ impl DiskCache {
                     cache.inner.transfers.lock().remove(&block);
                 }
                 Err(error) => {
-                    // Removed first, so that whoever tries again does not meet the same failure.
+                    // Remove the transfer first, so that a retry does not get the same failure.
                     cache.inner.transfers.lock().remove(&block);
                     let _ = sender.send(Err(error));
                 }
@@ -251,7 +251,7 @@ impl DiskCache {
         if want == got { Ok(bytes) } else { Err(Fault::ShortRead { want, got }.at(Operation::GetRange, &block.key)) }
     }
 
-    /// Works on the files, on a thread that may block. `None` when the process is ending.
+    /// Runs file operations on a blocking thread. Returns `None` if the process is shutting down.
     async fn on_disk<T: Send + 'static>(&self, work: impl FnOnce(&BlockFiles) -> T + Send + 'static) -> Option<T> {
         let inner = self.inner.clone();
         crate::usage::spawn_blocking(move || work(&inner.files)).await.ok()

@@ -1,4 +1,4 @@
-//! Removes blocks that the manifest no longer names: expired, dropped, sealed or merged, by whichever process.
+//! Removes cached blocks that the manifest no longer references, because some process expired, dropped, sealed or merged their data.
 
 use super::DiskCache;
 use super::block::Block;
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What a part lies in.
+/// The batch or object that contains a part.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Container {
     Batch(BatchId),
@@ -19,14 +19,14 @@ enum Container {
 }
 
 impl DiskCache {
-    /// Sweeps for ever, with a pause before each time.
+    /// Sweeps forever, waiting `pause` before each sweep.
     pub async fn sweep(self, metadata: Arc<dyn MetadataClient>, pause: Duration) {
         loop {
             tokio::time::sleep(pause).await;
             let metadata = metadata.clone();
             let sweep = self.on_disk(move |files| {
                 files.remove_unused();
-                // Listed before the manifest is taken, so that no block is newer than that.
+                // List the blocks before taking the manifest, so that no block is newer than it.
                 let blocks = files.blocks();
                 unnamed(blocks, &metadata.manifest()).iter().for_each(|block| files.remove(block));
             });
@@ -35,12 +35,12 @@ impl DiskCache {
     }
 }
 
-/// The blocks that lie in no part of a manifest.
+/// Returns the blocks that are not within any part of the manifest.
 fn unnamed(mut blocks: Vec<Block>, manifest: &Manifest) -> Vec<Block> {
     if blocks.is_empty() {
         return blocks;
     }
-    // The ends of parts by their starts.
+    // Maps the start of each part to its end.
     let mut named: FxHashMap<Container, BTreeMap<u64, u64>> = blocks.iter().filter_map(container_of).map(|of| (of, BTreeMap::new())).collect();
     for (container, range) in manifest.namespaces.values().flat_map(|namespace| parts_of(namespace)) {
         if let Some(parts) = named.get_mut(&container) {

@@ -1,32 +1,32 @@
-//! What the exact scans of a search are expected to take, on this process and on a worker of the GPU pool. Pure.
+//! Estimates the time of a search's exact scans, locally and on a GPU worker. Pure functions.
 
 use siltstone_vector::plan::scan_ns;
 use std::time::Duration;
 
-/// Full vectors have four times the bytes of codes, and their cosine takes two sums.
+/// Full vectors are four times the size of codes, and their cosine needs two sums.
 const FULL_VECTORS_FACTOR: f64 = 8.0;
 
-/// What a worker is allowed for an index, and how fast it must read codes: a core does so, a GPU far more.
+/// The time allowed to a worker per index, and its minimum rate of reading codes. A CPU core reaches this rate; a GPU is far faster.
 const WORKER_INDEX_TIME: Duration = Duration::from_millis(1);
 const WORKER_BYTES_PER_NS: u64 = 5;
 
-/// The exact scans of one namespace's indexes. Walks of a graph are not among them: they are quick, and a scan would give other rows.
+/// The exact scans of one namespace's indexes. Graph searches are excluded, because they are fast and a scan would return different rows.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ScanCost {
     pub(super) indexes: u32,
     /// Rows of these indexes.
     pub(super) rows: u64,
-    /// Those that the filter leaves.
+    /// The rows that pass the filter.
     pub(super) selected: u64,
     pub(super) dimension: usize,
-    /// Full recall was asked for, so the CPU would compare full vectors.
+    /// An exact search was requested, so the CPU would compare full vectors.
     pub(super) is_exact: bool,
-    /// The queue of this process.
+    /// The current load of this process.
     pub(super) queries_per_core: f64,
 }
 
 impl ScanCost {
-    /// How long the caller would wait for the CPU.
+    /// The expected latency on the CPU.
     pub(super) fn cpu_ms(&self) -> f64 {
         let factor = if self.is_exact { FULL_VECTORS_FACTOR } else { 1.0 };
         scan_ns(self.selected, self.dimension) * factor * self.queries_per_core.max(1.0) / 1e6
@@ -36,7 +36,7 @@ impl ScanCost {
         self.selected > 0 && self.cpu_ms() >= f64::from(hard_query_ms)
     }
 
-    /// The most that the search is charged. A GPU reads all rows, whatever the filter leaves.
+    /// The maximum worker time charged. A GPU reads all rows regardless of the filter.
     pub(super) fn worker_time_max(&self) -> Duration {
         WORKER_INDEX_TIME * self.indexes + Duration::from_nanos(self.rows.saturating_mul(self.dimension as u64) / WORKER_BYTES_PER_NS)
     }

@@ -1,4 +1,4 @@
-//! How vectors of entries would be searched, namespace by namespace.
+//! Vector search plans by namespace.
 
 use super::indexed::{explain_index, filtered, indexes_of};
 use super::{EntryVectorAsk, Resolved, Routing};
@@ -11,7 +11,7 @@ use siltstone_query::Expr;
 use siltstone_vector::IndexKind;
 use std::fmt::Write;
 
-/// The plan, a line a step.
+/// Formats the plan with one line per step.
 pub fn explain_entry_vectors(
     views: &[NamespaceView],
     filter: &RowFilter,
@@ -21,15 +21,15 @@ pub fn explain_entry_vectors(
 ) -> Result<String, QueryError> {
     let asked = ask.resolve(views)?;
     let (metric, numbers) = (asked.target.metric().as_str(), asked.target.values().len());
-    let mut text = format!("nearest vectors of the field {:?} ({numbers} numbers, {metric})", asked.field);
+    let mut text = format!("nearest vectors of the field {:?} ({numbers} dimensions, {metric})", asked.field);
     if let Some(within) = asked.within {
-        write!(text, ", nearer than {within}").expect("a String takes everything");
+        write!(text, ", nearer than {within}").expect("writing to a String cannot fail");
     }
     text.push('\n');
     for view in views {
         let expr = filter.for_namespace(view.name());
         if expr == Expr::Nothing || view.vector_dimension(&asked.field).is_none() {
-            writeln!(text, "  namespace {}: no such field, or ruled out by the query: no work", view.name()).expect("a String takes everything");
+            writeln!(text, "  namespace {}: no such field, or ruled out by the query: no work", view.name()).expect("writing to a String cannot fail");
             continue;
         }
         explain_in(view, &asked, &expr, limit, pool, &mut text)?;
@@ -38,7 +38,7 @@ pub fn explain_entry_vectors(
 }
 
 fn explain_in(view: &NamespaceView, asked: &Resolved, expr: &Expr, limit: usize, pool: &GpuPool, text: &mut String) -> Result<(), QueryError> {
-    let mut line = |line: String| writeln!(text, "{line}").expect("a String takes everything");
+    let mut line = |line: String| writeln!(text, "{line}").expect("writing to a String cannot fail");
     let rows = filtered(view, expr)?;
     let left = rows.as_ref().map_or("all rows".to_owned(), |rows| format!("{} rows", rows.len()));
     line(format!("  namespace {}: the filter leaves {left}", view.name()));
@@ -50,8 +50,8 @@ fn explain_in(view: &NamespaceView, asked: &Resolved, expr: &Expr, limit: usize,
         let plan = explain_index(index, asked, rows.as_deref(), limit);
         let kind = if index.index.kind() == IndexKind::Hnsw { "a graph" } else { "no graph" };
         let (id, vectors, bytes) = (index.record.id, index.record.vectors, index.record.range.len);
-        line(format!("    index {id}: {vectors} vectors, {kind}, {} bytes a vector", bytes / vectors.max(1)));
-        line(format!("      {}: {} (some {} µs)", plan.strategy, plan.reason, plan.estimate_us));
+        line(format!("    index {id}: {vectors} vectors, {kind}, {} bytes per vector", bytes / vectors.max(1)));
+        line(format!("      {}: {} (about {} µs)", plan.strategy, plan.reason, plan.estimate_us));
     }
     for text in damaged {
         line(format!("    damaged: {text}"));
@@ -61,6 +61,6 @@ fn explain_in(view: &NamespaceView, asked: &Resolved, expr: &Expr, limit: usize,
         None => view.row_count_outside(&covered),
         Some(rows) => rows.iter().filter(|row| !covered.contains(&row.chunk())).count() as u64,
     };
-    line(format!("    {scanned} rows that no index has, or may answer: those with a vector are compared one by one"));
+    line(format!("    {scanned} rows without a usable index: those with a vector are compared one by one"));
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Vectors that an index has: candidates by the index, their distances by the one definition.
+//! Search in vector indexes. The index supplies candidates, and their distances are recomputed from the stored vectors.
 
 use super::ask::{Resolved, Way};
 use super::{Filtered, Neighbour, matching};
@@ -11,7 +11,7 @@ use siltstone_vector::plan::{PlanInput, effort, plan};
 use siltstone_vector::{Filter, IndexKind, Metric, Plan, Request, Strategy, VectorError, run};
 use std::sync::Arc;
 
-/// The indexes that a search uses: none for what they were not built for, or where it is to be exact. Of damaged ones, what is to be said.
+/// Returns the indexes that a search uses and a message for each damaged one. None are used for an exact search or a metric other than cosine.
 pub(super) fn indexes_of(view: &NamespaceView, asked: &Resolved) -> Result<(Vec<Arc<OpenedIndex>>, Vec<String>), QueryError> {
     if asked.target.metric() != Metric::Cosine || asked.way == Way::Exact {
         return Ok((Vec::new(), Vec::new()));
@@ -19,15 +19,15 @@ pub(super) fn indexes_of(view: &NamespaceView, asked: &Resolved) -> Result<(Vec<
     Ok(view.open_vector_indexes(&asked.field)?)
 }
 
-/// Candidates beside those that are asked for: an index rounds otherwise, so the last ones may change places.
+/// The number of candidates to request. An index rounds differently, so extra candidates cover reordering near the limit.
 const fn candidates(limit: usize) -> usize {
     limit + limit / 4 + 16
 }
 
-/// A distance as an index computes it lies within this of the exact one.
+/// The maximum difference between a distance computed by an index and the exact one.
 pub(super) const ROUNDING: f32 = 1e-4;
 
-/// The nearest rows of an index, of those that the filter leaves. Nothing of an index that turns out to be damaged.
+/// Returns the nearest rows of an index that pass the filter. A damaged index yields an error and no rows.
 pub(super) fn search_index(
     view: &NamespaceView,
     opened: &OpenedIndex,
@@ -54,9 +54,9 @@ pub(super) fn search_index(
     score_rows(view, opened, asked, answer.hits.iter().map(|hit| hit.row).collect())
 }
 
-/// The distances of some rows of an index, by their stored vectors.
+/// Computes the distances of rows of an index from their stored vectors.
 pub(super) fn score_rows(view: &NamespaceView, opened: &OpenedIndex, asked: &Resolved, mut rows: Vec<u32>) -> Result<Vec<Neighbour>, ViewError> {
-    // So that each block is fetched once.
+    // Sort so that each block is fetched once.
     rows.sort_unstable();
     let (mut found, mut block, mut fetched) = (Vec::with_capacity(rows.len()), None, None);
     for row in rows {
@@ -75,7 +75,7 @@ pub(super) fn score_rows(view: &NamespaceView, opened: &OpenedIndex, asked: &Res
     Ok(found)
 }
 
-/// How an index would be searched, and why.
+/// Returns the strategy for searching an index and the reason for it.
 pub(super) fn explain_index(opened: &OpenedIndex, asked: &Resolved, rows: Option<&[RowAddress]>, limit: usize) -> Plan {
     let local = rows.map(|rows| local_rows(&opened.addresses, rows));
     let (all, limit) = (u64::from(opened.index.rows()), candidates(limit));
@@ -90,7 +90,7 @@ pub(super) fn explain_index(opened: &OpenedIndex, asked: &Resolved, rows: Option
     };
     let mut planned = plan(&input);
     if let Some(strategy) = forced(opened, asked.way, local.as_deref()) {
-        planned = Plan { strategy, reason: format!("asked for; else {}: {}", planned.strategy, planned.reason), ..planned };
+        planned = Plan { strategy, reason: format!("requested; otherwise {}: {}", planned.strategy, planned.reason), ..planned };
     }
     planned
 }
@@ -100,12 +100,12 @@ fn forced(opened: &OpenedIndex, way: Way, local: Option<&[u32]>) -> Option<Strat
     is_possible.then_some(if local.is_some() { Strategy::GraphUnderBitmap } else { Strategy::GraphThenCheck })
 }
 
-/// The rows of an index that have one of these addresses. Both rise.
+/// Maps row addresses to rows of an index. Both inputs must be sorted.
 pub(super) fn local_rows(addresses: &[RowAddress], rows: &[RowAddress]) -> Vec<u32> {
     let mut local = Vec::new();
     let mut from = 0;
     for row in rows {
-        // Doubling steps: cheap where the next one is near, and where rows are few.
+        // Galloping search, which is cheap both for nearby and for sparse rows.
         let mut step = 1;
         while from + step < addresses.len() && addresses[from + step] < *row {
             step *= 2;
@@ -121,7 +121,7 @@ pub(super) fn local_rows(addresses: &[RowAddress], rows: &[RowAddress]) -> Vec<u
     local
 }
 
-/// The rows that the filter leaves, ascending; `None` for all.
+/// Returns the rows that pass the filter in ascending order, or `None` for all rows.
 pub(super) fn filtered(view: &NamespaceView, expr: &Expr) -> Result<Filtered, QueryError> {
     if *expr == Expr::All { Ok(None) } else { matching(view, expr).map(Some) }
 }
@@ -137,7 +137,7 @@ impl From<VectorError> for StepError {
     }
 }
 
-/// An index that names rows which it has no addresses of.
+/// The error for an index that returns a row for which it has no address.
 fn other_index(opened: &OpenedIndex) -> ViewError {
     ViewError::OtherIndex { index: opened.record.id, key: opened.key.to_string() }
 }

@@ -1,8 +1,8 @@
-//! Search and counts by the vectors that came with entries.
+//! Search and count by entry vectors.
 //!
-//! Every distance of an answer is that of the full vector by one definition ([`Target`]), so it does not depend on where a row lives or what found
-//! it (RK-1). A search asks the indexes, and scans what none has yet, or what a damaged one has. Of equal distances the higher address comes first.
-//! A count compares every vector that the filter leaves. What is deliberately not here: vectors of patterns (`near`).
+//! Every returned distance is computed from the full vector by [`Target`], so it does not depend on where a row is stored or how it was found
+//! (RK-1). A search uses the indexes and scans the rows that are not indexed or whose index is damaged. Ties go to the higher address. A count
+//! compares every vector that passes the filter. Not handled here: pattern vectors (`near`).
 
 mod ask;
 mod cost_model;
@@ -41,14 +41,14 @@ impl Neighbour {
     }
 }
 
-/// The rows that a filter leaves, ascending; `None` for all.
+/// The rows that pass a filter in ascending order, or `None` for all rows.
 type Filtered = Option<Vec<RowAddress>>;
 
-/// The nearest rows that were offered.
+/// Collects the nearest rows.
 struct Nearest {
     limit: usize,
     rows: Vec<Neighbour>,
-    /// Nothing at or past it can be among the nearest.
+    /// Rows farther than this cannot be among the nearest.
     bound: f32,
 }
 
@@ -62,7 +62,7 @@ impl Nearest {
             return;
         }
         self.rows.push(neighbour);
-        // Sorted out when there are twice as many: linear in what is offered.
+        // Trim at twice the limit, which keeps the total cost linear.
         if self.rows.len() >= 2 * self.limit.max(64) {
             self.cut();
         }
@@ -82,12 +82,12 @@ impl Nearest {
     }
 }
 
-/// Rows by their vectors.
+/// The result of a vector search.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct EntryVectorRows {
     /// The nearest first, each with its distance.
     pub rows: Vec<Hit>,
-    /// Why it took longer than it should, in words: damaged indexes, or a GPU pool that did not help. The rows are right all the same.
+    /// Reasons why the search was slower than normal, such as damaged indexes or an unavailable GPU pool. The rows are still correct.
     pub degraded: Vec<String>,
     /// Whether the GPU pool took part.
     pub used_gpu: bool,
@@ -120,7 +120,8 @@ pub fn search_entry_vectors(
     Ok(EntryVectorRows { rows, ..answer })
 }
 
-/// Counts the matching rows whose vector is nearer than asked, or that have one: as many as [`search_entry_vectors`] without a limit gives (CT-1).
+/// Counts the matching rows that have a vector, within the requested distance if any. Equals the result size of an unlimited
+/// [`search_entry_vectors`] (CT-1).
 pub fn count_entry_vectors(views: &[NamespaceView], filter: &RowFilter, ask: &EntryVectorAsk) -> Result<Counts, QueryError> {
     let asked = ask.resolve(views)?;
     let mut counts = Counts::default();
@@ -132,7 +133,7 @@ pub fn count_entry_vectors(views: &[NamespaceView], filter: &RowFilter, ask: &En
     Ok(counts)
 }
 
-/// The rows that the filter leaves; `None` where there is nothing to do.
+/// Returns the rows that pass the filter, or `None` if the namespace cannot match.
 fn rows_of(view: &NamespaceView, filter: &RowFilter, asked: &Resolved) -> Result<Option<Filtered>, QueryError> {
     let expr = filter.for_namespace(view.name());
     if expr == Expr::Nothing || view.vector_dimension(&asked.field).is_none() {
@@ -141,7 +142,7 @@ fn rows_of(view: &NamespaceView, filter: &RowFilter, asked: &Resolved) -> Result
     indexed::filtered(view, &expr).map(Some)
 }
 
-/// Asks the indexes, on the GPU pool or here; those that answered. What they have need not be scanned.
+/// Searches the indexes on the GPU pool or locally. Returns those that succeeded, whose rows need no scan.
 fn search_indexes(routing: &Routing<'_>, nearest: &mut Nearest, answer: &mut EntryVectorRows) -> Result<Vec<Arc<OpenedIndex>>, QueryError> {
     let Routing { view, asked, rows, limit, .. } = *routing;
     let mut used = routing.search(nearest, answer)?;
@@ -160,7 +161,7 @@ fn search_indexes(routing: &Routing<'_>, nearest: &mut Nearest, answer: &mut Ent
     Ok(used)
 }
 
-/// Compares every vector of the field that the filter leaves.
+/// Compares every vector of the field that passes the filter.
 fn scan<F>(view: &NamespaceView, filter: &RowFilter, asked: &Resolved, visit: F) -> Result<(), QueryError>
 where
     F: FnMut(Neighbour),
@@ -171,7 +172,7 @@ where
     }
 }
 
-/// Compares those of `rows`, or all, that are not in these indexes.
+/// Compares the vectors of `rows`, or of all rows, that these indexes do not cover.
 fn scan_rows<F>(
     view: &NamespaceView,
     asked: &Resolved,
@@ -192,7 +193,7 @@ where
     Ok(())
 }
 
-/// The rows that the filter leaves, ascending.
+/// Returns the rows that pass the filter in ascending order.
 fn matching(view: &NamespaceView, expr: &Expr) -> Result<Vec<RowAddress>, QueryError> {
     let mut rows = Vec::new();
     for source in view.sources() {

@@ -1,4 +1,4 @@
-//! Hard searches go to the GPU pool. Workers name candidates, and those are scored here from the stored vectors, by the one definition of distance.
+//! Offloads expensive searches to the GPU pool. Workers return candidates, which are rescored locally from the stored vectors.
 
 use super::ask::{Resolved, Way};
 use super::cost_model::ScanCost;
@@ -23,7 +23,7 @@ pub(super) struct Routing<'a> {
 }
 
 impl Routing<'_> {
-    /// Has the pool search what it should and may; returns the indexes that are done. All else is left to the CPU.
+    /// Runs the scans on the pool if they are expensive and the budget allows. Returns the completed indexes; the CPU searches the rest.
     pub(super) fn search(&self, nearest: &mut Nearest, answer: &mut EntryVectorRows) -> Result<Vec<Arc<OpenedIndex>>, QueryError> {
         let mut done = Vec::new();
         let Some(policy) = self.pool.policy() else { return Ok(done) };
@@ -44,7 +44,7 @@ impl Routing<'_> {
         let shortlists = ticket.search(self.view.name(), indexes.iter().map(|opened| self.scan_of(opened)).collect());
         siltstone_runtime::usage::check()?;
         for (opened, shortlist) in indexes.into_iter().zip(shortlists) {
-            // What a worker gets wrong must not be taken for damage of the index.
+            // Validate the worker's response, so that its errors are not mistaken for index corruption.
             let is_sound = |rows: &[u32]| rows.is_sorted_by(|a, b| a < b) && rows.last().is_none_or(|last| *last < opened.index.rows());
             match shortlist {
                 Ok(rows) if is_sound(&rows) => match score_rows(self.view, &opened, self.asked, rows) {
@@ -54,27 +54,27 @@ impl Routing<'_> {
                     }
                     Err(error) => answer.degraded.push(self.view.give_up_index(&opened.record, error)?),
                 },
-                Ok(_) => answer.degraded.push("a GPU worker named rows that the index does not have".to_owned()),
-                Err(error) => answer.degraded.push(format!("the GPU pool did not answer: {error}")),
+                Ok(_) => answer.degraded.push("a GPU worker returned rows that are not in the index".to_owned()),
+                Err(error) => answer.degraded.push(format!("the GPU pool request failed: {error}")),
             }
         }
         answer.used_gpu |= !done.is_empty();
         Ok(done)
     }
 
-    /// What the cost model says, where there is a pool.
+    /// Explains the cost model's decision, if there is a pool.
     pub(super) fn explain(&self) -> Result<Option<String>, QueryError> {
         let Some(policy) = self.pool.policy() else { return Ok(None) };
         let (_, cost) = self.scans()?;
         let price = Money::for_time(cost.worker_time_max(), policy.price_per_hour);
         let verdict = match cost.is_hard(policy.hard_query_ms) {
-            true => format!("hard: at peak hours the GPU pool does them, for {price} at most"),
-            false => format!("not hard: the GPU pool takes those from {} ms on", policy.hard_query_ms),
+            true => format!("hard: at peak hours they run on the GPU pool, for {price} at most"),
+            false => format!("not hard: the threshold for the GPU pool is {} ms", policy.hard_query_ms),
         };
-        Ok(Some(format!("exact scans of {} indexed vectors take the CPU some {:.1} ms; {verdict}", cost.selected, cost.cpu_ms())))
+        Ok(Some(format!("exact scans of {} indexed vectors take about {:.1} ms on the CPU; {verdict}", cost.selected, cost.cpu_ms())))
     }
 
-    /// The indexes whose rows the CPU would scan, and what that takes.
+    /// Returns the indexes whose rows the CPU would scan, and the cost of that.
     fn scans(&self) -> Result<(Vec<VectorIndexId>, ScanCost), QueryError> {
         let Self { pool, view, asked, rows, limit } = *self;
         let (dimension, is_exact) = (asked.target.values().len(), asked.way == Way::Exact);
@@ -83,7 +83,7 @@ impl Routing<'_> {
         if asked.target.metric() != Metric::Cosine {
             return Ok((scanned, cost));
         }
-        // For an exact search the CPU opens no index, so the manifest has to do.
+        // An exact search on the CPU opens no index, so only the manifest is used.
         let mut records: Vec<_> = view.vector_index_records(&asked.field).collect();
         if !is_exact {
             let (mut opened, _) = view.open_vector_indexes(&asked.field)?;

@@ -1,8 +1,8 @@
-//! What vectors are compared with, and how.
+//! The query vector and its distance function.
 
 use siltstone_vector::Metric;
 
-/// A query's vector and the metric. One definition of distance for every answer, wherever a row lives (RK-1).
+/// A query vector and a metric. This is the only definition of distance, wherever a row is stored (RK-1).
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Target {
     values: Vec<f32>,
@@ -10,36 +10,36 @@ pub(super) struct Target {
     metric: Metric,
 }
 
-/// Sums that run side by side, so that a loop over numbers need not wait for itself.
+/// The number of independent accumulators, which break the loop's dependency chain.
 const LANES: usize = 8;
 
 impl Target {
-    /// Vectors are compared with these numbers.
+    /// Creates a target from a query vector.
     #[must_use]
     pub(super) fn new(values: Vec<f32>, metric: Metric) -> Self {
         let length = dot(&values, &values).sqrt();
         Self { values, length, metric }
     }
 
-    /// The numbers.
+    /// The query vector.
     #[must_use]
     pub(super) fn values(&self) -> &[f32] {
         &self.values
     }
 
-    /// How vectors are compared.
+    /// The distance metric.
     #[must_use]
     pub(super) const fn metric(&self) -> Metric {
         self.metric
     }
 
-    /// The distance of a vector: smaller is more alike. 1 − cosine; the Euclidean distance; the inner product, negated.
+    /// Returns the distance to a vector, where smaller is more similar: 1 − cosine, the Euclidean distance, or the negated inner product.
     #[must_use]
     pub(super) fn distance(&self, vector: &[f32]) -> f32 {
         match self.metric {
             Metric::Cosine => {
                 let lengths = self.length * dot(vector, vector).sqrt();
-                // Rounding must not make a vector further from itself than from its like.
+                // Clamp, so that rounding cannot rank another vector closer than an identical one.
                 if lengths == 0.0 { 1.0 } else { (1.0 - dot(&self.values, vector) / lengths).clamp(0.0, 2.0) as f32 }
             }
             Metric::InnerProduct => (0.0 - dot(&self.values, vector)) as f32,
@@ -59,7 +59,7 @@ where
     let mut sums = [0.0; LANES];
     let (left, right) = (left.chunks_exact(LANES), right.chunks_exact(LANES));
     let rest = left.remainder().iter().zip(right.remainder());
-    // Known lengths, so that the loop becomes one of vector instructions.
+    // Fixed lengths let the compiler vectorize the loop.
     for (left, right) in left.zip(right) {
         for lane in 0..LANES {
             sums[lane] += term(f64::from(left[lane]), f64::from(right[lane]));

@@ -93,7 +93,7 @@ impl Gather {
         let ids = segments.iter().map(|segment| segment.id).collect();
         let part = Part { version: self.here.manifest.version, namespace: self.here.namespace.id, segments: ids };
         let replies = async { decode::<Vec<Reply>>(&self.placement.cluster.call(peer, Method::Part, encode(&(part, call))?).await?) };
-        let replies = replies.await.inspect_err(|error| tracing::debug!(%error, "a part goes to another indexer"));
+        let replies = replies.await.inspect_err(|error| tracing::debug!(%error, "query part failed; retrying on another indexer"));
         replies.ok().filter(|replies| replies.len() == segments.len())
     }
 

@@ -62,7 +62,7 @@ pub(super) async fn serve(views: Views, usage: Usage, request: Bytes) -> Result<
         Some(found) => found,
         None => {
             let _ = tokio::time::timeout(VERSION_WAIT, views.metadata().wait_for(part.version)).await;
-            let message = "answer a part: its segments are not known here yet, or have been replaced".to_owned();
+            let message = "failed to run a query part: its segments are not known here yet, or have been replaced".to_owned();
             find(&views, &part).ok_or(PeerError::Refused { kind: ErrorKind::NotFound, message })?
         }
     };

@@ -169,5 +169,5 @@ fn unanswered(error: ViewError) -> SegmentError {
 }
 
 fn wrong_reply() -> SegmentError {
-    SegmentError::Unanswered(FetchError { kind: ErrorKind::Internal, source: "merge the parts of a query: a reply does not fit its call".into() })
+    SegmentError::Unanswered(FetchError { kind: ErrorKind::Internal, source: "failed to merge query parts: a reply does not match its call".into() })
 }

@@ -63,5 +63,5 @@ pub(super) async fn serve(live: Arc<LiveRows>, request: Bytes) -> Result<Bytes, 
     };
     usage::spawn_blocking(answer)
         .await
-        .map_err(|error| PeerError::Refused { kind: ErrorKind::Unavailable, message: format!("give slices: {error}") })?
+        .map_err(|error| PeerError::Refused { kind: ErrorKind::Unavailable, message: format!("failed to return slices: {error}") })?
 }

@@ -164,7 +164,7 @@ impl Source for ScatteredSource {
     fn explain(&self, expr: &Expr) -> Result<Plan, SegmentError> {
         let segments = self.within(expr.time_bounds());
         let holders: BTreeSet<_> = segments.iter().filter_map(|segment| Some(segment.holders.first()?.id)).collect();
-        let action = format!("{} of {} segments, asked of {} indexers; the largest", segments.len(), self.0.segments.len(), holders.len());
+        let action = format!("{} of {} segments, searched on {} indexers; the largest", segments.len(), self.0.segments.len(), holders.len());
         let rows = segments.iter().map(|segment| segment.record.rows).sum();
         let largest = segments.into_iter().max_by_key(|segment| segment.record.rows);
         let steps = replies!(Reply::Explain, self.0.ask(Vec::from_iter(largest), Call::Explain(expr.clone()))).flatten();
