@@ -1,4 +1,4 @@
-//! One program for all tests of the crate: each further one is linked with all that the crate needs once more.
+//! A single binary for all of the crate's integration tests, because each additional binary must be linked separately.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 

@@ -1,26 +1,26 @@
 //! The fields of a web server's access log, in the common and the combined format of Apache and nginx:
 //! `192.0.2.7 - alice [02/Mar/2026:04:02:21 +0000] "GET /cart?id=7 HTTP/1.1" 502 12 "https://shop.example/" "curl/8.0"`.
 //!
-//! A number is any run of letters and digits that has a digit, as in patterns: so a line and its pattern are read alike.
+//! As in patterns, a number is any alphanumeric run that contains a digit, so a line and its pattern parse identically.
 
 use crate::json::{is_run, text_end};
 use std::ops::Range;
 
-/// The names of the fields, in the order of the line.
+/// The field names, in line order.
 pub(crate) const NAMES: [&str; 8] = ["remote_addr", "remote_user", "method", "path", "status", "bytes", "referer", "user_agent"];
 
-/// Every such line has one of these words.
+/// Every access log line contains one of these words.
 pub(crate) const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
-/// What stands between the time and the request.
+/// The text between the time and the request.
 pub(crate) const BEHIND_TIME: &[u8] = b"] \"";
 
-/// The fields that a line has, and where their values lie. A dash is no value.
+/// Returns the fields of a line and the ranges of their values. A dash means no value.
 pub(crate) fn places(line: &[u8]) -> impl Iterator<Item = (&'static str, Range<usize>)> {
     NAMES.into_iter().zip(all_places(line).unwrap_or_default()).filter(|(_, place)| !matches!(line[place.clone()], [] | [b'-']))
 }
 
-/// Where a line has the value of one field.
+/// Returns the range of one field's value.
 pub(crate) fn place(line: &[u8], name: &str) -> Option<Range<usize>> {
     if NAMES.contains(&name) { places(line).find(|(own, _)| *own == name).map(|(_, place)| place) } else { None }
 }
@@ -39,7 +39,7 @@ fn all_places(line: &[u8]) -> Option<[Range<usize>; NAMES.len()]> {
     Some([address, user, method, path, status, bytes, referer.unwrap_or_default(), agent.unwrap_or_default()])
 }
 
-/// Of the request that the text ends with. `None` where the client spoke no HTTP.
+/// Parses the request at the end of `text`. Returns `None` if it is not an HTTP request line.
 fn method_and_path(text: &[u8], start: usize) -> Option<(Range<usize>, Range<usize>)> {
     let method = start..start + text[start..].iter().take_while(|byte| byte.is_ascii_uppercase()).count();
     let target = word_behind(text, method.end)?;
@@ -64,13 +64,13 @@ fn word_before(line: &[u8], at: usize) -> Option<Range<usize>> {
     Some(before.iter().rposition(u8::is_ascii_whitespace).map_or(0, |space| space + 1)..before.len())
 }
 
-/// The word behind the space at `at`.
+/// The word that follows the space at `at`.
 fn word_behind(line: &[u8], at: usize) -> Option<Range<usize>> {
     let length = line[at..].strip_prefix(b" ")?.iter().take_while(|byte| !byte.is_ascii_whitespace()).count();
     Some(at + 1..at + 1 + length)
 }
 
-/// What stands in quotes behind the space at `at`.
+/// The quoted text that follows the space at `at`.
 fn text_behind(line: &[u8], at: usize) -> Option<Range<usize>> {
     let end = text_end(line, at + 1).filter(|_| line[at] == b' ')?;
     Some(at + 2..end - 1)

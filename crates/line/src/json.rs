@@ -1,25 +1,25 @@
-//! The JSON object of a line.
+//! Finds and parses the JSON object in a line.
 
 use crate::written::Form;
 use siltstone_core::Value;
 use std::ops::Range;
 
-/// Objects nested deeper than this are JSON text: nobody writes such a path.
+/// Objects nested deeper than this are kept as JSON text, because such paths are impractical to query.
 const FLATTENED_LEVELS_MAX: usize = 16;
 
-/// What is told of a field: where its names lie, those of the objects around it first, where its value lies, and how that is written.
+/// A callback for each field: the ranges of its keys (outermost first), the range of its value, and the value's syntax.
 pub(crate) type Each<'e> = dyn FnMut(&[Range<usize>], Range<usize>, Form) + 'e;
 
-/// The JSON object that a line is, or that it ends with behind other text, such as a time and a level. A stack trace may follow in further lines.
-/// Read it with [`json_fields`], which forgives more than JSON does: `NaN`, for one.
+/// Returns the JSON object that makes up a line, or that ends it after other text such as a time and a level. A stack trace may follow on later
+/// lines. Parse it with [`json_fields`], which is more lenient than JSON; for example, it accepts `NaN`.
 #[must_use]
 pub fn object_in(line: &[u8]) -> Option<&str> {
     let place = object_ranges(line).find(|place| for_each_place(line, place.clone(), &mut |_, _, _| {}))?;
     str::from_utf8(&line[place]).ok()
 }
 
-/// Calls `each` with the fields of a JSON object, in order: nested objects flattened with dots between the names, lists as JSON text, null left out.
-/// Whether `object` is one; if not, some fields may have been given.
+/// Calls `each` with the fields of a JSON object, in order. Nested objects are flattened with dotted names, arrays are passed as JSON text, and
+/// nulls are omitted. Returns whether `object` is valid; if not, `each` may already have been called for some fields.
 pub fn json_fields(object: &str, each: &mut dyn FnMut(&str, Value)) -> bool {
     let object = object.trim_ascii().as_bytes();
     let mut name = String::new();
@@ -32,7 +32,7 @@ pub fn json_fields(object: &str, each: &mut dyn FnMut(&str, Value)) -> bool {
     })
 }
 
-/// Where an entry may have its object: at its end, else at the end of its first line.
+/// The candidate ranges of an entry's object: at its end, then at the end of its first line.
 pub(crate) fn object_ranges(entry: &[u8]) -> impl Iterator<Item = Range<usize>> {
     let first_line = memchr::memchr(b'\n', entry).map(|end| &entry[..end]);
     std::iter::once(entry).chain(first_line).filter_map(object_range)
@@ -44,18 +44,18 @@ fn object_range(line: &[u8]) -> Option<Range<usize>> {
     if !line[..end].ends_with(b"}") {
         return None;
     }
-    // Behind other text, only an object with a member is meant: "{}" ends many a sentence.
+    // After other text, require an object with a member, because many sentences end in "{}".
     let begin = if line[start] == b'{' { start } else { memchr::memmem::find(&line[..end], b"{\"")? };
     Some(begin..end)
 }
 
-/// Calls `each` with every field of the object at `place`. Whether there is one; if not, some fields may have been given.
+/// Calls `each` with every field of the object at `place`. Returns whether it is valid; if not, `each` may already have been called.
 pub(crate) fn for_each_place(line: &[u8], place: Range<usize>, each: &mut Each<'_>) -> bool {
     let text = &line[..place.end];
     text.get(place.start) == Some(&b'{') && Walker { text, keys: Vec::new(), each }.object(place.start) == Some(place.end)
 }
 
-/// Finds its way by quotes, brackets, colons, commas and spaces, and never by letters and digits.
+/// A parser that navigates only by quotes, brackets, colons, commas and spaces, never by letters or digits.
 struct Walker<'t, 'e, 'f> {
     text: &'t [u8],
     keys: Vec<Range<usize>>,
@@ -63,7 +63,7 @@ struct Walker<'t, 'e, 'f> {
 }
 
 impl Walker<'_, '_, '_> {
-    /// Passes the object that begins at `at`; `None` where it is none.
+    /// Parses the object that starts at `at` and returns its end, or `None` if it is invalid.
     fn object(&mut self, at: usize) -> Option<usize> {
         let mut at = self.skip_space(at + 1);
         if self.text.get(at) == Some(&b'}') {
@@ -116,12 +116,12 @@ impl Walker<'_, '_, '_> {
     }
 }
 
-/// A byte of a run, as the splitter of patterns has them: what stands in variables.
+/// Whether a byte belongs to a run as defined by the pattern splitter, and so can be part of a variable.
 pub(crate) const fn is_run(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte >= 0x80
 }
 
-/// The end of the text in quotes that begins at `at`, quotes included; `None` where none begins, or it never ends.
+/// Returns the end of the quoted string that starts at `at`, including the quotes, or `None` if there is none or it is unterminated.
 pub(crate) fn text_end(text: &[u8], at: usize) -> Option<usize> {
     if text.get(at) != Some(&b'"') {
         return None;
@@ -136,7 +136,7 @@ pub(crate) fn text_end(text: &[u8], at: usize) -> Option<usize> {
     }
 }
 
-/// The end of the list or object that begins at `at`. Which bracket closes which is not looked at.
+/// Returns the end of the array or object that starts at `at`. Bracket types are not matched.
 fn nested_end(text: &[u8], mut at: usize) -> Option<usize> {
     let mut depth = 0_usize;
     loop {

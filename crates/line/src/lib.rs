@@ -1,10 +1,10 @@
-//! What a log line says of itself: the fields of a JSON object, of logfmt or of an access log in it, and which of them is the message.
+//! Extracts structure from a log line: its JSON, logfmt or access log fields, and its message.
 //!
-//! These are the plain readers: they look at one line, and are right. Where a field begins and ends is told by quotes, brackets, commas, colons,
-//! equals signs and spaces alone, never by letters and digits. So all lines of a pattern have their fields at the same places, and [`FieldName`]
-//! reads a pattern once for all of its lines; tests compare it with [`field`].
+//! These are the reference parsers, which work on one line at a time. Field boundaries are determined only by quotes, brackets, commas, colons,
+//! equals signs and spaces, never by letters or digits. All lines of a pattern therefore have their fields in the same positions, so
+//! [`FieldName`] can parse a pattern once for all of its lines. Tests compare it with [`field`].
 //!
-//! What is deliberately not here: times and severities (`siltstone-import`), and what surrounds a line in files.
+//! Not handled here: timestamps and severities (`siltstone-import`), and the framing of lines in files.
 
 mod access;
 mod json;
@@ -25,10 +25,10 @@ pub use written::Form;
 use siltstone_core::Value;
 use std::ops::Range;
 
-/// The fields of a line, in its order: of the JSON object that the line is or ends with, else of the `key=value` pairs in it. Empty for other text.
-/// Of an entry of several lines, the first one may have the object. A line of an access log has its own fields before these.
+/// Returns the fields of a line in order: those of the JSON object that makes up or ends the line, otherwise its `key=value` pairs. Empty for
+/// other text. In a multi-line entry, the object may be on the first line. Access log fields come before all others.
 ///
-/// Nested objects are flattened, with dots between the names. A name may occur more than once: the last value counts.
+/// Nested objects are flattened with dotted names. If a name occurs more than once, the last value wins.
 #[must_use]
 pub fn fields(line: &[u8]) -> Vec<(String, Value)> {
     let mut name = String::new();
@@ -39,7 +39,7 @@ pub fn fields(line: &[u8]) -> Vec<(String, Value)> {
     access::places(line).filter_map(|(name, place)| Some((name.to_owned(), Form::Positional.value(&line[place])?))).chain(named).collect()
 }
 
-/// The value of one field of a line, as [`fields`] has it.
+/// Returns the value of one field of a line, consistent with [`fields`].
 #[must_use]
 pub fn field(line: &[u8], name: &str) -> Option<Value> {
     let mut found = String::new();
@@ -50,7 +50,7 @@ pub fn field(line: &[u8], name: &str) -> Option<Value> {
     all.pop().or_else(|| Form::Positional.value(&line[access::place(line, name)?]))
 }
 
-/// What `each` makes of the places of a line's names and values, in its order.
+/// Calls `each` with the key and value ranges of every field in order, and collects the results.
 fn collect<T, F>(line: &[u8], mut each: F) -> Vec<T>
 where
     F: FnMut(&[Range<usize>], Range<usize>, Form) -> Option<T>,

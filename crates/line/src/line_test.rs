@@ -106,7 +106,7 @@ fn a_pattern_tells_constants_from_variables() {
     assert!(matches!(in_pattern(line, "x9.node"), PatternField::Varying(template) if template.value(&|_| b"k8s").is_none()));
 }
 
-/// What serde_json has of an object, by the rules of this crate.
+/// Flattens an object parsed by serde_json according to this crate's rules.
 fn flattened(object: &Json, path: &str, found: &mut Vec<(String, Value)>) {
     for (key, value) in object.as_object().expect("an object") {
         let name = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
@@ -157,7 +157,7 @@ where
     prop::collection::vec((key, value), 0..5).prop_map(|members| members.into_iter().collect())
 }
 
-/// JSON as writers have it that give everything beyond ASCII by numbers.
+/// JSON as emitted by writers that escape all non-ASCII characters.
 fn escaped(json: &str) -> String {
     let mut out = String::new();
     for character in json.chars() {
@@ -183,7 +183,7 @@ fn access_logs_have_fields_by_their_places() {
     assert_eq!(read(r#"one of them [main] "GET /" 200 12"#), "");
 }
 
-/// Lines that are nearly JSON, logfmt or of an access log.
+/// Lines that resemble JSON, logfmt or an access log.
 fn line() -> impl Strategy<Value = Vec<u8>> {
     let piece = prop::sample::select(vec![
         "{",
@@ -244,7 +244,7 @@ proptest! {
         let mut wanted = Vec::new();
         flattened(&object, "", &mut wanted);
         let line = if is_escaped { escaped(&object.to_string()) } else { object.to_string() };
-        // Lists stay as they are written.
+        // Arrays are kept verbatim.
         let is_list = |value: &Value| matches!(value, Value::Str(text) if text.starts_with('['));
         for (found, wanted) in fields(line.as_bytes()).iter().zip(&wanted) {
             prop_assert!(found == wanted || is_escaped && found.0 == wanted.0 && is_list(&found.1), "{found:?} is not {wanted:?}");

@@ -1,4 +1,4 @@
-//! Pairs of `key=value` in a line, as logfmt has them: `level=error msg="connection refused" took=12ms`.
+//! Parses logfmt `key=value` pairs: `level=error msg="connection refused" took=12ms`.
 
 use crate::json::{is_run, text_end};
 use crate::written::Form;
@@ -6,29 +6,30 @@ use siltstone_core::Value;
 use std::borrow::Cow;
 use std::ops::Range;
 
-/// A pair of a line.
+/// A `key=value` pair.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Pair<'a> {
     /// The name before the `=`.
     pub key: &'a str,
-    /// What stands behind it, without quotes and escapes. Bytes that are not UTF-8 are replaced.
+    /// The value, unquoted and unescaped. Invalid UTF-8 is replaced.
     pub value: Cow<'a, str>,
 }
 
-/// The pairs of a line, in order. Words that belong to no pair are passed over.
+/// Iterates over the pairs of a line, skipping words that are not part of a pair.
 #[derive(Clone, Debug)]
 pub struct Pairs<'a> {
     line: &'a [u8],
     at: usize,
 }
 
-/// The pairs of a line. A pair begins the line or stands behind a space; its key has letters, digits and `_ . - / @`, and begins with no digit.
+/// Returns the pairs of a line. A pair starts the line or follows a space. Its key consists of letters, digits and `_ . - / @`, and does not
+/// start with a digit.
 #[must_use]
 pub const fn logfmt(line: &[u8]) -> Pairs<'_> {
     Pairs { line, at: 0 }
 }
 
-/// Whether a line is logfmt as a whole: it begins with a pair, and has another.
+/// Whether a whole line is logfmt: it starts with a pair and has at least two.
 #[must_use]
 pub fn is_logfmt(line: &[u8]) -> bool {
     let line = line.trim_ascii();
@@ -52,7 +53,7 @@ impl<'a> Iterator for Pairs<'a> {
                 Ok(text) if !(form.has_escapes() && text.contains('\\')) => Cow::Borrowed(text),
                 _ => match form.value(raw) {
                     Some(Value::Str(text)) => Cow::Owned(text),
-                    // Pairs have text alone.
+                    // Pair values are always strings.
                     _ => continue,
                 },
             };
@@ -62,7 +63,7 @@ impl<'a> Iterator for Pairs<'a> {
 }
 
 impl Pairs<'_> {
-    /// Where the key and the value of the next pair lie. Letters and digits do not decide about it: a key may begin with a digit.
+    /// Returns the key and value ranges of the next pair. Letters and digits are not distinguished, so here a key may start with a digit.
     pub(crate) fn next_place(&mut self) -> Option<(Range<usize>, Range<usize>, Form)> {
         loop {
             self.at += self.line[self.at..].iter().take_while(|byte| byte.is_ascii_whitespace()).count();
@@ -71,7 +72,7 @@ impl Pairs<'_> {
                 return None;
             }
             let Some(length) = key_length(rest) else {
-                // A word that is no pair; text in quotes is one word.
+                // Skip a word that is not a pair. Quoted text counts as one word.
                 self.at = match rest[0] {
                     b'"' => text_end(self.line, self.at).unwrap_or(self.at + 1),
                     _ => self.word_end(self.at),
@@ -99,7 +100,7 @@ impl Pairs<'_> {
     }
 }
 
-/// How long the key is that begins here; `None` where no pair begins.
+/// Returns the length of the key at the start of `text`, or `None` if no pair starts there.
 fn key_length(text: &[u8]) -> Option<usize> {
     let first = text.first()?;
     let length = text.iter().position(|byte| !is_run(*byte) && !matches!(byte, b'_' | b'.' | b'-' | b'/' | b'@'))?;

@@ -1,14 +1,14 @@
-//! Which part of a line people want to read.
+//! Extracts the human-readable message from a line.
 
 use crate::json::{json_fields, object_in};
 use crate::logfmt::{is_logfmt, logfmt};
 use siltstone_core::Value;
 
-/// The names under which loggers write the message, the most telling first.
+/// The keys that loggers use for the message, in order of preference.
 pub const MESSAGE_KEYS: [&str; 12] =
     ["message", "msg", "MESSAGE", "@message", "@m", "short_message", "log", "text", "body", "event", "Message", "Body"];
 
-/// The names under which loggers write what went wrong, beside the message.
+/// The keys that loggers use for an error that accompanies the message.
 pub const ERROR_KEYS: [&str; 8] = ["error", "err", "error.message", "exception.message", "err.message", "exception", "error_message", "cause"];
 
 /// The message of a line that has fields.
@@ -16,11 +16,11 @@ pub const ERROR_KEYS: [&str; 8] = ["error", "err", "error.message", "exception.m
 pub struct Message {
     /// The message itself.
     pub text: String,
-    /// What went wrong, where the line says so beside the message.
+    /// The error, if the line has one in addition to the message.
     pub error: Option<String>,
 }
 
-/// The message of a JSON object or of a logfmt line; `None` where the whole line is the message, as it is where an object without one stands behind
+/// Returns the message of a JSON or logfmt line. Returns `None` if the whole line is the message, as when an object without a message follows
 /// other text.
 #[must_use]
 pub fn message(line: &[u8]) -> Option<Message> {
@@ -47,7 +47,7 @@ pub fn message(line: &[u8]) -> Option<Message> {
     }
 }
 
-/// The best candidates so far, each with the place of its name in the list.
+/// The best candidates so far, each with the rank of its key.
 #[derive(Default)]
 struct Found {
     message: Option<(usize, String)>,

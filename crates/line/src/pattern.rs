@@ -1,7 +1,7 @@
-//! The fields of all lines of a pattern, read once.
+//! Parses a pattern once to locate the fields of all its lines.
 //!
-//! A pattern (`siltstone_core::pattern`) keeps what tells where fields begin and end; letters and digits that vary stand in its slots. So the value
-//! of a field is the same text in every line, or stands in slots that are the same in every line.
+//! A pattern (`siltstone_core::pattern`) retains all field delimiters; only varying letters and digits go into its slots. A field's value is
+//! therefore either the same text in every line or in the same slots in every line.
 
 use crate::written::{Form, is_plain};
 use crate::{access, collect};
@@ -10,20 +10,20 @@ use siltstone_core::pattern::{Piece, Split, pieces, split};
 use std::borrow::Cow;
 use std::ops::Range;
 
-/// Stands for a variable in the shape of a text. A pattern has no digits of its own: what has one is a variable.
+/// Represents a variable in a shape. It is unambiguous, because any run with a digit is a variable and so patterns contain no digits.
 const SLOT: u8 = b'0';
 
-/// The name of a field, prepared to be found in patterns.
+/// A field name, prepared for lookup in patterns.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FieldName {
     name: String,
-    /// The name as patterns have it.
+    /// The name's shape as it appears in patterns.
     shape: Vec<u8>,
-    /// A word that stands in every pattern whose lines name the field.
+    /// A word that occurs in every pattern whose lines name the field.
     word: Option<String>,
 }
 
-/// What the lines of a pattern have of a field.
+/// The value of a field across the lines of a pattern.
 #[derive(Clone, PartialEq, Debug)]
 pub enum PatternField {
     /// No line has it.
@@ -34,32 +34,32 @@ pub enum PatternField {
     Varying(FieldTemplate),
 }
 
-/// Where lines of a pattern have a field whose value, or name, stands in variables.
+/// The location of a field whose value or name includes variables.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct FieldTemplate {
-    /// The last of the line first: the first whose name is right counts.
+    /// Candidates in reverse line order; the first with a matching name wins.
     places: Box<[(Option<NameTemplate>, FieldPlace)]>,
 }
 
-/// A value as a pattern has it.
+/// A field value in a pattern.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct FieldPlace {
-    /// How it is written.
+    /// The value's syntax.
     pub form: Form,
     /// The text, without quotes.
     pub text: TextTemplate,
 }
 
-/// A text as a pattern has it.
+/// A piece of pattern text.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct TextTemplate {
-    /// Its bytes, with `0` for each variable: there are no other digits.
+    /// Its bytes, with `0` for each variable. It contains no other digits.
     pub shape: Box<[u8]>,
     /// The slot of the first variable; the others follow.
     pub first_slot: u32,
 }
 
-/// A name that has variables, and in which lines it is the name that was asked for.
+/// A field name that includes variables, and so matches the requested name only in some lines.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct NameTemplate {
     form: Form,
@@ -72,7 +72,7 @@ pub struct NameTemplate {
 pub struct PatternNames {
     /// Names that every line has.
     pub known: Vec<String>,
-    /// Whether some lines may have others besides: a part of a name is a variable.
+    /// Whether some lines may have additional names, because part of a name is a variable.
     pub has_more: bool,
 }
 
@@ -94,28 +94,28 @@ impl FieldName {
         &self.name
     }
 
-    /// The runs of letters and digits of the name, which every line has that names the field: those without a digit in its pattern, the others in
-    /// variables. `None` where a writer may have escaped a part of the name.
+    /// Returns the alphanumeric runs of the name. Every line that names the field contains them: runs without a digit in its pattern, and the
+    /// others in variables. Returns `None` if a writer may have escaped part of the name.
     #[must_use]
     pub fn runs(&self) -> Option<impl Iterator<Item = &str>> {
         let is_whole = self.name.chars().all(is_plain);
         is_whole.then(|| self.name.split(|character: char| !character.is_ascii_alphanumeric()).filter(|run| !run.is_empty()))
     }
 
-    /// Lines that have the field without naming it have one of these words in their pattern.
+    /// Lines that have the field without naming it (access logs) contain one of these words in their pattern.
     #[must_use]
     pub fn words_of_unnamed(&self) -> &'static [&'static str] {
         if access::NAMES.contains(&self.name.as_str()) { &access::MONTHS } else { &[] }
     }
 
-    /// What the lines of a pattern have of the field.
+    /// Resolves the field for the lines of a pattern.
     #[must_use]
     pub fn in_pattern(&self, pattern: &[u8]) -> PatternField {
         let lacks = |text: &[u8]| memchr::memmem::find(pattern, text).is_none();
         if self.word.as_ref().is_some_and(|word| lacks(word.as_bytes())) && (self.words_of_unnamed().is_empty() || lacks(access::BEHIND_TIME)) {
             return PatternField::Absent;
         }
-        // What is no pattern of a splitter has no fields.
+        // Bytes that the splitter could not have produced have no fields.
         let Some(shape) = shape_of(pattern) else { return PatternField::Absent };
         let mut found = collect(&shape, |keys, value, form| {
             let name = match self.is_named(&shape, keys, form) {
@@ -127,7 +127,7 @@ impl FieldName {
                 }
             };
             let place = FieldPlace { form, text: TextTemplate::of(&shape, value) };
-            // Null is no value, and never a variable.
+            // Null means no value, and is never a variable.
             (!place.text.is_constant() || form.value(&place.text.shape).is_some()).then_some((name, place))
         });
         if let Some(place) = access::place(&shape, &self.name) {
@@ -154,7 +154,7 @@ impl FieldName {
             };
         }
         if texts.clone().any(|key| key.contains(&SLOT)) {
-            // An escape may reach into a variable. What stands before both is as it is.
+            // An escape may extend into a variable. Only the text before the first escape or variable is literal.
             let first = texts.next().unwrap_or_default();
             let end = first.iter().position(|byte| matches!(*byte, SLOT | b'\\')).unwrap_or(first.len());
             return if self.name.as_bytes().starts_with(&first[..end]) { Named::Perhaps } else { Named::No };
@@ -163,7 +163,7 @@ impl FieldName {
         if form.name_of(texts, &mut name) && name == self.name { Named::Always } else { Named::No }
     }
 
-    /// Whether keys with dots between them have the shape of the name.
+    /// Whether the keys, joined by dots, have the shape of the name.
     fn has_shape<'k, K>(&self, keys: K) -> bool
     where
         K: Iterator<Item = &'k [u8]>,
@@ -176,7 +176,7 @@ impl FieldName {
     }
 }
 
-/// Whether a field of a pattern has the name that is looked for.
+/// Whether a field of a pattern has the requested name.
 enum Named {
     No,
     Always,
@@ -190,25 +190,25 @@ impl FieldTemplate {
         self.places.last().is_some_and(|(name, _)| name.is_none())
     }
 
-    /// The place of the value, where it is the same in every line.
+    /// The location of the value, if it is the same in every line.
     #[must_use]
     pub fn only_place(&self) -> Option<&FieldPlace> {
         if let [(None, place)] = &*self.places { Some(place) } else { None }
     }
 
-    /// The slots that [`written`](Self::written) may ask for, some perhaps more than once.
+    /// The slots that [`written`](Self::written) may read, possibly with repeats.
     pub fn slots(&self) -> impl Iterator<Item = u32> + '_ {
         let names = self.places.iter().filter_map(|(name, _)| name.as_ref()).flat_map(|name| &name.keys);
         names.chain(self.places.iter().map(|(_, place)| &place.text)).flat_map(TextTemplate::slots)
     }
 
-    /// How the field is written in a line whose variables `slot` gives.
+    /// Returns the syntax and raw text of the field in the line whose variables `slot` supplies.
     pub fn written<'v>(&self, slot: &dyn Fn(u32) -> &'v [u8]) -> Option<(Form, Cow<'v, [u8]>)> {
         let (_, place) = self.places.iter().find(|(name, _)| name.as_ref().is_none_or(|name| name.is_in(slot)))?;
         Some((place.form, place.text.in_line(slot)))
     }
 
-    /// The value in a line whose variables `slot` gives, as [`field`](crate::field) has it.
+    /// Returns the value in the line whose variables `slot` supplies, consistent with [`field`](crate::field).
     #[must_use]
     pub fn value<'v>(&self, slot: &dyn Fn(u32) -> &'v [u8]) -> Option<Value> {
         let (form, text) = self.written(slot)?;
@@ -222,7 +222,7 @@ impl TextTemplate {
         Self { shape: shape[place].into(), first_slot }
     }
 
-    /// Whether a line can have just this text here: then its runs with digits are the variables, in order.
+    /// Whether a line can have exactly this text here. If so, its runs with digits are the variables, in order.
     #[must_use]
     pub fn can_be(&self, text: &str) -> bool {
         let mut parts = Split::default();
@@ -282,7 +282,7 @@ pub fn names_of_pattern(pattern: &[u8]) -> PatternNames {
     names
 }
 
-/// The bytes of a pattern's lines with `0` for each variable. `None` where a digit stands in the pattern itself, which no splitter leaves there.
+/// Returns a pattern's text with `0` for each variable, or `None` if the pattern contains a literal digit, which the splitter never produces.
 fn shape_of(pattern: &[u8]) -> Option<Vec<u8>> {
     let mut shape = Vec::with_capacity(pattern.len());
     let mut slots = 0;

@@ -1,27 +1,27 @@
-//! How values and names are written in a line, and what they are.
+//! The syntax of values and names in a line, and how to decode them.
 
 use siltstone_core::Value;
 use std::borrow::Cow;
 
-/// How a value is written.
+/// The syntax of a value.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Form {
-    /// JSON, between quotes.
+    /// A quoted JSON string.
     JsonText,
-    /// JSON without quotes: a number, a truth value, null, or what should be none of them.
+    /// Unquoted JSON: a number, a boolean, null or an invalid bare word.
     JsonBare,
-    /// A list of JSON, or an object that is nested too deep.
+    /// A JSON array, or an object that is nested too deeply.
     JsonNested,
     /// `key=value`.
     Pair,
     /// `key="value"`.
     PairText,
-    /// Known by its place in the line, as in an access log.
+    /// Identified by its position in the line, as in an access log.
     Positional,
 }
 
 impl Form {
-    /// Whether escapes may stand in it.
+    /// Whether the value may contain escapes.
     #[must_use]
     pub const fn has_escapes(self) -> bool {
         matches!(self, Self::JsonText | Self::PairText)
@@ -31,10 +31,10 @@ impl Form {
         matches!(self, Self::JsonText | Self::JsonBare | Self::JsonNested)
     }
 
-    /// What is written: `raw` is without the quotes. `None` for null.
+    /// Decodes a value. `raw` excludes the quotes. Returns `None` for null.
     ///
-    /// Without quotes, JSON's numbers are numbers. What only looks like one stays text, as it is written: leading zeros, whole numbers beyond 64
-    /// bits, and `1e16` without a sign, as ids have it. Bytes that are not UTF-8 are replaced.
+    /// Unquoted JSON numbers become numbers. Values that only look like numbers, as ids often do, stay verbatim strings: leading zeros, integers
+    /// beyond 64 bits, and `1e16` without an exponent sign. Invalid UTF-8 is replaced.
     #[must_use]
     pub fn value(self, raw: &[u8]) -> Option<Value> {
         let text = String::from_utf8_lossy(raw);
@@ -50,7 +50,7 @@ impl Form {
         })
     }
 
-    /// Puts a field's name together: that of the value, behind those of the objects around it. False if it has none.
+    /// Builds a field's name from the keys of its enclosing objects and its own key. Returns false if it has no valid name.
     pub(crate) fn name_of<'k, K>(self, keys: K, name: &mut String) -> bool
     where
         K: Iterator<Item = &'k [u8]>,
@@ -72,12 +72,12 @@ impl Form {
     }
 }
 
-/// What no writer gives by its number (`\u0061`). Where a name has it so, that stays as it is written: then the words of a name can be looked up.
+/// Characters that no writer escapes numerically (`\u0061`). Such an escape in a name is left undecoded, so that a name's words can be looked up.
 pub(crate) const fn is_plain(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '_' | '.' | '-' | '/' | '@')
 }
 
-/// A number of JSON.
+/// Parses a JSON number.
 fn number(text: &str) -> Option<Value> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     if !digits.starts_with(|first: char| first.is_ascii_digit()) {
@@ -92,7 +92,7 @@ fn number(text: &str) -> Option<Value> {
     number.filter(|number: &f64| number.is_finite()).map(Value::Float)
 }
 
-/// Text without the escapes of JSON and Go. What is no escape stays as it is.
+/// Decodes JSON and Go escapes. Invalid escapes are left unchanged.
 fn unescaped(text: &str, is_name: bool) -> Cow<'_, str> {
     if memchr::memchr(b'\\', text.as_bytes()).is_none() {
         return Cow::Borrowed(text);
@@ -111,7 +111,7 @@ fn unescaped(text: &str, is_name: bool) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// The character that an escape stands for, and its length; `escape` begins behind the backslash.
+/// Returns the character and length of an escape. `escape` starts after the backslash.
 fn escaped(escape: &str) -> Option<(char, usize)> {
     let unit = |at: usize| {
         let digits = escape.get(at..at + 4).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()))?;
@@ -129,7 +129,7 @@ fn escaped(escape: &str) -> Option<(char, usize)> {
         b'u' => {
             let first = unit(1)?;
             let second = if escape.get(5..7) == Some("\\u") { unit(7) } else { None };
-            // Half a character is none.
+            // An unpaired surrogate becomes the replacement character.
             match char::decode_utf16([first].into_iter().chain(second)).next()? {
                 Ok(character) => (character, if character.len_utf16() == 2 { 11 } else { 5 }),
                 Err(_) => (char::REPLACEMENT_CHARACTER, 5),

@@ -1,4 +1,4 @@
-//! What is said of a bucket, also to a program that was built without S3.
+//! Bucket configuration. Also available in binaries built without S3 support.
 
 use std::fmt;
 use std::time::Duration;
@@ -8,26 +8,26 @@ use std::time::Duration;
 pub struct S3Config {
     /// The bucket's name.
     pub bucket: String,
-    /// The endpoint's URL; AWS's own for the region where it is `None`.
+    /// The endpoint URL. Default: the AWS endpoint for the region.
     pub endpoint: Option<String>,
-    /// The region; where it is `None` it comes from the environment, or is `us-east-1` for an endpoint of its own.
+    /// The region. Default: taken from the environment, or `us-east-1` with a custom endpoint.
     pub region: Option<String>,
-    /// The credentials; where they are `None` they come from the default chain: environment, profile, web identity, container, instance.
+    /// The credentials. Default: the standard provider chain (environment, profile, web identity, container, instance).
     pub credentials: Option<S3Credentials>,
-    /// Whether the bucket is the first part of the path instead of a part of the host's name, as most servers of other makers need it.
+    /// Whether to put the bucket in the path instead of the host name. Most S3-compatible servers require this.
     pub path_style: bool,
-    /// Bounds on time.
+    /// Timeouts.
     pub timeouts: S3Timeouts,
 }
 
-/// A pair of keys. The secret is never shown.
+/// An access key pair. The secret is never printed.
 #[derive(Clone, PartialEq, Eq)]
 pub struct S3Credentials {
     /// The access key's id.
     pub access_key_id: String,
     /// The secret key.
     pub secret_access_key: String,
-    /// The token of temporary credentials.
+    /// The session token for temporary credentials.
     pub session_token: Option<String>,
 }
 
@@ -37,14 +37,14 @@ impl fmt::Debug for S3Credentials {
     }
 }
 
-/// Bounds on time.
+/// Timeouts for S3 requests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct S3Timeouts {
-    /// Until a connection stands.
+    /// Timeout for establishing a connection.
     pub connect_max: Duration,
-    /// Of an operation that moves no object's bytes.
+    /// Timeout for an operation that transfers no object data.
     pub answer_max: Duration,
-    /// Of an operation that moves an object's bytes, until all are there. For more than 64 MiB it is that much longer.
+    /// Timeout for a complete object transfer. It is scaled up proportionally above 64 MiB.
     pub transfer_max: Duration,
 }
 
@@ -53,14 +53,14 @@ impl Default for S3Timeouts {
         Self {
             connect_max: Duration::from_secs(3),
             answer_max: Duration::from_secs(20),
-            // An object of 64 MiB at little more than 1 MB/s.
+            // Allows a 64 MiB object at just over 1 MB/s.
             transfer_max: Duration::from_secs(60),
         }
     }
 }
 
 impl S3Config {
-    /// A bucket on AWS, with region and credentials of the environment.
+    /// A bucket on AWS, with the region and credentials from the environment.
     #[must_use]
     pub fn new(bucket: impl Into<String>) -> Self {
         Self { bucket: bucket.into(), endpoint: None, region: None, credentials: None, path_style: false, timeouts: S3Timeouts::default() }

@@ -1,6 +1,6 @@
-//! Where the objects lie, from one line of text to an open store.
+//! Parses an object store URL and opens the store.
 //!
-//! What is deliberately not here: credentials in that line. They come from the environment, or from code through [`S3Config`].
+//! Credentials are never part of the URL. They come from the environment, or from code through [`S3Config`].
 
 use crate::bucket::S3Config;
 use crate::decorate::{CountingStore, RetryPolicy, RetryStore, StoreMetrics};
@@ -14,46 +14,46 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// Where the objects lie: `file:///path`, a plain path, or `s3://bucket/prefix?endpoint=URL&region=NAME&path_style=true`.
+/// The object store location: `file:///path`, a plain path, or `s3://bucket/prefix?endpoint=URL&region=NAME&path_style=true`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ObjectStoreConfig {
-    /// A directory of this machine.
+    /// A local directory.
     Directory {
-        /// The directory; it is created where it is missing.
+        /// The directory. It is created if missing.
         path: PathBuf,
     },
     /// A bucket, or a prefix in it.
     S3 {
         /// The bucket and how to reach it.
         bucket: S3Config,
-        /// What all keys start with, without a slash at its end.
+        /// The prefix of all keys, without a trailing slash.
         prefix: Option<ObjectKey>,
     },
 }
 
-/// A text that names no object store.
+/// The error returned for an invalid object store location.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("read object store {text:?}: {reason}")]
+#[error("invalid object store {text:?}: {reason}")]
 pub struct ConfigError {
-    /// The text as it came.
+    /// The invalid input.
     pub text: String,
-    /// What is wrong with it.
+    /// The reason it is invalid.
     pub reason: String,
 }
 
-/// What a store is opened with.
+/// Options for opening a store.
 #[derive(Clone, Debug)]
 pub struct StoreOptions {
-    /// Where requests are counted.
+    /// The request metrics to update.
     pub metrics: Arc<StoreMetrics>,
-    /// How often and how long to try.
+    /// The retry policy.
     pub retry: RetryPolicy,
-    /// The seed of the waits between attempts; processes need different ones.
+    /// The seed for retry jitter. Each process should use a different one.
     pub jitter_seed: u64,
 }
 
 impl StoreOptions {
-    /// Counts of its own and the usual retries.
+    /// Options with new metrics and the default retry policy.
     #[must_use]
     pub fn new(jitter_seed: u64) -> Self {
         Self { metrics: Arc::default(), retry: RetryPolicy::default(), jitter_seed }
@@ -61,19 +61,16 @@ impl StoreOptions {
 }
 
 impl ObjectStoreConfig {
-    /// Opens the store, with counting and retries. A bucket is asked once, so that wrong credentials, a wrong endpoint or a missing bucket are
-    /// found now.
+    /// Opens the store with metrics and retries. A bucket is probed once, so that wrong credentials, a wrong endpoint or a missing bucket are
+    /// detected immediately.
     ///
     /// # Errors
-    /// `AccessDenied`, `Unreachable`, `Timeout`, `Full`, `Invalid`; the message says what to check.
+    /// `AccessDenied`, `Unreachable`, `Timeout`, `Full` or `Invalid`. The message explains what to check.
     pub async fn open(&self, options: &StoreOptions) -> Result<Arc<dyn ObjectStore>, StoreError> {
         self.open_on(Arc::new(RealDisk), options).await
     }
 
-    /// As [`ObjectStoreConfig::open`], with a directory on this disk.
-    ///
-    /// # Errors
-    /// Those of [`ObjectStoreConfig::open`].
+    /// Like [`ObjectStoreConfig::open`], but a directory store uses `disk`.
     pub async fn open_on(&self, disk: Arc<dyn Disk>, options: &StoreOptions) -> Result<Arc<dyn ObjectStore>, StoreError> {
         match self {
             Self::Directory { path } => {
@@ -85,7 +82,7 @@ impl ObjectStoreConfig {
     }
 }
 
-/// Adds counting and retries.
+/// Wraps a store with metrics and retries.
 pub(crate) fn wrap(inner: Arc<dyn ObjectStore>, options: &StoreOptions) -> RetryStore {
     let counting = CountingStore::new(inner, Arc::clone(&options.metrics));
     RetryStore::new(Arc::new(counting), options.retry, options.jitter_seed)
@@ -107,13 +104,13 @@ impl FromStr for ObjectStoreConfig {
 
 fn file(path: &str) -> Result<ObjectStoreConfig, String> {
     let path = percent_decode(path)?;
-    if path.starts_with('/') { directory(path) } else { Err("file:// needs an absolute path, with three slashes: file:///path".to_owned()) }
+    if path.starts_with('/') { directory(path) } else { Err("file:// requires an absolute path, with three slashes: file:///path".to_owned()) }
 }
 
 fn directory(path: String) -> Result<ObjectStoreConfig, String> {
     match path.as_str() {
         "" => Err("the path is empty".to_owned()),
-        path if path.contains('\0') => Err("the path holds a NUL byte".to_owned()),
+        path if path.contains('\0') => Err("the path contains a NUL byte".to_owned()),
         _ => Ok(ObjectStoreConfig::Directory { path: PathBuf::from(path) }),
     }
 }
@@ -134,12 +131,12 @@ fn s3(rest: &str) -> Result<ObjectStoreConfig, String> {
             "region" => config.region.replace(checked_region(value)?).is_some(),
             "path_style" => path_style.replace(flag(&value)?).is_some(),
             name if ["key", "secret", "token", "credential"].iter().any(|part| name.contains(part)) => {
-                return Err(format!("{name} does not belong here, where logs show it; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"));
+                return Err(format!("{name} is not allowed in the URL, which appears in logs; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"));
             }
-            name => return Err(format!("there is no setting {name}; there are endpoint, region and path_style")),
+            name => return Err(format!("unknown setting {name}; expected endpoint, region or path_style")),
         };
         if repeated {
-            return Err(format!("{name} is given twice"));
+            return Err(format!("{name} is specified twice"));
         }
     }
     config.path_style = path_style.unwrap_or(config.endpoint.is_some());
@@ -154,28 +151,28 @@ pub(crate) fn check_bucket(bucket: &str) -> Result<(), String> {
     if bucket.ends_with("--x-s3") {
         return Err(format!("{bucket:?} is a directory bucket, which does not list its objects in order; use a general purpose bucket"));
     }
-    if fits { Ok(()) } else { Err(format!("{bucket:?} is no name of a bucket: 3 to 63 of a-z 0-9 . -, the first and last a letter or a digit")) }
+    if fits { Ok(()) } else { Err(format!("invalid bucket name {bucket:?}: expected 3 to 63 characters from a-z 0-9 . -, alphanumeric at both ends")) }
 }
 
 pub(crate) fn checked_endpoint(endpoint: String) -> Result<String, String> {
     let host = endpoint.strip_prefix("http://").or_else(|| endpoint.strip_prefix("https://"));
     match host {
-        Some(host) if host.contains('@') => Err("the endpoint holds credentials, which logs would show".to_owned()),
+        Some(host) if host.contains('@') => Err("the endpoint must not contain credentials, because it appears in logs".to_owned()),
         Some(host) if !host.is_empty() && !host.starts_with([':', '/']) && host.bytes().all(|byte| byte.is_ascii_graphic()) => Ok(endpoint),
-        _ => Err("the endpoint is no URL such as http://host:port".to_owned()),
+        _ => Err("the endpoint must be a URL such as http://host:port".to_owned()),
     }
 }
 
 pub(crate) fn checked_region(region: String) -> Result<String, String> {
     let fits = !region.is_empty() && region.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_');
-    if fits { Ok(region) } else { Err(format!("{region:?} is no name of a region such as eu-west-1")) }
+    if fits { Ok(region) } else { Err(format!("invalid region {region:?}: expected a name such as eu-west-1")) }
 }
 
 fn flag(value: &str) -> Result<bool, String> {
-    value.parse().map_err(|_| format!("path_style is true or false, not {value:?}"))
+    value.parse().map_err(|_| format!("path_style must be true or false, not {value:?}"))
 }
 
-/// Reads `%xx` (RFC 3986, section 2.1).
+/// Decodes `%xx` (RFC 3986, section 2.1).
 fn percent_decode(text: &str) -> Result<String, String> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
@@ -196,7 +193,7 @@ fn percent_decode(text: &str) -> Result<String, String> {
             }
         };
     }
-    String::from_utf8(bytes).map_err(|_| "it is not UTF-8 after its % signs are read".to_owned())
+    String::from_utf8(bytes).map_err(|_| "it is not valid UTF-8 after percent-decoding".to_owned())
 }
 
 impl fmt::Display for ObjectStoreConfig {

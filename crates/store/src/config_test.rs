@@ -54,7 +54,7 @@ fn what_is_wrong_is_said() {
         ("s3://logs?region=a&region=b", "twice"),
         ("s3://logs?path_style=yes", "true or false"),
         ("s3://logs?access_key=AKIA", "AWS_ACCESS_KEY_ID"),
-        ("s3://logs?verify=false", "no setting verify"),
+        ("s3://logs?verify=false", "unknown setting verify"),
     ];
     for (text, part) in cases {
         let error = text.parse::<ObjectStoreConfig>().expect_err(text);

@@ -1,6 +1,6 @@
-//! What every [`ObjectStore`] must do, as one suite that runs on all of them.
+//! The conformance suite that every [`ObjectStore`] must pass.
 //!
-//! What is deliberately not here: what only one backend can do wrong (a full disk, wrong credentials, a crash).
+//! Not covered here: backend-specific failures (a full disk, wrong credentials, a crash).
 
 use crate::error::Fault;
 use crate::key::ObjectKey;
@@ -9,10 +9,10 @@ use bytes::Bytes;
 use siltstone_core::ErrorKind;
 use std::sync::Arc;
 
-/// Runs the suite on a store that holds nothing below `conformance/`, and leaves it so.
+/// Runs the suite on a store that has no objects under `conformance/`, and cleans up afterwards.
 ///
 /// # Panics
-/// When the store breaks a rule; the message is the rule.
+/// If the store violates a rule. The message states the rule.
 pub async fn run(store: Arc<dyn ObjectStore>) {
     what_was_put_is_read(&*store).await;
     a_put_replaces(&*store).await;
@@ -55,7 +55,7 @@ async fn what_was_put_is_read(store: &dyn ObjectStore) {
     for (name, bytes) in [("empty", &b""[..]), ("one", b"1"), ("deep/er/and/deeper", b"\x00\xff\r\n binary"), ("a-b.c_d=e", b"x")] {
         let key = put(store, name, bytes).await;
         assert_eq!(store.get(&key).await.expect("a get succeeds"), bytes, "what was put is read: {name}");
-        assert_eq!(store.head(&key).await, Ok(bytes.len() as u64), "a head gives the size: {name}");
+        assert_eq!(store.head(&key).await, Ok(bytes.len() as u64), "a head returns the size: {name}");
         keys.push(key);
     }
     remove(store, &keys).await;
@@ -72,7 +72,7 @@ async fn a_conditional_put_never_replaces(store: &dyn ObjectStore) {
     let key = key("owner/0001");
     store.put_if_absent(&key, Bytes::from_static(b"first")).await.expect("a conditional put of a free key succeeds");
     let error = store.put_if_absent(&key, Bytes::from_static(b"second")).await.expect_err("a conditional put of a taken key fails");
-    assert_eq!(error.fault, Fault::AlreadyExists, "a taken key is told as such");
+    assert_eq!(error.fault, Fault::AlreadyExists, "an existing key is reported as such");
     assert_eq!(error.kind(), ErrorKind::Conflict);
     assert!(error.to_string().contains(key.as_str()), "an error names its key: {error}");
     assert_eq!(store.get(&key).await.expect("a get succeeds"), &b"first"[..], "a conditional put that lost changes nothing");
@@ -91,13 +91,13 @@ async fn one_of_many_conditional_puts_wins(store: &Arc<dyn ObjectStore>) {
         .collect();
     let mut winners = Vec::new();
     for (racer, task) in (0_u8..).zip(tasks) {
-        match task.await.expect("the racer ends") {
+        match task.await.expect("the racer completes") {
             Ok(()) => winners.push(racer),
-            Err(error) => assert_eq!(error.fault, Fault::AlreadyExists, "a racer that lost hears that the key is taken"),
+            Err(error) => assert_eq!(error.fault, Fault::AlreadyExists, "a losing racer gets AlreadyExists"),
         }
     }
     assert_eq!(winners.len(), 1, "one racer wins");
-    assert_eq!(store.get(&key).await.expect("a get succeeds"), vec![winners[0]; 100], "the winner's bytes stand");
+    assert_eq!(store.get(&key).await.expect("a get succeeds"), vec![winners[0]; 100], "the winner's bytes are stored");
     remove(&**store, &[key]).await;
 }
 
@@ -110,7 +110,7 @@ async fn ranges_are_exact(store: &dyn ObjectStore) {
     }
     for range in [0..1_001, 999..1_001, 1_000..1_001, 5_000..6_000, 1_001..1_001, u64::MAX - 1..u64::MAX] {
         let error = store.get_range(&key, range.clone()).await.expect_err("a range beyond the end fails");
-        assert_eq!(error.fault, Fault::RangeBeyondEnd { range: range.clone(), size: 1_000 }, "a range beyond the end says where the end is");
+        assert_eq!(error.fault, Fault::RangeBeyondEnd { range: range.clone(), size: 1_000 }, "a range beyond the end reports the object's size");
         assert_eq!(error.kind(), ErrorKind::Corrupt);
     }
     #[allow(clippy::reversed_empty_ranges, reason = "that is what is tested")]
@@ -163,19 +163,18 @@ async fn lists_are_ordered_and_go_by_prefix(store: &dyn ObjectStore) {
         let after = ObjectKey::parse(after).expect("a listed key is valid");
         let page = store.list("conformance/", Some(&after)).await.expect("a list succeeds");
         let first = page.objects.first().map(|object| object.key.to_string());
-        assert_eq!(first, all.get(position + 1).map(|(key, _)| key.clone()), "a list goes on after a key");
+        assert_eq!(first, all.get(position + 1).map(|(key, _)| key.clone()), "a list resumes after a key");
     }
-    // It names no object, and sorts among those of a directory.
+    // This key has no object and sorts among the keys of a directory.
     let between = key("list/a/15");
     let page = store.list("conformance/list/a", Some(&between)).await.expect("a list succeeds");
-    assert_eq!(page.objects.first().map(|object| object.key.clone()), Some(key("list/a/2/3")), "a list goes on after a key that is not there");
+    assert_eq!(page.objects.first().map(|object| object.key.clone()), Some(key("list/a/2/3")), "a list resumes after a missing key");
     remove(store, &names.map(key)).await;
 }
 
-/// What only some stores promise: a list is in the order of the keys' bytes whatever the keys. It also runs on a store that holds nothing
-/// below `conformance/`.
+/// An optional guarantee: listings are in byte order for all keys. Also requires a store with no objects under `conformance/`.
 ///
-/// '-' and '.' sort before '/', so the order of keys is not the order of a walk over directories by name, which is how some S3 servers list.
+/// '-' and '.' sort before '/', so byte order differs from a directory walk by name, which is how some S3 servers list.
 ///
 /// # Panics
 /// When the store breaks the rule.
@@ -187,7 +186,7 @@ pub async fn lists_are_in_byte_order(store: &dyn ObjectStore) {
     for (position, name) in names.iter().enumerate() {
         let page = store.list("conformance/order/", Some(&key(name))).await.expect("a list succeeds");
         let rest: Vec<ObjectKey> = page.objects.into_iter().map(|object| object.key).collect();
-        assert_eq!(rest, names[position + 1..].iter().map(|name| key(name)).collect::<Vec<_>>(), "a list goes on in byte order");
+        assert_eq!(rest, names[position + 1..].iter().map(|name| key(name)).collect::<Vec<_>>(), "a list resumes in byte order");
     }
     let all: Vec<String> = list(store, "conformance/order/").await.into_iter().map(|(key, _)| key).collect();
     assert_eq!(all, names.map(|name| key(name).to_string()), "a list is in byte order");
@@ -195,7 +194,7 @@ pub async fn lists_are_in_byte_order(store: &dyn ObjectStore) {
 }
 
 async fn long_lists_come_in_pages(store: &Arc<dyn ObjectStore>) {
-    // More than one page of each backend; S3 gives 1,000 a page.
+    // More than one page on every backend; S3 returns 1,000 per page.
     const OBJECTS: usize = 1_200;
     let keys: Vec<ObjectKey> = (0..OBJECTS).map(|number| key(&format!("pages/{:02x}/{number:04x}", number % 14))).collect();
     in_parallel(store, &keys, |store, key| async move { store.put(&key, Bytes::new()).await.expect("a put succeeds") }).await;
@@ -219,7 +218,7 @@ async fn long_lists_come_in_pages(store: &Arc<dyn ObjectStore>) {
 }
 
 async fn large_objects_survive(store: &dyn ObjectStore) {
-    // Larger than the buffers of file systems, of sockets, and of a chunk of a server.
+    // Larger than file system buffers, socket buffers and a server's chunk size.
     let bytes: Vec<u8> = (0..9_000_000_u32).map(|number| (number.wrapping_mul(2_654_435_761) >> 24) as u8).collect();
     let key = put(store, "large", &bytes).await;
     let read = store.get(&key).await.expect("a get succeeds");
@@ -248,7 +247,7 @@ async fn bad_prefixes_are_refused(store: &dyn ObjectStore) {
     }
 }
 
-/// Does something with each key, a few at a time.
+/// Runs `work` on each key with limited concurrency.
 async fn in_parallel<F, W>(store: &Arc<dyn ObjectStore>, keys: &[ObjectKey], work: F)
 where
     F: Fn(Arc<dyn ObjectStore>, ObjectKey) -> W,
@@ -257,7 +256,7 @@ where
     for some in keys.chunks(32) {
         let tasks: Vec<_> = some.iter().map(|key| tokio::spawn(work(Arc::clone(store), key.clone()))).collect();
         for task in tasks {
-            task.await.expect("the task ends well");
+            task.await.expect("the task does not panic");
         }
     }
 }

@@ -115,16 +115,16 @@ async fn a_failed_sync_of_a_file_fails_the_put_and_a_new_file_may_succeed() {
     assert_eq!(store.get(&key("a/b")).await.unwrap(), &b"second"[..]);
 }
 
-/// What the system says when a process has no descriptor left, or the machine has none, or a directory is gone: on Linux and on macOS.
+/// The errno values, on Linux and macOS, for no descriptors in the process, no descriptors in the system, and a missing directory.
 const CANNOT_OPEN: [i32; 3] = [24, 23, 2];
 
-/// A disk whose directories fail as a test says.
+/// A disk whose directory operations fail as the test configures.
 struct FailingDisk {
     disk: LossyDisk,
     sync_dir_fails: AtomicBool,
     sync_dir_opens: AtomicI32,
     denied: AtomicBool,
-    /// What another process does just before the next rename.
+    /// Simulates an action by another process just before the next rename.
     before_rename: Mutex<Option<Box<dyn FnOnce() + Send>>>,
 }
 
@@ -228,7 +228,7 @@ async fn a_directory_that_cannot_be_opened_for_its_sync_stops_nothing_for_good()
             let failed = store.put(&key(name), Bytes::from_static(b"y")).await.unwrap_err();
             assert_eq!(failed.kind(), ErrorKind::Unavailable, "{failed}");
             assert!(!failed.to_string().contains("check the disk"), "{failed}");
-            assert!(error == 2 || failed.to_string().contains("limit of open files"), "{failed}");
+            assert!(error == 2 || failed.to_string().contains("open file limit"), "{failed}");
         }
         disk.sync_dir_opens.store(0, Ordering::SeqCst);
         for name in &names {

@@ -1,6 +1,6 @@
-//! What can go wrong with the object store.
+//! Object store errors.
 //!
-//! Callers decide by [`StoreError::kind`] or by [`Fault`], never by text.
+//! Callers must branch on [`StoreError::kind`] or [`Fault`], never on the message.
 
 use siltstone_core::ErrorKind;
 use siltstone_disk::is_out_of_descriptors;
@@ -9,7 +9,7 @@ use std::io;
 use std::ops::Range;
 use std::time::Duration;
 
-/// What was asked of the store.
+/// An object store operation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Operation {
     /// Opening the store.
@@ -22,7 +22,7 @@ pub enum Operation {
     Get,
     /// Reading a byte range of an object.
     GetRange,
-    /// Asking for an object's size.
+    /// Getting an object's size.
     Head,
     /// Listing keys.
     List,
@@ -49,7 +49,7 @@ impl Operation {
         }
     }
 
-    /// Whether the operation changes the store: then the outcome of one that timed out is unknown.
+    /// Whether the operation modifies the store, in which case its outcome after a timeout is unknown.
     #[must_use]
     pub const fn is_write(self) -> bool {
         matches!(self, Self::Put | Self::PutIfAbsent | Self::Delete)
@@ -62,13 +62,13 @@ impl fmt::Display for Operation {
     }
 }
 
-/// An operation on the object store that failed.
+/// A failed object store operation.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("{operation} {key}: {fault}")]
+#[error("{operation} {key} failed: {fault}")]
 pub struct StoreError {
-    /// What was asked.
+    /// The operation.
     pub operation: Operation,
-    /// The key, the prefix of a list, or the place of an open.
+    /// The key, the prefix for a list, or the location for an open.
     pub key: String,
     /// Why it failed.
     pub fault: Fault,
@@ -78,36 +78,36 @@ pub struct StoreError {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Fault {
     /// No such object.
-    #[error("there is no such object")]
+    #[error("no such object")]
     NotFound,
-    /// A conditional put found the key taken.
-    #[error("the object exists already")]
+    /// A conditional put found an existing object.
+    #[error("the object already exists")]
     AlreadyExists,
-    /// The store does not let us in: a human must mend credentials or permissions.
+    /// Access was denied. An operator must fix the credentials or permissions.
     #[error("access denied by {place}: {detail}; check {check}")]
     AccessDenied {
         /// The endpoint and bucket, or the directory.
         place: String,
-        /// What the store said.
+        /// The store's error message.
         detail: String,
         /// What to check.
         check: &'static str,
     },
-    /// The object was moved to storage that cannot be read at once.
+    /// The object was moved to archive storage and cannot be read directly.
     #[error(
-        "the object was archived ({detail}): restore it, and take the bucket's lifecycle rule away that moves objects to such storage; \
-         how long entries are kept is said by the retention"
+        "the object was archived ({detail}): restore it, and remove the bucket lifecycle rule that archives objects; \
+         use the retention setting to control how long entries are stored"
     )]
     Archived {
-        /// What the store said.
+        /// The store's error message.
         detail: String,
     },
-    /// The store does not answer.
+    /// The store is unreachable.
     #[error("cannot reach {place}: {detail}")]
     Unreachable {
         /// The endpoint, or the directory.
         place: String,
-        /// What was tried and failed.
+        /// The underlying error.
         detail: String,
     },
     /// No space or quota left.
@@ -115,88 +115,88 @@ pub enum Fault {
     Full {
         /// The directory, or the bucket.
         place: String,
-        /// What the system said.
+        /// The underlying error.
         detail: String,
     },
-    /// Fewer bytes came than the store had promised.
-    #[error("the object is damaged: {got} bytes came where {want} were promised")]
+    /// Fewer bytes were received than the store announced.
+    #[error("the object is corrupt: received {got} bytes, expected {want}")]
     ShortRead {
-        /// Bytes promised.
+        /// Bytes expected.
         want: u64,
-        /// Bytes that came.
+        /// Bytes received.
         got: u64,
     },
-    /// A range that ends beyond the object: the object was cut, or the caller's record of its size is wrong.
-    #[error("bytes {}..{} lie beyond the object's end at {size}: the object was cut, or the record of its size is wrong", range.start, range.end)]
+    /// The range extends past the end of the object. Either the object was truncated or the caller's recorded size is wrong.
+    #[error("bytes {}..{} are beyond the object's end at {size}: the object was truncated, or its recorded size is wrong", range.start, range.end)]
     RangeBeyondEnd {
-        /// The range asked for, in bytes.
+        /// The requested byte range.
         range: Range<u64>,
         /// The object's size in bytes.
         size: u64,
     },
-    /// A range that ends before it starts, or that memory cannot hold.
-    #[error("bytes {}..{} are no range", range.start, range.end)]
+    /// A range that ends before it starts or is too large for memory.
+    #[error("invalid byte range {}..{}", range.start, range.end)]
     InvalidRange {
-        /// The range asked for, in bytes.
+        /// The requested byte range.
         range: Range<u64>,
     },
-    /// The operation did not end in time. Whether a write took effect is unknown.
-    #[error("no answer from {place} within {} ms", after.as_millis())]
+    /// The operation timed out. Whether a write took effect is unknown.
+    #[error("no response from {place} within {} ms", after.as_millis())]
     Timeout {
         /// The endpoint, or the directory.
         place: String,
-        /// The bound that passed.
+        /// The timeout that elapsed.
         after: Duration,
     },
-    /// The store asks for fewer requests.
-    #[error("the store asks to slow down: {detail}")]
+    /// The store is throttling requests.
+    #[error("the store is throttling requests: {detail}")]
     Throttled {
-        /// What the store said.
+        /// The store's error message.
         detail: String,
-        /// How long it asks to wait.
+        /// The wait that the store requested.
         retry_after: Option<Duration>,
     },
-    /// The store answered that it has trouble of its own, which passes.
-    #[error("the store has trouble: {detail}")]
+    /// The store reported a transient error.
+    #[error("the store is temporarily unavailable: {detail}")]
     Unavailable {
-        /// What the store said.
+        /// The store's error message.
         detail: String,
     },
-    /// An earlier failed sync left the state on the medium unknown: this store takes no more writes.
-    #[error("writes are stopped since a sync of {place} failed ({detail}); check the disk, then start again")]
+    /// An earlier failed sync left the on-disk state unknown, so the store rejects further writes.
+    #[error("writes are disabled because a sync of {place} failed ({detail}); check the disk, then restart")]
     Stopped {
         /// The directory.
         place: String,
-        /// How the sync failed.
+        /// The sync error.
         detail: String,
     },
     /// The configuration, a key or a prefix is wrong.
     #[error("{detail}")]
     Invalid {
-        /// What is wrong, and what would be right.
+        /// The problem and how to fix it.
         detail: String,
     },
     /// Anything else.
     #[error("{detail}")]
     Other {
-        /// What the system said.
+        /// The underlying error.
         detail: String,
     },
 }
 
 impl Fault {
-    /// Makes an error of this fault.
+    /// Wraps this fault in an error for the given operation and key.
     #[must_use]
     pub fn at(self, operation: Operation, key: &dyn fmt::Display) -> StoreError {
         StoreError { operation, key: key.to_string(), fault: self }
     }
 
-    /// Reads an error of the file system. `place` is the directory that the store lies in.
+    /// Converts a file system error. `place` is the store's directory.
     pub(crate) fn from_io(error: &io::Error, place: &str) -> Self {
         let (place, detail) = (place.to_owned(), error.to_string());
         if is_out_of_descriptors(error) {
-            let advice = "close connections, or raise the limit of open files (ulimit -n, LimitNOFILE)";
-            return Self::Unavailable { detail: format!("no file of {place} can be opened now ({detail}); {advice}") };
+            let advice = "close connections, or raise the open file limit (ulimit -n, LimitNOFILE)";
+            return Self::Unavailable { detail: format!("out of file descriptors for {place} ({detail}); {advice}") };
         }
         match error.kind() {
             io::ErrorKind::NotFound => Self::NotFound,
@@ -205,7 +205,7 @@ impl Fault {
                 Self::AccessDenied { place, detail, check: "that this user may read and write the directory and that it is not mounted read-only" }
             }
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Self::Full { place, detail },
-            io::ErrorKind::NotADirectory => Self::Invalid { detail: format!("{place} is no directory, or a file stands where it needs one") },
+            io::ErrorKind::NotADirectory => Self::Invalid { detail: format!("{place} is not a directory, or contains a file where a directory is required") },
             io::ErrorKind::TimedOut => Self::Unavailable { detail },
             _ => Self::Other { detail },
         }
@@ -213,7 +213,7 @@ impl Fault {
 }
 
 impl StoreError {
-    /// What the caller should do.
+    /// The kind of error, which determines how the caller handles it.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match &self.fault {
@@ -231,7 +231,7 @@ impl StoreError {
         }
     }
 
-    /// How long the store asked to wait, if it did.
+    /// The wait that the store requested, if any.
     #[must_use]
     pub const fn retry_after(&self) -> Option<Duration> {
         match self.fault {
@@ -240,7 +240,7 @@ impl StoreError {
         }
     }
 
-    /// Whether the object is not there.
+    /// Whether the object does not exist.
     #[must_use]
     pub const fn is_not_found(&self) -> bool {
         matches!(self.fault, Fault::NotFound)
@@ -256,7 +256,7 @@ mod tests {
         let full = Fault::from_io(&io::ErrorKind::StorageFull.into(), "/data/objects").at(Operation::Put, &"v1/x");
         assert_eq!(full.kind(), ErrorKind::Exhausted);
         let text = full.to_string();
-        assert!(text.starts_with("put v1/x: no space left in /data/objects"), "{text}");
+        assert!(text.starts_with("put v1/x failed: no space left in /data/objects"), "{text}");
         assert!(text.contains("free space"), "{text}");
         let denied = Fault::from_io(&io::ErrorKind::PermissionDenied.into(), "/data/objects").at(Operation::Get, &"v1/x");
         assert_eq!(denied.kind(), ErrorKind::PermissionDenied);

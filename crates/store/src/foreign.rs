@@ -1,6 +1,6 @@
-//! Objects that others put into their buckets: listed and read, under whatever keys they have.
+//! Read-only access to objects in external buckets, whose keys may be arbitrary.
 //!
-//! What is deliberately not here: files, which need no store, and anything that writes.
+//! Not handled here: local files, which need no store, and writes.
 
 use crate::bucket::S3Config;
 use crate::config::{ConfigError, StoreOptions, check_bucket, checked_endpoint, checked_region};
@@ -14,21 +14,21 @@ use std::str::FromStr;
 use std::sync::Arc;
 use tokio::task::JoinHandle;
 
-/// An object is read in pieces of this size, so many at once: one connection alone is slower than most links. Together they bound the memory.
+/// Objects are read in concurrent pieces of this size, because one connection cannot saturate most links. Size and concurrency bound the memory use.
 const PIECE_BYTES: u64 = 8 << 20;
 const PIECES_AHEAD: usize = 8;
 
-/// How those who use Hadoop write it is the same.
+/// The Hadoop schemes are equivalent to `s3://`.
 const SCHEMES: [&str; 3] = ["s3://", "s3a://", "s3n://"];
 
-/// An object, or all of a prefix: `s3://bucket/key`.
+/// An object or a prefix: `s3://bucket/key`.
 ///
-/// To ensure that a text which came with data sends nobody's credentials elsewhere, nothing in it says how the bucket is reached.
+/// It cannot specify an endpoint, so a URI that comes from untrusted data cannot send credentials elsewhere.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ForeignUri {
     /// The bucket's name.
     pub bucket: String,
-    /// The key as it is; empty for the whole bucket.
+    /// The key, verbatim; empty for the whole bucket.
     pub key: String,
 }
 
@@ -38,7 +38,7 @@ impl FromStr for ForeignUri {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let error = |reason: String| ConfigError { text: text.to_owned(), reason };
         let place = SCHEMES.iter().find_map(|scheme| text.strip_prefix(*scheme));
-        let place = place.ok_or_else(|| error("it is no s3://bucket/key".to_owned()))?;
+        let place = place.ok_or_else(|| error("expected s3://bucket/key".to_owned()))?;
         let (bucket, key) = place.split_once('/').unwrap_or((place, ""));
         check_bucket(bucket).map_err(error)?;
         Ok(Self { bucket: bucket.to_owned(), key: key.to_owned() })
@@ -51,7 +51,7 @@ impl fmt::Display for ForeignUri {
     }
 }
 
-/// A bucket of others.
+/// An external bucket.
 pub struct ForeignBucket {
     store: Arc<dyn ObjectStore>,
 }
@@ -61,7 +61,7 @@ pub struct ForeignBucket {
 pub struct ForeignPage {
     /// Objects, in ascending order of their keys.
     pub objects: Vec<ForeignObject>,
-    /// What to give as `after` for the next page; `None` at the end.
+    /// The `after` value for the next page; `None` on the last page.
     pub next: Option<String>,
 }
 
@@ -75,10 +75,10 @@ pub struct ForeignObject {
 }
 
 impl ForeignBucket {
-    /// Prepares to read a bucket, with the credentials of the environment. The bucket is not asked yet.
+    /// Prepares to read a bucket with credentials from the environment. Sends no request to the bucket yet.
     ///
     /// # Errors
-    /// `AccessDenied` when no credentials are found, `Invalid` for an endpoint or a region that is none.
+    /// `AccessDenied` if no credentials are found, or `Invalid` for an invalid endpoint or region.
     pub async fn open(bucket: &str, endpoint: Option<&str>, region: Option<&str>, options: &StoreOptions) -> Result<Self, StoreError> {
         let invalid = |detail: String| Fault::Invalid { detail }.at(Operation::Open, &bucket);
         let mut config = S3Config::new(bucket);
@@ -111,19 +111,19 @@ impl ForeignBucket {
         self.store.head(&ObjectKey::foreign(key)).await
     }
 
-    /// Reads an object of this size from its start to its end.
+    /// Reads a whole object of the given size sequentially.
     #[must_use]
     pub fn read(&self, key: &str, size: u64) -> Pieces {
         Pieces { store: Arc::clone(&self.store), key: ObjectKey::foreign(key), size, asked: 0, running: VecDeque::new() }
     }
 }
 
-/// The bytes of an object in their order, some pieces ahead of whoever takes them.
+/// A sequential reader over an object that prefetches several pieces.
 pub struct Pieces {
     store: Arc<dyn ObjectStore>,
     key: ObjectKey,
     size: u64,
-    /// Up to where pieces were asked for.
+    /// The offset up to which pieces have been requested.
     asked: u64,
     running: VecDeque<JoinHandle<Result<Bytes, StoreError>>>,
 }
@@ -132,7 +132,7 @@ impl Pieces {
     /// The next piece; `None` at the end.
     ///
     /// # Errors
-    /// Those of [`ObjectStore::get_range`]. What follows a piece that failed is of no use.
+    /// The same as [`ObjectStore::get_range`]. Do not use the reader after an error.
     pub async fn next(&mut self) -> Result<Option<Bytes>, StoreError> {
         while self.running.len() < PIECES_AHEAD && self.asked < self.size {
             let range = self.asked..self.size.min(self.asked + PIECE_BYTES);
@@ -143,7 +143,7 @@ impl Pieces {
         let Some(piece) = self.running.pop_front() else { return Ok(None) };
         match piece.await {
             Ok(piece) => piece.map(Some),
-            Err(error) => Err(Fault::Other { detail: format!("the task that read it ended: {error}") }.at(Operation::GetRange, &self.key)),
+            Err(error) => Err(Fault::Other { detail: format!("the read task failed: {error}") }.at(Operation::GetRange, &self.key)),
         }
     }
 }

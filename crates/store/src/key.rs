@@ -1,33 +1,33 @@
-//! Keys of objects, checked once where they are made.
+//! Object keys, validated once on construction.
 //!
-//! What is deliberately not here: which keys exist and what they mean (`paths`).
+//! Not handled here: which keys exist and what they mean (`paths`).
 
 use std::fmt;
 use std::sync::Arc;
 
-/// The longest key in bytes, the prefix of a bucket included: S3 allows 1,024, file systems 4,096 with the root's path; `paths` needs 100.
+/// Maximum key length in bytes, including the bucket prefix. S3 allows 1,024 and file systems 4,096 with the root path; `paths` needs 100.
 pub(crate) const KEY_BYTES_MAX: usize = 500;
-/// The longest part of a key in bytes: with what a temporary name adds it stays below the 255 bytes that file systems allow.
+/// Maximum length of a key part in bytes, so that a temporary name based on it stays below the file system limit of 255.
 pub(crate) const PART_BYTES_MAX: usize = 200;
 
 /// The key of an object: parts of `[A-Za-z0-9._=-]` joined by `/`; no part is empty or starts with a dot.
 ///
-/// So no key leaves its directory, and none collides with a temporary file, whose name starts with a dot.
+/// A key therefore cannot escape its directory or collide with a temporary file, whose name starts with a dot.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ObjectKey(Arc<str>);
 
-/// A text that is no key or no prefix of one.
+/// The error returned for an invalid key or key prefix.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("read object key {key:?}: {reason}")]
+#[error("invalid object key {key:?}: {reason}")]
 pub struct InvalidKey {
-    /// The text as it came.
+    /// The invalid input.
     pub key: String,
-    /// What is wrong with it.
+    /// The reason it is invalid.
     pub reason: &'static str,
 }
 
 impl ObjectKey {
-    /// Checks a key.
+    /// Validates a key.
     ///
     /// # Errors
     /// [`InvalidKey`] with the rule that the key breaks.
@@ -39,7 +39,7 @@ impl ObjectKey {
         Ok(Self(key.into()))
     }
 
-    /// A key that others gave to an object, whatever it is. It may lead out of a directory, so buckets alone are asked for it.
+    /// An unvalidated key of an external object. It could escape a directory, so use it only with buckets.
     pub(crate) fn foreign(key: &str) -> Self {
         Self(key.into())
     }
@@ -51,12 +51,12 @@ impl ObjectKey {
     }
 }
 
-/// Checks a prefix of keys: empty, or what may start a key. It may end with `/` or inside a part.
+/// Validates a key prefix: empty, or the start of a valid key. It may end with `/` or in the middle of a part.
 pub(crate) fn check_prefix(prefix: &str) -> Result<(), InvalidKey> {
     if prefix.is_empty() { Ok(()) } else { check(prefix, true) }
 }
 
-/// Whether a name of a directory can be a part of a key; a temporary file's name is not.
+/// Whether a directory entry's name is a valid key part. Temporary file names are not.
 pub(crate) fn is_part(name: &str) -> bool {
     part_fault(name).is_none()
 }
@@ -86,7 +86,7 @@ fn part_fault(part: &str) -> Option<&'static str> {
     } else if part.len() > PART_BYTES_MAX {
         Some("a part is longer than 200 bytes")
     } else if !part.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'=' | b'-')) {
-        Some("a byte is none of A-Z a-z 0-9 . _ = -")
+        Some("it contains a character other than A-Z a-z 0-9 . _ = -")
     } else {
         None
     }

@@ -1,13 +1,13 @@
 //! The object store: immutable objects under keys, on S3 or in a directory, behind one small trait.
 //!
-//! - [`ObjectStore`] is the trait; [`ObjectKey`] is a checked key; [`paths`] alone knows how keys are built and read.
-//! - [`ObjectStoreConfig`] reads `s3://bucket/prefix` or a path and opens it, with counting and retries.
-//! - [`DirectoryStore`], [`S3Store`] and [`MemoryStore`] keep objects; [`PrefixStore`], [`CountingStore`] and [`RetryStore`] wrap a store.
-//! - [`ForeignBucket`] reads what others put, under whatever keys.
-//! - The feature `s3` has what speaks to buckets. Without it they can be named and not opened.
-//! - The feature `internals` adds what tests need: the conformance suite, a store whose faults are chosen, a real S3 server.
+//! - [`ObjectStore`] is the trait, [`ObjectKey`] is a validated key, and [`paths`] is the only place that builds and parses keys.
+//! - [`ObjectStoreConfig`] parses `s3://bucket/prefix` or a path and opens the store with metrics and retries.
+//! - [`DirectoryStore`], [`S3Store`] and [`MemoryStore`] are backends; [`PrefixStore`], [`CountingStore`] and [`RetryStore`] wrap a store.
+//! - [`ForeignBucket`] reads external buckets with arbitrary keys.
+//! - The `s3` feature provides the S3 client. Without it, bucket URLs can be parsed but not opened.
+//! - The `internals` feature adds test support: the conformance suite, a fault-injecting store and a real S3 server.
 //!
-//! What is deliberately not here: checksums of contents (`siltstone-format` has them), caches, and any opinion on what may be deleted.
+//! Not handled here: content checksums (`siltstone-format`), caching, and deciding what may be deleted.
 
 #![deny(missing_docs)]
 

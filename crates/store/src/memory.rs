@@ -9,7 +9,7 @@ use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::ops::{Bound, Range};
 
-/// A page holds this many objects: few, so that tests walk over several pages.
+/// Objects per page. Small, so that tests exercise pagination.
 const PAGE_OBJECTS: usize = 16;
 
 /// A store in memory.
@@ -30,7 +30,7 @@ impl MemoryStore {
     }
 }
 
-/// Checks a range against an object's size and gives it in the machine's integers.
+/// Checks a range against an object's size and converts it to `usize`.
 pub(crate) fn check_range(range: &Range<u64>, size: u64) -> Result<Range<usize>, Fault> {
     if range.start > range.end {
         return Err(Fault::InvalidRange { range: range.clone() });

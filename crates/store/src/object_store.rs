@@ -1,4 +1,4 @@
-//! The trait of an object store.
+//! The object store trait.
 
 use crate::error::StoreError;
 use crate::key::ObjectKey;
@@ -8,25 +8,27 @@ use std::ops::Range;
 
 /// A flat map from keys to immutable bytes, durable and shared by many processes.
 ///
-/// To ensure correctness, an implementation and its callers agree on this:
-/// - when a put returned `Ok`, the object is durable and every later read anywhere finds it whole (MF-1); nobody ever sees a part of an object;
-/// - when a put failed or was dropped, the object may or may not be there, now or a moment later: the caller repeats the same put, or forgets
-///   the key and never uses it for other bytes;
-/// - a put replaces what stands under its key; callers write each key once, with one content;
-/// - deleting what does not exist is `Ok`;
-/// - a list names every object whose put returned before the list began and that was not deleted, in ascending order of the keys' bytes.
-///   Some S3 servers sort `a-b` and `a.b` behind `a/b`; no two keys that `paths` makes differ so (conformance tells who keeps the order always).
+/// Implementations and callers must follow this contract:
+/// - once a put returns `Ok`, the object is durable and every later read from any process returns all of it (MF-1). Partial objects are never
+///   visible;
+/// - after a put fails or is dropped, the object may or may not exist, now or shortly afterwards. The caller either repeats the same put or
+///   abandons the key and never reuses it for other bytes;
+/// - a put replaces any existing object, but callers only ever write one content to each key;
+/// - deleting a missing object is `Ok`;
+/// - a list includes every undeleted object whose put returned before the list began, in ascending byte order of the keys. Some S3 servers sort
+///   `a-b` and `a.b` after `a/b`, but no two keys built by `paths` differ in that way (the conformance suite has a separate check for strict
+///   order).
 #[async_trait]
 pub trait ObjectStore: Send + Sync + 'static {
     /// Writes an object.
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError>;
 
-    /// Writes an object unless the key is taken. Of many callers at once, one wins.
+    /// Writes an object unless the key exists. Among concurrent callers, exactly one wins.
     ///
-    /// The bytes must name who puts them: after a lost answer, equal bytes under the key are how the caller knows that it had won.
+    /// The bytes must identify the writer: after a lost response, the caller detects that it won by finding its own bytes under the key.
     ///
     /// # Errors
-    /// `AlreadyExists` when the key is taken; the object is then as it was.
+    /// `AlreadyExists` if the key exists. The object is left unchanged.
     async fn put_if_absent(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError>;
 
     /// Reads a whole object.
@@ -35,7 +37,7 @@ pub trait ObjectStore: Send + Sync + 'static {
     /// `NotFound`.
     async fn get(&self, key: &ObjectKey) -> Result<Bytes, StoreError>;
 
-    /// Reads the bytes of a range, all of them. An empty range inside the object, or at its end, gives no bytes.
+    /// Reads exactly the given byte range. An empty range within the object or at its end returns no bytes.
     ///
     /// # Errors
     /// `NotFound`; `RangeBeyondEnd` when the object ends before the range does; `InvalidRange` when the range ends before it starts.
@@ -47,14 +49,14 @@ pub trait ObjectStore: Send + Sync + 'static {
     /// `NotFound`.
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError>;
 
-    /// Lists objects whose keys start with `prefix` (bytes, not whole parts; empty for all) and come after `after`: one page of them, in
-    /// ascending order of the keys' bytes. A page may be empty and still have a next one.
+    /// Returns one page of the objects whose keys start with `prefix` and sort after `after`, in ascending byte order. The prefix is matched by
+    /// bytes rather than by parts, and an empty prefix matches everything. An empty page may still have a next page.
     async fn list(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, StoreError>;
 
-    /// Deletes an object. Deleting what does not exist is `Ok`.
+    /// Deletes an object. Deleting a missing object is `Ok`.
     async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError>;
 
-    /// Where the objects lie, for messages: never with secrets.
+    /// The store's location, for messages. Never includes secrets.
     fn place(&self) -> String;
 }
 
@@ -63,7 +65,7 @@ pub trait ObjectStore: Send + Sync + 'static {
 pub struct ListPage {
     /// Objects, in ascending order of their keys.
     pub objects: Vec<ObjectMeta>,
-    /// What to give as `after` for the next page; `None` at the end.
+    /// The `after` value for the next page; `None` on the last page.
     pub next: Option<ObjectKey>,
 }
 
@@ -76,10 +78,7 @@ pub struct ObjectMeta {
     pub size: u64,
 }
 
-/// Lists all objects under a prefix, page after page. For lists that may be long, walk the pages instead.
-///
-/// # Errors
-/// The first error of a page.
+/// Lists all objects under a prefix, stopping at the first error. For potentially long listings, iterate over the pages instead.
 pub async fn list_all(store: &dyn ObjectStore, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
     let mut objects = Vec::new();
     let mut after = None;

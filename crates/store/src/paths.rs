@@ -1,19 +1,19 @@
-//! The keys of all objects: the one place that builds and reads them.
+//! The object key layout. This is the only place that builds and parses keys.
 //!
 //! ```text
-//! v1/owner/{incarnation}                                            who owns the store: the highest incarnation, put only if absent
+//! v1/owner/{incarnation}                                            ownership claim, put only if absent; the highest incarnation wins
 //! v1/{incarnation}/batches/{epoch}/{batch id}
 //! v1/{incarnation}/objects/{epoch}/{object id}
 //! v1/{incarnation}/metadata/snapshots/{epoch}/{commit index}        the root of a snapshot
-//! v1/{incarnation}/metadata/shards/{epoch}/{commit index}-{hash}    an immutable shard, named by the root it was made for and by later ones
+//! v1/{incarnation}/metadata/shards/{epoch}/{commit index}-{hash}    an immutable shard, referenced by the root that wrote it and later ones
 //! ```
 //!
-//! Numbers are 16 lower-case hexadecimal digits, and the hash of a shard's content is 64, so that the order of keys is the order of numbers. A shard
-//! has the position of its first root in its key: a key that was once deleted is never used again, even if the same content comes back. Every key
-//! but the owner's carries the incarnation of the metadata group and the epoch of the maker: what a fenced epoch made and no manifest names can be
-//! found by a list and deleted. No name that a user chose is ever part of a key.
+//! Numbers are 16 lower-case hexadecimal digits and shard hashes are 64, so keys sort in numeric order. A shard's key includes the log position
+//! of its first root, so a deleted key is never reused, even if the same content recurs. Every key except the owner's includes the metadata
+//! group's incarnation and the creator's epoch, so unreferenced objects of a fenced epoch can be listed and deleted. Keys never contain
+//! user-chosen names.
 //!
-//! What is deliberately not here: the stores, and what the objects hold (`siltstone-format`).
+//! Not handled here: the stores, and object contents (`siltstone-format`).
 
 use crate::key::{InvalidKey, ObjectKey};
 use siltstone_core::{BatchId, CommitIndex, Epoch, Incarnation, ObjectId};
@@ -28,17 +28,17 @@ const METADATA: &str = "metadata";
 const SNAPSHOTS: &str = "snapshots";
 const SHARDS: &str = "shards";
 
-/// What an object is, by its key.
+/// A parsed object key.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum ObjectPath {
-    /// The claim of an incarnation on this store. The highest one that stands is the owner.
+    /// An incarnation's claim on this store. The highest existing one is the owner.
     Owner {
-        /// Who claims.
+        /// The claiming incarnation.
         incarnation: Incarnation,
     },
-    /// What one flush of one writer put.
+    /// The object written by one flush of one writer.
     Batch {
-        /// The life of the metadata group.
+        /// The metadata group's incarnation.
         incarnation: Incarnation,
         /// The writer's epoch.
         epoch: Epoch,
@@ -47,29 +47,29 @@ pub enum ObjectPath {
     },
     /// Packs and segments.
     Object {
-        /// The life of the metadata group.
+        /// The metadata group's incarnation.
         incarnation: Incarnation,
-        /// The epoch of the job that made it.
+        /// The epoch of the job that created it.
         epoch: Epoch,
         /// A number within the epoch.
         object: ObjectId,
     },
     /// The root of a metadata snapshot.
     SnapshotRoot {
-        /// The life of the metadata group.
+        /// The metadata group's incarnation.
         incarnation: Incarnation,
-        /// The maker's epoch.
+        /// The creator's epoch.
         epoch: Epoch,
         /// The last log index that it covers.
         index: CommitIndex,
     },
     /// A shard of a metadata snapshot.
     SnapshotShard {
-        /// The life of the metadata group.
+        /// The metadata group's incarnation.
         incarnation: Incarnation,
-        /// The maker's epoch.
+        /// The creator's epoch.
         epoch: Epoch,
-        /// The last log index that the root covers for which it was made.
+        /// The last log index covered by the root that wrote it.
         index: CommitIndex,
         /// BLAKE3 of its bytes.
         hash: [u8; 32],
@@ -91,14 +91,14 @@ pub enum PathKind {
     SnapshotShard,
 }
 
-/// A key that this layout does not have.
+/// The error returned for a key that is not part of this layout.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum PathError {
-    /// The text is no key at all.
+    /// The text is not a valid key.
     #[error(transparent)]
     InvalidKey(#[from] InvalidKey),
-    /// A key of another layout, or of something else that shares the store.
-    #[error("read object path {key:?}: it has no form of layout v1")]
+    /// A key of another layout, or of another application that shares the store.
+    #[error("invalid object path {key:?}: it does not match layout v1")]
     Unknown {
         /// The key.
         key: String,
@@ -112,17 +112,17 @@ impl ObjectPath {
         ObjectKey::parse(&self.to_string()).expect("built from fixed words and hexadecimal numbers, within all limits of a key")
     }
 
-    /// Reads a key. Only what [`ObjectPath::key`] builds is accepted.
+    /// Parses a key. Accepts only keys that [`ObjectPath::key`] builds.
     pub fn parse(key: &ObjectKey) -> Result<Self, PathError> {
         parts(key.as_str()).ok_or_else(|| PathError::Unknown { key: key.to_string() })
     }
 
-    /// Reads a key from its text.
+    /// Parses a key from a string.
     pub fn parse_str(key: &str) -> Result<Self, PathError> {
         Self::parse(&ObjectKey::parse(key)?)
     }
 
-    /// What kind of object it is.
+    /// The kind of object.
     #[must_use]
     pub const fn kind(&self) -> PathKind {
         match self {
@@ -134,7 +134,7 @@ impl ObjectPath {
         }
     }
 
-    /// The life of the metadata group that it belongs to.
+    /// The metadata group incarnation that it belongs to.
     #[must_use]
     pub const fn incarnation(&self) -> Incarnation {
         match self {
@@ -146,7 +146,7 @@ impl ObjectPath {
         }
     }
 
-    /// The maker's epoch; an owner object has none.
+    /// The creator's epoch; `None` for an owner object.
     #[must_use]
     pub const fn epoch(&self) -> Option<Epoch> {
         match self {
@@ -185,7 +185,7 @@ pub fn owners_prefix() -> String {
     format!("{LAYOUT}/{OWNER}/")
 }
 
-/// The prefix of all objects of an incarnation, whatever their kind, but for its owner object.
+/// The prefix of all objects of an incarnation except its owner object.
 #[must_use]
 pub fn incarnation_prefix(incarnation: Incarnation) -> String {
     format!("{LAYOUT}/{:016x}/", incarnation.0)
@@ -204,7 +204,7 @@ pub fn kind_prefix(kind: PathKind, incarnation: Incarnation) -> String {
     }
 }
 
-/// The prefix of all objects of one kind that one epoch made. For owners, which have no epoch, it is the prefix of all owners.
+/// The prefix of all objects of one kind created by one epoch. Owner objects have no epoch, so for them it is the prefix of all owners.
 #[must_use]
 pub fn epoch_prefix(kind: PathKind, incarnation: Incarnation, epoch: Epoch) -> String {
     match kind {
@@ -213,7 +213,7 @@ pub fn epoch_prefix(kind: PathKind, incarnation: Incarnation, epoch: Epoch) -> S
     }
 }
 
-/// Reads the parts of a key; `None` when it has no form of this layout.
+/// Parses the parts of a key. Returns `None` if it does not match this layout.
 fn parts(key: &str) -> Option<ObjectPath> {
     let parts: Vec<&str> = key.split('/').collect();
     match parts.as_slice() {
@@ -259,7 +259,7 @@ fn hash32(text: &str) -> Option<[u8; 32]> {
     Some(hash)
 }
 
-/// Reads exactly this many lower-case hexadecimal digits, so that each number has one text.
+/// Parses exactly `digits` lower-case hexadecimal digits, so that each number has a single representation.
 fn hex(text: &str, digits: usize) -> Option<u64> {
     if text.len() != digits || !text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
         return None;

@@ -1,4 +1,4 @@
-//! In place of `s3` where the program is built without it: says so.
+//! Replaces `s3` in binaries built without S3 support, and returns an error that explains this.
 
 use crate::bucket::S3Config;
 use crate::config::StoreOptions;

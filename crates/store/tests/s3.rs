@@ -21,7 +21,7 @@ async fn server() -> SeaweedServer {
     }
 }
 
-/// One server for all that needs one: each takes seconds to start.
+/// All checks share one server, because each takes seconds to start.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_real_s3_server() {
     let server = server().await;
@@ -85,7 +85,7 @@ async fn a_missing_bucket_is_named(server: &SeaweedServer) {
     }
 }
 
-/// Runs [`in_an_environment_of_its_own`] in processes of their own, as an environment belongs to a process.
+/// Runs [`in_an_environment_of_its_own`] in child processes, because the environment is per process.
 fn credentials_come_from_the_environment(server: &SeaweedServer) {
     let credentials = server.config("guarded").credentials.unwrap();
     let run = |keys: &[(&str, &str)]| {

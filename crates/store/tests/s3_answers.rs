@@ -1,4 +1,4 @@
-//! What the S3 store makes of answers that a real server gives seldom: each test has a server that says one thing.
+//! Tests how the S3 store handles responses that a real server rarely sends. Each test uses a mock server with a fixed response.
 
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
@@ -7,23 +7,23 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
-/// Starts a server that gives every request this answer, and a store on it.
+/// Starts a server that sends this response to every request, and opens a store on it.
 async fn store_that_hears(answer: &str) -> S3Store {
     let answer = answer.to_owned();
     S3Store::open(&bucket_that_answers(move |_| answer.clone())).await.unwrap()
 }
 
-/// Starts a server that answers by the head of each request, which it gets in lower case.
+/// Starts a server that computes each response from the lower-cased request head.
 fn bucket_that_answers(answer: impl Fn(&str) -> String + Send + 'static) -> S3Config {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut config = S3Config::new("bucket");
     config.endpoint = Some(format!("http://{}", listener.local_addr().unwrap()));
     config.path_style = true;
     config.credentials = Some(S3Credentials { access_key_id: "a".to_owned(), secret_access_key: "b".to_owned(), session_token: None });
-    // It ends with the test's process.
+    // The thread ends with the test process.
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
-            // A client that hangs up is its own matter.
+            // Ignore clients that disconnect.
             let _ = serve(stream, &answer);
         }
     });

@@ -1,8 +1,8 @@
-//! As much of HTTP/1.1 as it takes to tell one request from the next.
+//! Just enough HTTP/1.1 to delimit requests.
 
 use std::io::{self, BufRead, Write};
 
-/// The first line and the headers of a request or an answer.
+/// The start line and headers of a request or response.
 pub(crate) struct Head {
     line: String,
     headers: Vec<(String, String)>,
@@ -28,7 +28,7 @@ impl Head {
         self.headers.iter().find(|(name, _)| name == wanted).map(|(_, value)| value.as_str())
     }
 
-    /// Writes the message, without the headers that were meant for the connection it came on.
+    /// Writes the message without its hop-by-hop headers.
     pub(crate) fn write(&self, writer: &mut impl Write, connection: &str, body: &[u8]) -> io::Result<()> {
         let kept = self.headers.iter().filter(|(name, _)| name != "connection" && name != "expect");
         let headers: String = kept.flat_map(|(name, value)| [name, ": ", value, "\r\n"]).collect();
@@ -37,7 +37,7 @@ impl Head {
     }
 }
 
-/// Status 503 with an error code of S3.
+/// A 503 response with an S3 error code.
 pub(crate) fn failure(request: &Head, code: &str) -> (Head, Vec<u8>) {
     let body = format!("<Error><Code>{code}</Code><Message>failed by the test proxy</Message></Error>");
     let headers = vec![("content-type".to_owned(), "application/xml".to_owned()), ("content-length".to_owned(), body.len().to_string())];

@@ -1,8 +1,8 @@
-//! A proxy for tests that makes a real S3 server slow, failing or gone, and logs its requests.
+//! A test proxy that injects latency, errors and outages in front of a real S3 server, and logs its requests.
 //!
-//! It runs on threads of its own, so a test may block its runtime. Headers pass as they are, so signatures stay valid.
+//! It runs on its own threads, so a test may block its runtime. Headers are forwarded unchanged, so signatures stay valid.
 //!
-//! What is deliberately not here: TLS, HTTP/2, and request bodies without a length, which S3 does not take either.
+//! Not supported: TLS, HTTP/2, and request bodies without a length, which S3 does not accept either.
 
 mod http;
 
@@ -14,54 +14,54 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// The log keeps the newest so many requests, so that a run of hours need not empty it.
+/// The log retains only this many recent requests, so that long runs do not have to drain it.
 const LOGGED_MAX: usize = 200_000;
 
-/// A connection on which nothing moves for so long is closed, which ends its thread. Clients close idle ones after 90 s.
+/// Idle timeout, after which a connection is closed and its thread ends. Clients close idle connections after 90 s.
 const IDLE_MAX: Duration = Duration::from_secs(120);
 
-/// What the proxy does to requests. The default does nothing.
+/// The faults to inject. Default: none.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub struct Faults {
-    /// Each request waits so long before it is passed on or failed.
+    /// Delay before each request is forwarded or failed.
     pub delay: Duration,
-    /// This share of the requests, from 0 to 1, gets status 503: half of them `SlowDown`, half `ServiceUnavailable`.
+    /// The fraction of requests, from 0 to 1, that get status 503: half `SlowDown`, half `ServiceUnavailable`.
     pub failing_share: f64,
-    /// No request gets an answer.
+    /// If set, no request gets a response.
     pub outage: Option<Outage>,
 }
 
-/// How a server is gone.
+/// The kind of outage.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Outage {
-    /// Connections are closed at once.
+    /// Connections are closed immediately.
     Closed,
     /// Requests hang until the outage ends; then their connections are closed.
     Silent,
 }
 
-/// A request that has ended.
+/// A completed request.
 #[derive(Clone, Debug)]
 pub struct Request {
     /// `GET`, `PUT`, `HEAD` and so on.
     pub method: String,
     /// Path and query.
     pub target: String,
-    /// The value of the header `Range`.
+    /// The value of the `Range` header.
     pub range: Option<String>,
-    /// `None` if it got no answer.
+    /// `None` if there was no response.
     pub status: Option<u16>,
-    /// Of the request's body.
+    /// Size of the request body.
     pub request_bytes: u64,
-    /// Of the answer's body.
+    /// Size of the response body.
     pub response_bytes: u64,
-    /// When its head had come.
+    /// When its headers were received.
     pub begun: Instant,
-    /// Just before its answer was sent.
+    /// Just before its response was sent.
     pub ended: Instant,
 }
 
-/// The most requests of which each began after the one before had ended: an upper bound on the dependent round trips.
+/// Returns the length of the longest chain of non-overlapping requests, an upper bound on the number of dependent round trips.
 #[must_use]
 pub fn longest_chain(requests: &[Request]) -> usize {
     let mut spans: Vec<_> = requests.iter().map(|request| (request.ended, request.begun)).collect();
@@ -91,7 +91,7 @@ struct State {
 }
 
 impl S3Proxy {
-    /// Listens on an address, whose port may be 0, and passes requests on to `upstream`.
+    /// Listens on an address, whose port may be 0, and forwards requests to `upstream`.
     ///
     /// # Errors
     /// When the address cannot be bound.
@@ -108,7 +108,7 @@ impl S3Proxy {
         Ok(proxy)
     }
 
-    /// Where it listens.
+    /// The listen address.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
@@ -120,13 +120,13 @@ impl S3Proxy {
         format!("http://{}", self.address)
     }
 
-    /// Sets the faults of the requests that come from now on.
+    /// Sets the faults for subsequent requests.
     pub fn set(&self, faults: Faults) {
         self.shared.state().faults = faults;
         self.shared.changed.notify_all();
     }
 
-    /// The requests that have ended since the last call. A request is here before its client has the answer.
+    /// Returns the requests completed since the last call. A request is logged before its client receives the response.
     pub fn take_requests(&self) -> Vec<Request> {
         std::mem::take(&mut self.shared.state().log).into()
     }
@@ -136,7 +136,7 @@ impl Drop for S3Proxy {
     fn drop(&mut self) {
         self.shared.state().is_stopped = true;
         self.set(Faults { outage: Some(Outage::Closed), ..Faults::default() });
-        // Wakes the thread that accepts.
+        // Wake the accept thread.
         let _ = TcpStream::connect_timeout(&self.address, Duration::from_secs(1));
     }
 }
@@ -185,7 +185,7 @@ impl Shared {
     fn answer(&self, head: &Head, body: &[u8]) -> io::Result<(Head, Vec<u8>)> {
         let mut state = self.state();
         state.requests += 1;
-        // The same requests, by their number, fail in every run.
+        // Deterministic: the same request numbers fail in every run.
         let (faults, random) = (state.faults, BuildHasherDefault::<DefaultHasher>::default().hash_one(state.requests));
         drop(self.changed.wait_while(state, |state| state.faults.outage == Some(Outage::Silent)));
         if faults.outage.is_some() {
@@ -195,7 +195,7 @@ impl Shared {
         if (random as f64) < faults.failing_share * u64::MAX as f64 {
             return Ok(http::failure(head, if random.is_multiple_of(2) { "SlowDown" } else { "ServiceUnavailable" }));
         }
-        // A connection for each request: its end is the end of the answer, however that is framed.
+        // Use one connection per request, so that EOF ends the response regardless of its framing.
         let mut server = TcpStream::connect(self.upstream)?;
         prepare(&server)?;
         head.write(&mut server, "close", body)?;

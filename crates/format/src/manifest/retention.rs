@@ -220,13 +220,13 @@ mod tests {
     fn what_is_no_retention_is_refused_with_the_reason() {
         let reason = |text: &str| text.parse::<Retention>().expect_err("it is none").to_string();
         for text in ["", "30", "d", "-1d", "1.5d", "1d12h", "30 days", "for ever", "1M", "90m", "\u{661}d"] {
-            assert!(reason(text).contains("whole number"), "{text}: {}", reason(text));
+            assert!(reason(text).contains("expected an integer"), "{text}: {}", reason(text));
         }
         for text in ["0h", "0d", "30s", "59m"] {
-            assert!(reason(text).contains("1h at least"), "{text}: {}", reason(text));
+            assert!(reason(text).contains("the minimum is 1h"), "{text}: {}", reason(text));
         }
         for text in ["101y", "876001h", "99999999999999999999999d"] {
-            assert!(reason(text).contains("at most 100y"), "{text}: {}", reason(text));
+            assert!(reason(text).contains("the maximum is 100y"), "{text}: {}", reason(text));
         }
     }
 

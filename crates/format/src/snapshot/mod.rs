@@ -1,10 +1,10 @@
-//! The manifest's stored form: a root, and shards that the root names by their content's hash. A shard that did not change keeps its name, so it need
-//! not be written again.
+//! The stored form of the manifest: a root, and shards that the root references by content hash. An unchanged shard keeps its name and does not
+//! need to be rewritten.
 //!
-//! Namespaces are spread over 64 shards by a hash of their id; batches and objects go by ranges of their ids. In a group with many namespaces each of
-//! those shards has a directory, so that [`LazySnapshot`] reads some namespaces and not all. What follows from other parts (sums, live slices of a
-//! batch, parts of an object, who holds a chunk open) is not stored: it is counted anew on reading, and what does not fit is corruption. What is
-//! deliberately not here: where shards are kept (`siltstone-store`) and when a snapshot is taken.
+//! Namespaces are distributed over 64 shards by a hash of their id; batches and objects are sharded by id range. In a group with many namespaces,
+//! each namespace shard has a directory, so that [`LazySnapshot`] can read only some namespaces. Derived state (totals, a batch's live slices, an
+//! object's parts, the owner of an open chunk) is not stored. It is recomputed on load, and any inconsistency is treated as corruption. Not
+//! handled here: storing shards (`siltstone-store`) and scheduling snapshots.
 
 mod assemble;
 mod blob;
@@ -26,41 +26,41 @@ use serde::{Deserialize, Serialize};
 use siltstone_core::{CommitIndex, ErrorKind, Incarnation};
 use std::fmt;
 
-/// Shards that namespaces are spread over.
+/// Number of namespace shards.
 pub const NAMESPACE_SHARDS: u32 = 64;
 
-/// Batches whose ids share all but this many low bits are in one shard.
+/// Batches whose ids differ only in this many low bits share a shard.
 pub const ID_SHARD_BITS: u32 = 14;
 
-/// Objects whose ids share all but this many low bits are in one shard: about a day of a busy group, which gives thousands of ids to batches between
-/// one object and the next. In version 1 it was [`ID_SHARD_BITS`], which made a shard of nearly every object.
+/// Objects whose ids differ only in this many low bits share a shard. That is about a day for a busy group, which assigns thousands of batch ids
+/// between consecutive objects. Version 1 used [`ID_SHARD_BITS`], which put nearly every object in its own shard.
 pub const OBJECT_SHARD_BITS: u32 = 22;
 
-/// Version 1 had no directories, and objects in shards of [`ID_SHARD_BITS`]; version 2 no former lives.
+/// Version 1 had no directories and sharded objects by [`ID_SHARD_BITS`]. Version 2 had no former incarnations.
 const ROOT: Kind = Kind { what: "snapshot root", magic: *b"SLsr", version: 3 };
 const ROOT_V2: Kind = Kind { version: 2, ..ROOT };
 const SHARD: Kind = Kind { what: "snapshot shard", magic: *b"SLss", version: 1 };
 
-/// A snapshot's root: the small state, and the names of the shards.
+/// A snapshot's root: the small top-level state and references to the shards.
 #[derive(Clone, PartialEq, Debug)]
 pub struct SnapshotRoot {
     stored: stored::StoredRoot,
 }
 
-/// A shard's place in its snapshot, and its content's name.
+/// A reference to a shard: its identity in the snapshot and its content hash.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct ShardRef {
-    /// What it holds.
+    /// The kind of content.
     pub content: ShardContent,
-    /// Which of the shards of that content: for namespaces the hash's remainder, for batches and objects the ids' high bits.
+    /// The shard's number within its kind: the hash remainder for namespaces, or the ids' high bits for batches and objects.
     pub number: u64,
     /// BLAKE3 of its bytes.
     pub hash: [u8; 32],
-    /// How many bytes.
+    /// Length in bytes.
     pub len: u64,
 }
 
-/// What a shard holds.
+/// The kind of content in a shard.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum ShardContent {
     /// Namespaces with their chunks, packs, segments and producers.
@@ -77,21 +77,21 @@ pub enum ShardContent {
     EntryVectors,
     /// Settings.
     Settings,
-    /// Where in its shard each namespace lies; the number is that shard's.
+    /// The location of each namespace in the namespace shard with the same number.
     Directories,
 }
 
 impl ShardRef {
-    /// The name of the content: 64 hexadecimal digits.
+    /// The content hash as 64 hexadecimal digits.
     #[must_use]
     pub fn name(&self) -> String {
         blake3::Hash::from_bytes(self.hash).to_hex().to_string()
     }
 
-    /// Whether these are its bytes.
+    /// Verifies `bytes` against the shard's length and hash.
     ///
     /// # Errors
-    /// [`SnapshotError::WrongShard`] where they are not.
+    /// [`SnapshotError::WrongShard`] on a mismatch.
     pub fn check(&self, bytes: &[u8]) -> Result<(), SnapshotError> {
         let is_it = bytes.len() as u64 == self.len && blake3::hash(bytes).as_bytes() == &self.hash;
         if is_it { Ok(()) } else { Err(SnapshotError::WrongShard { shard: *self }) }
@@ -115,10 +115,7 @@ impl fmt::Display for ShardRef {
 }
 
 impl SnapshotRoot {
-    /// A root from its stored form.
-    ///
-    /// # Errors
-    /// [`SnapshotError::Envelope`] for any bytes that are not one whole root.
+    /// Decodes a root that spans all of `bytes`.
     pub fn decode(bytes: &[u8]) -> Result<Self, SnapshotError> {
         match Self::decode_prefix(bytes)? {
             (root, []) => Ok(root),
@@ -126,20 +123,20 @@ impl SnapshotRoot {
         }
     }
 
-    /// The root at the start of `bytes`, and the bytes after it.
+    /// Decodes the root at the start of `bytes` and returns it with the remaining bytes.
     fn decode_prefix(bytes: &[u8]) -> Result<(Self, &[u8]), SnapshotError> {
         let (stored, rest) = match ROOT.version_of(bytes) {
             Some(1 | 2) => ROOT_V2.decode_prefix(bytes).map(|(stored, rest): (stored::StoredRootV2, _)| (stored.into(), rest)),
-            // Of this version, of a newer one, or none: it says so itself.
+            // The current version, a newer one, or not a root: the envelope reports which.
             _ => ROOT.decode_prefix(bytes),
         }?;
         Ok((Self { stored }, rest))
     }
 
-    /// The stored form, of the oldest version that can hold it: members of a group that is being upgraded read it.
+    /// Encodes the root in the oldest version that can represent it, so that members can read it during a rolling upgrade.
     ///
     /// # Errors
-    /// [`SnapshotError::Envelope`] past 4 GiB.
+    /// [`SnapshotError::Envelope`] above 4 GiB.
     pub fn encode(&self) -> Result<Vec<u8>, SnapshotError> {
         match self.stored.without_lives() {
             Some(stored) => Ok(ROOT_V2.encode(&stored)?),
@@ -147,20 +144,20 @@ impl SnapshotRoot {
         }
     }
 
-    /// The shards, in the order in which [`assemble()`] wants their bytes.
+    /// The shards, in the order in which [`assemble()`] expects their bytes.
     #[must_use]
     pub fn shards(&self) -> &[ShardRef] {
         &self.stored.shards
     }
 
-    /// The shard with this content and number. The list of a root that was not checked may be out of order: then some are not found.
+    /// Looks up a shard by content and number. An unvalidated root may be unsorted, in which case the lookup can miss.
     #[must_use]
     pub fn shard(&self, content: ShardContent, number: u64) -> Option<&ShardRef> {
         let shards = self.shards();
         shards.binary_search_by_key(&(content, number), |shard| (shard.content, shard.number)).ok().map(|at| &shards[at])
     }
 
-    /// The position of the log that the snapshot covers.
+    /// The log position that the snapshot covers.
     #[must_use]
     pub const fn version(&self) -> CommitIndex {
         self.stored.version
@@ -172,47 +169,47 @@ impl SnapshotRoot {
         self.stored.state_time_ms
     }
 
-    /// The group's present life.
+    /// The group's current incarnation.
     #[must_use]
     pub const fn incarnation(&self) -> Incarnation {
         self.stored.incarnation
     }
 
-    /// The present life's number: how many lives the group's store had seen before it.
+    /// The current incarnation's sequence number: the number of earlier incarnations in the group's store.
     #[must_use]
     pub const fn life(&self) -> u32 {
         self.stored.life
     }
 }
 
-/// Why a snapshot is not written or read.
+/// An error writing or reading a snapshot.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SnapshotError {
-    /// Its bytes are no root or shard.
+    /// The envelope of a root or shard is invalid.
     #[error(transparent)]
     Envelope(#[from] EnvelopeError),
-    /// A shard's bytes are not those that the root names.
-    #[error("read snapshot shard {shard}: its content is another, or it is missing")]
+    /// A shard's bytes do not match the root's reference.
+    #[error("failed to read snapshot shard {shard}: it is missing or has unexpected content")]
     WrongShard {
         /// The shard.
         shard: ShardRef,
     },
     /// Bytes after the last shard.
-    #[error("read a snapshot: {extra} bytes follow its end")]
+    #[error("failed to read a snapshot: {extra} unexpected trailing bytes")]
     Trailing {
-        /// How many.
+        /// Number of trailing bytes.
         extra: usize,
     },
-    /// The parts do not fit each other.
-    #[error("read a snapshot: {detail}")]
+    /// The parts are inconsistent.
+    #[error("inconsistent snapshot: {detail}")]
     Inconsistent {
-        /// What does not fit.
+        /// A description of the inconsistency.
         detail: String,
     },
 }
 
 impl SnapshotError {
-    /// What the caller should do about it.
+    /// The kind of error, which determines how the caller handles it.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {

@@ -1,4 +1,4 @@
-//! Shards in the wrong place, and vectors and models that do not fit. Damage and golden files are in `tests/metadata`.
+//! Tests misplaced shards and inconsistent vectors and models. Corruption and golden file tests are in `tests/metadata`.
 
 use super::stored::{StoredRetired, StoredShard};
 use super::*;
@@ -17,7 +17,7 @@ fn manifest() -> Manifest {
     manifest
 }
 
-/// The blob with one shard's bytes replaced, and all hashes right.
+/// Returns the blob with one shard's bytes replaced and all hashes recomputed.
 fn replace_shard(encoded: &Encoded, position: usize, bytes: Vec<u8>) -> Vec<u8> {
     let mut root = encoded.root.clone();
     let shard = &mut root.stored.shards[position];
@@ -78,7 +78,7 @@ fn manifest_with_vectors() -> Manifest {
     manifest
 }
 
-/// What reading says where the shard of this content holds something else.
+/// Reads the snapshot with the shard of this content replaced by `shard`.
 fn read_with(content: ShardContent, shard: &StoredShard) -> Result<Manifest, SnapshotError> {
     let encoded = encode(&manifest_with_vectors()).unwrap();
     let position = encoded.shards.iter().position(|shard| shard.reference.content == content).unwrap();

@@ -12,9 +12,9 @@ use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, Namespac
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub(super) struct StoredRoot {
     pub(super) incarnation: Incarnation,
-    /// The number of the present life.
+    /// The current incarnation's sequence number.
     pub(super) life: u32,
-    /// By rising number.
+    /// In ascending order.
     pub(super) former_lives: Vec<FormerLife>,
     pub(super) version: CommitIndex,
     pub(super) state_time_ms: i64,
@@ -23,7 +23,7 @@ pub(super) struct StoredRoot {
     pub(super) shards: Vec<ShardRef>,
 }
 
-/// Versions 1 and 2: the group is in its first life.
+/// Versions 1 and 2, in which the group is always in its first incarnation.
 #[derive(Serialize, Deserialize)]
 pub(super) struct StoredRootV2 {
     incarnation: Incarnation,
@@ -35,7 +35,7 @@ pub(super) struct StoredRootV2 {
 }
 
 impl StoredRoot {
-    /// The root in the form of version 2, if that can hold it.
+    /// Converts the root to version 2, if that version can represent it.
     pub(super) fn without_lives(&self) -> Option<StoredRootV2> {
         if self.life > 0 || !self.former_lives.is_empty() {
             return None;
@@ -68,19 +68,19 @@ pub(super) enum StoredShard {
     Namespaces(Vec<StoredNamespace>),
     Batches(Vec<StoredBatch>, StoredRetired),
     Objects(Vec<StoredObject>),
-    /// By rising namespace; namespaces without vectors are left out.
+    /// In namespace order; namespaces without vectors are omitted.
     Vectors(Vec<(NamespaceId, Vec<VectorSetRecord>)>),
-    /// By rising id.
+    /// In id order.
     Models(Vec<ModelRecord>),
-    /// By rising namespace; namespaces without vector fields are left out.
+    /// In namespace order; namespaces without vector fields are omitted.
     EntryVectors(Vec<StoredEntryVectors>),
-    /// By rising key.
+    /// In key order.
     Settings(Vec<SettingRecord>),
     Directory(StoredDirectory),
 }
 
 impl StoredShard {
-    /// How a shard of namespaces begins.
+    /// The variant tag that starts a namespace shard.
     pub(super) const NAMESPACES: u32 = 0;
 }
 
@@ -89,7 +89,7 @@ pub(super) struct StoredEntryVectors {
     pub(super) namespace: NamespaceId,
     /// By name.
     pub(super) fields: Vec<VectorFieldRecord>,
-    /// By rising id.
+    /// In id order.
     pub(super) indexes: Vec<VectorIndexRecord>,
 }
 
@@ -123,16 +123,16 @@ pub(super) struct StoredBatch {
     pub(super) duplicates: Vec<u32>,
 }
 
-/// Retired batches by rising id: four columns of one length, and the few that had duplicates.
+/// Retired batches in id order: four columns of equal length, plus the few batches that had duplicates.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub(super) struct StoredRetired {
-    /// The id less the one before; the first: itself.
+    /// Deltas from the previous id; the first is absolute.
     pub(super) ids: Vec<u64>,
     pub(super) epochs: Vec<Epoch>,
-    /// The time less the one before, wrapping; the first: itself.
+    /// Wrapping deltas from the previous time; the first is absolute.
     pub(super) at_ms: Vec<i64>,
     pub(super) footer_crcs: Vec<u32>,
-    /// By id, rising.
+    /// In id order.
     pub(super) duplicates: Vec<(BatchId, Vec<u32>)>,
 }
 

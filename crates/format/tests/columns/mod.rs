@@ -1,4 +1,4 @@
-//! Batches, packs and objects from outside: golden files, every flipped byte, and lines as logs have them.
+//! Black-box tests of batches, packs and objects: golden files, every flipped byte, and realistic log lines.
 
 mod lines;
 mod sample;
@@ -21,7 +21,7 @@ fn batch(chunks: &[Rows]) -> ObjectBytes {
     writer.finish()
 }
 
-/// An object with a pack and something opaque. Beside it: where the pack and its footer lie.
+/// Returns an object with a pack and an opaque section, and the ranges of the pack and its footer.
 fn object(chunks: &[Rows]) -> (ObjectBytes, ByteRange, CheckedRange) {
     let mut pack = PackWriter::new(NAMESPACE);
     for (rows, chunk) in chunks.iter().zip([1000, 1007]) {
@@ -38,7 +38,7 @@ fn slices(bytes: &[u8], sections: &[Section]) -> Result<Vec<Rows>, DecodeError> 
     sections.iter().map(|section| decode_slice(part(bytes, &section.range), &section.range)).collect()
 }
 
-/// All chunks of a pack, as a reader gets them.
+/// Decodes all chunks of a pack.
 fn read_pack(bytes: &[u8], pack: &ByteRange, footer: &CheckedRange) -> Result<Vec<Rows>, DecodeError> {
     let reader = PackReader::open(part(bytes, footer), footer, pack)?;
     let patterns = reader.decode_patterns(part(bytes, &reader.patterns_range()))?;
@@ -53,7 +53,7 @@ fn part<'a>(bytes: &'a [u8], range: &CheckedRange) -> &'a [u8] {
     &bytes[range.offset as usize..range.range().end() as usize]
 }
 
-/// Rows as text: NaN equals itself there.
+/// Formats rows as text, so that NaN values compare equal.
 fn shown(rows: &[Rows]) -> String {
     format!("{rows:?}")
 }
@@ -163,7 +163,7 @@ fn rows_without_the_numbers_of_their_vectors_are_read_and_never_packed() {
     assert!(matches!(added, Err(PackError::Vectors { .. })));
 }
 
-/// Writes lines as slices and as packs and reads them again; the bytes of the packs for a hundred bytes of bodies.
+/// Round-trips lines through slices and packs, and returns the pack size as a percentage of the body size.
 fn percent_stored(lines: &[Line]) -> f64 {
     let blocks = lines::blocks(lines);
     assert_eq!(blocks.iter().map(Rows::len).sum::<usize>(), lines.len());
@@ -199,6 +199,6 @@ fn every_line_comes_back_from_slices_and_packs_that_are_small() {
 fn every_real_line_comes_back_from_slices_and_packs() {
     let Some(real) = real_lines("every_real_line_comes_back_from_slices_and_packs", "logs.jsonl.gz", 10_000) else { return };
     let percent = percent_stored(&real.lines);
-    // Measured: 5.9 % of all lines. The bar of the whole product is 20 % with the text index.
+    // Measured: 5.9 % over all lines. The product's overall target is 20 % including the text index.
     assert!(!real.is_whole() || percent <= 7.0, "{percent} %");
 }

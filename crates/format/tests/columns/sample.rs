@@ -1,4 +1,4 @@
-//! Entries that together use every layout of version 1. They never change: golden files hold them.
+//! Entries that together use every layout of version 1. Do not change them: the golden files contain them.
 
 use siltstone_core::{EntryFlags, EntryVector, NamespaceId, Severity, Value};
 use siltstone_format::{EntryRef, Rows, RowsBuilder};
@@ -48,13 +48,13 @@ fn chunk(number: u64, rounds: u64, with_vectors: bool) -> Rows {
 fn bodies(number: u64, round: u64) -> Vec<Vec<u8>> {
     let noise = (round + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let mut bodies = vec![
-        // A constant, decimals above a base, the same again, rising decimals.
+        // A constant, decimals above a base, a repeated column, and ascending decimals.
         format!("GET /v1/items/{} took {}ms, again {}; total 10{}", noise % 1000, noise % 97, noise % 1000, 1000 + round * 3).into_bytes(),
-        // Digits of fixed width, at random and rising.
+        // Fixed-width digits, random and ascending.
         format!("at {:02}:{:02}.{:06} day 0{}", noise % 24, noise % 60, round * 11, 10 + round).into_bytes(),
         // Hexadecimal in both cases, with a prefix.
         format!("trace {:07x}1 span 0x{:06x} block 1{:05X}F", noise % (1 << 28), noise % (1 << 24), noise % (1 << 20)).into_bytes(),
-        // Texts of one length and of many, and few distinct ones.
+        // Fixed-length, variable-length and low-cardinality strings.
         format!("user u{}z{} session {}x host node{}b", noise % 7, noise % 3, "q".repeat((noise % 5) as usize) + "9", noise % 3).into_bytes(),
         // A number beyond 19 digits, and no variable at all.
         format!("big {}00000000000000{}", noise, round).into_bytes(),
@@ -68,7 +68,7 @@ fn bodies(number: u64, round: u64) -> Vec<Vec<u8>> {
     bodies
 }
 
-/// A field that every row has, of numbers that fit 16 bits, and one that some have.
+/// A field present in every row, with values that fit in 16 bits, and a field present in some rows.
 fn vectors(round: u64, kind: u64) -> Vec<EntryVector> {
     let half = |at: u64| (round * 3 + kind * 5 + at) as f32 / 32.0 - 1.0;
     let mut vectors = vec![EntryVector { field: "text".to_owned(), values: (0..6).map(half).collect() }];

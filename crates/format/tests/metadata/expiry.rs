@@ -1,4 +1,4 @@
-//! The removal of what is too old: version 3 of commands, with a golden file of its own.
+//! Expiry commands (command version 3), which have their own golden file.
 
 use crate::metadata::{changes, check_commands, check_damage, check_forged_command, command};
 use proptest::prelude::*;

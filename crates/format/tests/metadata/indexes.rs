@@ -1,5 +1,4 @@
-//! Vector fields and indexes over entries' vectors. They came to version 1 after its other golden files were written, so they have golden files of
-//! their own.
+//! Vector fields and entry vector indexes. They were added to version 1 after its golden files were written, so they have their own.
 
 use crate::metadata::{
     changes, check_commands, check_damage, check_forged_command, check_forged_snapshot, check_golden, check_replies, command, reply, sample,

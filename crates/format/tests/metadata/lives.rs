@@ -1,4 +1,4 @@
-//! Lives of a group. They came after the other golden files were written, so they have golden files of their own.
+//! Group incarnations. They were added after the other golden files were written, so they have their own.
 
 use crate::metadata::{changes, check_damage, check_forged_snapshot, check_golden, check_replies, read_golden, reply, sample, snapshot_lines};
 use proptest::prelude::*;
@@ -11,7 +11,7 @@ fn replies() -> [(&'static str, Reply); 1] {
     [("life_used_up", Reply::Rejected(Rejection::LifeUsedUp { what: "namespace ids".into(), life: 3 }))]
 }
 
-/// The sample's state in the hands of its fourth life, of which it knows the first and the second.
+/// The sample's state in its fourth incarnation, with the first and second in its history.
 pub(crate) fn manifest() -> Manifest {
     let sample = sample::manifest();
     let former = |incarnation, number, until| FormerLife { incarnation: Incarnation(incarnation), number, until: CommitIndex(until) };
@@ -21,7 +21,7 @@ pub(crate) fn manifest() -> Manifest {
         counters: Lane::of(3).unwrap().first(),
         ..sample.clone()
     };
-    // The epochs of the sample are the first life's: they are over, and what was open is closed.
+    // The sample's epochs belong to the first incarnation, so they have ended and their open chunks are closed.
     (manifest.epochs, manifest.writers, manifest.jobs) = Default::default();
     let mut shop = sample.namespaces.values().next().unwrap().as_ref().clone();
     let open: Vec<_> = shop.open_chunks().map(|(id, chunk)| (id, chunk.clone())).collect();
@@ -75,11 +75,11 @@ fn lives_that_cannot_follow_each_other_are_refused() {
         assert!(error.contains(what), "{error}");
     };
     let good = manifest();
-    refused(&Manifest { incarnation: Incarnation(0x1234_5678_9abc_def1), ..good.clone() }, "RA-1: life 3");
-    refused(&Manifest { counters: Lane::of(2).unwrap().first(), ..good.clone() }, "RA-1: life 3");
-    refused(&Manifest { version: CommitIndex(4_499), ..good.clone() }, "RA-1: life 3");
+    refused(&Manifest { incarnation: Incarnation(0x1234_5678_9abc_def1), ..good.clone() }, "RA-1: incarnation 3");
+    refused(&Manifest { counters: Lane::of(2).unwrap().first(), ..good.clone() }, "RA-1: incarnation 3");
+    refused(&Manifest { version: CommitIndex(4_499), ..good.clone() }, "RA-1: incarnation 3");
     let epochs = sample::manifest().epochs;
-    refused(&Manifest { epochs, ..good }, "EP-1: epoch 3 cannot be alive");
+    refused(&Manifest { epochs, ..good }, "EP-1: epoch 3 cannot be live");
 }
 
 #[test]

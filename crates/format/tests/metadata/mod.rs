@@ -1,4 +1,4 @@
-//! Commands, replies and snapshots: golden files of every version, and damage of every kind.
+//! Commands, replies and snapshots: golden files for every version, and corruption of every kind.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 
@@ -20,7 +20,7 @@ use siltstone_format::manifest::{ChunkList, Manifest, PackChunks};
 use siltstone_format::snapshot::{SnapshotRoot, assemble, decode_blob, encode, encode_blob, encode_changed};
 use std::path::PathBuf;
 
-/// Compares with a golden file; `SILTSTONE_BLESS=1` writes it, for a new version alone.
+/// Compares with a golden file. `SILTSTONE_BLESS=1` writes it; use that only for a new version.
 fn check_golden(name: &str, lines: &[(String, Vec<u8>)]) {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
@@ -32,7 +32,7 @@ fn check_golden(name: &str, lines: &[(String, Vec<u8>)]) {
     assert_eq!(golden, text, "{name}: the bytes of a version never change");
 }
 
-/// Every bit of `bytes` flipped, every byte replaced, and every shorter or longer form is refused.
+/// Checks that every bit flip, byte replacement, truncation and extension of `bytes` is rejected.
 fn check_damage<T>(bytes: &[u8], decode: impl Fn(&[u8]) -> Result<T, String>) {
     assert!(decode(bytes).is_ok());
     let mut damaged = bytes.to_vec();
@@ -56,31 +56,31 @@ fn reply(bytes: &[u8]) -> Result<Reply, String> {
     Reply::decode(bytes).map_err(|error| error.to_string())
 }
 
-/// Where a byte is changed, and to what.
+/// The position and new value of a changed byte.
 type Change = (prop::sample::Index, u8);
 
-/// Commands have the bytes of a golden file and come back from them.
+/// Checks that commands encode to the bytes of a golden file and decode from them.
 fn check_commands(golden: &str, commands: &[Command]) {
     let lines: Vec<_> = commands.iter().map(|command| (command.body.name().to_owned(), command.encode().unwrap())).collect();
     check_golden(golden, &lines);
     lines.iter().zip(commands).for_each(|((_, bytes), expected)| assert_eq!(command(bytes).as_ref(), Ok(expected)));
 }
 
-/// As [`check_commands`], of replies and their names.
+/// Like [`check_commands`], for named replies.
 fn check_replies(golden: &str, replies: &[(&str, Reply)]) {
     let lines: Vec<_> = replies.iter().map(|(name, reply)| ((*name).to_owned(), reply.encode().unwrap())).collect();
     check_golden(golden, &lines);
     lines.iter().zip(replies).for_each(|((_, bytes), (_, expected))| assert_eq!(reply(bytes).as_ref(), Ok(expected)));
 }
 
-/// A command whose bytes were changed with a right checksum is refused, or is another command.
+/// Checks that a mutated command with a valid checksum is either rejected or decodes to another command.
 fn check_forged_command(sample: &Command, changes: &[Change]) {
     if let Ok(read) = command(&forge(&sample.encode().unwrap(), changes)) {
         assert_eq!(command(&read.encode().unwrap()), Ok(read));
     }
 }
 
-/// As [`check_forged_command`], of a part of a snapshot.
+/// Like [`check_forged_command`], for a part of a snapshot.
 fn check_forged_snapshot(sample: &Manifest, part: prop::sample::Index, changes: &[Change]) {
     if let Ok(manifest) = decode_blob(&forge_snapshot(sample, part, changes)) {
         assert_eq!(decode_blob(&encode_blob(&manifest).unwrap()), Ok(manifest));
@@ -188,10 +188,10 @@ fn a_newer_version_is_refused_by_its_number() {
     bytes[4] = 4;
     let sum = crc32c::crc32c_append(crc32c::crc32c(&bytes[..10]), &bytes[14..]);
     bytes[10..14].copy_from_slice(&sum.to_le_bytes());
-    assert_eq!(command(&bytes), Err("read command: version 4 is not known to this program, which reads up to version 3".to_owned()));
+    assert_eq!(command(&bytes), Err("failed to read command: unsupported version 4; this binary reads up to version 3".to_owned()));
 }
 
-/// The bytes with a payload that was changed by one who knows how to make a checksum.
+/// Returns the bytes with a mutated payload and a recomputed checksum.
 fn forge(bytes: &[u8], changes: &[Change]) -> Vec<u8> {
     let mut forged = bytes.to_vec();
     for (at, value) in changes {
@@ -207,7 +207,7 @@ fn changes() -> impl Strategy<Value = Vec<Change>> {
     prop::collection::vec(any::<Change>(), 1..4)
 }
 
-/// The snapshot with changes in its root or one shard, and every checksum and hash made anew.
+/// Returns the snapshot with its root or one shard mutated, and all checksums and hashes recomputed.
 fn forge_snapshot(manifest: &Manifest, part: prop::sample::Index, changes: &[Change]) -> Vec<u8> {
     let encoded = encode(manifest).unwrap();
     let (mut root, mut shards) = (encoded.root.encode().unwrap(), Vec::new());

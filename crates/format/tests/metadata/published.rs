@@ -1,4 +1,4 @@
-//! Roots as they lie on the object store.
+//! Roots as published to the object store.
 
 use crate::metadata::{check_damage, sample};
 use siltstone_core::{CommitIndex, Epoch};
@@ -12,7 +12,7 @@ fn published() -> PublishedRoot {
     PublishedRoot::new(root, makers).unwrap()
 }
 
-/// The root inside has versions of its own, so the bytes are not compared: what was written once is read for ever.
+/// The nested root is versioned independently, so the bytes are not compared. Anything written in the past must stay readable.
 #[test]
 fn a_published_root_of_version_1_is_read() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden/published-v1.hex");

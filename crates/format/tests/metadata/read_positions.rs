@@ -1,4 +1,4 @@
-//! Read positions: values of settings, with a golden file of their own.
+//! Read positions, which are setting values and have their own golden file.
 
 use crate::metadata::{changes, check_damage, check_golden, forge};
 use proptest::prelude::*;
@@ -39,7 +39,7 @@ fn read_positions_have_the_bytes_of_version_1_and_come_back() {
 #[test]
 fn a_batch_that_ends_before_the_position_is_refused() {
     let position = ReadPosition { offset: 10, batch_ends: vec![9], ..ReadPosition::default() };
-    assert!(read_position(&position.encode()).unwrap_err().contains("contradict"));
+    assert!(read_position(&position.encode()).unwrap_err().contains("offsets are inconsistent"));
 }
 
 proptest! {

@@ -1,4 +1,4 @@
-//! Retentions: values of settings, with a golden file of their own.
+//! Retentions, which are setting values and have their own golden file.
 
 use crate::metadata::{changes, check_damage, check_golden, forge};
 use proptest::prelude::*;

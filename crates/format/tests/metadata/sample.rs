@@ -1,4 +1,4 @@
-//! One value of everything, with numbers of every length.
+//! One sample of every type, with numbers of every encoded length.
 
 use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, NamespaceId, ObjectId, PackId, SegmentId, WriterId, address::CHUNK_ID_MAX};
 use siltstone_format::command::{
@@ -223,7 +223,7 @@ pub(crate) fn manifest() -> Manifest {
     manifest
 }
 
-/// The manifest with an empty namespace more.
+/// The manifest with an additional empty namespace.
 pub(crate) fn with_another_namespace(mut manifest: Manifest) -> Manifest {
     let bank = NamespaceManifest::new(NamespaceId(2), "bank".into(), TIME);
     manifest.names.insert_mut(bank.name.clone(), bank.id);

@@ -1,4 +1,4 @@
-//! One value of everything that has to do with models and pattern vectors. What version 1 had before is in `sample`.
+//! One sample of every type related to models and pattern vectors. The older version 1 types are in `sample`.
 
 use crate::metadata::sample;
 use siltstone_core::pattern::PatternHash;
@@ -53,7 +53,7 @@ pub(crate) fn replies() -> [(&'static str, Reply); 2] {
     ]
 }
 
-/// The manifest of `sample`, with two models, and sets of them in a namespace that has rows and in one that has none.
+/// The manifest of `sample` with two models, and their vector sets in one namespace with rows and one without.
 pub(crate) fn manifest() -> Manifest {
     let mut manifest = sample::with_another_namespace(sample::manifest());
     for (name, dimension, source, state) in [("static-1+p1", 64, "", ModelState::Serving), ("minilm-l6-v2+p1", 384, "s3://m", ModelState::Filling)] {
@@ -74,7 +74,7 @@ pub(crate) fn manifest() -> Manifest {
     manifest
 }
 
-/// Vectors of three patterns, one of them without length.
+/// Vectors of three patterns, one of them zero.
 pub(crate) fn pattern_vectors() -> PatternVectors {
     let vectors = [
         (PatternHash(1 << 100), [0.0, 0.0, 0.0, 0.0, 0.0]),

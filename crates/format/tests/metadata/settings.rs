@@ -1,4 +1,4 @@
-//! Settings. They came after the other golden files were written, so they have golden files of their own.
+//! Settings. They were added after the other golden files were written, so they have their own.
 
 use crate::metadata::{
     changes, check_commands, check_damage, check_forged_command, check_forged_snapshot, check_golden, check_replies, command, golden_lines, reply,
@@ -48,7 +48,7 @@ fn commands_replies_and_snapshots_of_settings_have_the_bytes_of_their_version_an
     assert_eq!(decode_blob(&encode_blob(&manifest()).unwrap()).unwrap(), manifest());
 }
 
-/// Before there was a second version, settings were written under the first.
+/// Before version 2 existed, settings were written as version 1.
 #[test]
 fn commands_of_settings_that_were_written_as_version_1_are_still_read() {
     let read: Vec<_> = golden_lines("command-settings-v1.hex").iter().map(|bytes| command(bytes).unwrap()).collect();

@@ -1,4 +1,4 @@
-//! Models and pattern vectors. They came after the other golden files were written, so they have golden files of their own.
+//! Models and pattern vectors. They were added after the other golden files were written, so they have their own.
 
 use crate::metadata::{
     changes, check_commands, check_damage, check_forged_command, check_forged_snapshot, check_golden, check_replies, command, forge, reply, sample,
@@ -47,7 +47,7 @@ fn shards_of_vectors_and_models_are_written_again_when_they_changed() {
     assert_eq!(changed.shards.iter().map(|shard| shard.reference.to_string().split(' ').next().unwrap().to_owned()).collect::<Vec<_>>(), ["models"]);
     assert_eq!(changed.root, encode(&later).unwrap().root);
 
-    // Vectors that come for the first time: what was there before stays as it is.
+    // Adding the first vectors leaves the existing shards unchanged.
     let before = sample::with_another_namespace(sample::manifest());
     let first = encode(&before).unwrap();
     let changed = encode_changed(&earlier, &before, &first.root).unwrap();

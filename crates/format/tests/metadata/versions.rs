@@ -1,4 +1,4 @@
-//! Versions of commands: each is written under the one that brought it.
+//! Command versions: each command is written with the version that introduced it.
 
 use crate::metadata::{changes, check_commands, check_damage, check_forged_command, command, golden_lines, sample, settings};
 use proptest::prelude::*;
@@ -29,15 +29,15 @@ fn a_command_is_written_under_the_version_that_brought_it() {
 #[test]
 fn a_raise_to_a_version_that_is_not_known_is_not_read_whatever_it_is_written_under() {
     let newer = raise(COMMAND_VERSION + 1).encode().unwrap();
-    assert!(command(&newer).unwrap_err().contains("is not known to this program"));
+    assert!(command(&newer).unwrap_err().contains("unsupported version"));
     let body = CommandBody::RaiseVersion { version: COMMAND_VERSION + 1 }.encode().unwrap();
-    assert!(CommandBody::decode(&body).unwrap_err().to_string().contains("is not known to this program"));
-    // The newest version that is known, and behind it another number.
+    assert!(CommandBody::decode(&body).unwrap_err().to_string().contains("unsupported version"));
+    // The newest supported version in the envelope, but a different number in the payload.
     let mut forged = raise(COMMAND_VERSION).encode().unwrap();
     *forged.last_mut().unwrap() = 9;
     let sum = crc32c::crc32c_append(crc32c::crc32c(&forged[..10]), &forged[14..]);
     forged[10..14].copy_from_slice(&sum.to_le_bytes());
-    assert!(command(&forged).unwrap_err().contains("version 9 is not known"));
+    assert!(command(&forged).unwrap_err().contains("unsupported version 9"));
 }
 
 proptest! {

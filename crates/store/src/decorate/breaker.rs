@@ -1,17 +1,17 @@
-//! Stops asking a store that denies access: a wrong credential must not become a stream of paid requests.
+//! A circuit breaker for a store that denies access, so that a wrong credential does not cause a stream of billed requests.
 //!
-//! Each operation has a breaker of its own, since a policy may allow reads and deny deletes.
+//! Each operation has its own breaker, because a policy may allow reads but deny deletes.
 
 use crate::error::{Fault, Operation};
 use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Denials in a row that open a breaker: one object may be denied for a reason of its own, as a key of its encryption.
+/// Consecutive denials that open a breaker. A single object may be denied for its own reasons, such as its encryption key.
 const DENIALS_MAX: u32 = 3;
 
-/// Breakers of all operations. Closed: requests go through. Open: they fail at once with what the store said last, but for one each pause,
-/// which finds out whether somebody has mended it.
+/// The breakers of all operations. While closed, requests pass. While open, they fail immediately with the store's last error, except for one
+/// probe per pause that checks whether access was restored.
 pub(super) struct Breaker {
     pause: Duration,
     states: Mutex<[State; Operation::ALL.len()]>,
@@ -19,9 +19,9 @@ pub(super) struct Breaker {
 
 #[derive(Default)]
 struct State {
-    /// Denials since the store last gave access.
+    /// Denials since the last permitted request.
     denials: u32,
-    /// Set when there were enough of them.
+    /// Set while the breaker is open.
     open: Option<Open>,
 }
 
@@ -48,7 +48,7 @@ impl Breaker {
         }
     }
 
-    /// Learns from the outcome of a request. Gives whether the breaker opened or closed by it.
+    /// Records the outcome of a request. Returns the state change, if any.
     pub(super) fn learn(&self, operation: Operation, outcome: Result<(), &Fault>) -> Option<Change> {
         let state = &mut self.states.lock()[operation as usize];
         match outcome {
@@ -61,18 +61,18 @@ impl Breaker {
                 state.open = Some(Open { denied: denied.clone(), next_try: Instant::now() + self.pause });
                 opened
             }
-            // The store looked at what was asked, so it let us in.
+            // The store evaluated the request, so access was granted.
             Ok(()) | Err(Fault::NotFound | Fault::AlreadyExists | Fault::RangeBeyondEnd { .. }) => {
                 state.denials = 0;
                 state.open.take().map(|_| Change::Closed)
             }
-            // These say nothing about access.
+            // Other errors carry no information about access.
             Err(_) => None,
         }
     }
 }
 
-/// What an outcome did to a breaker.
+/// A breaker state change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Change {
     Opened,

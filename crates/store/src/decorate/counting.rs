@@ -1,4 +1,4 @@
-//! Counts what a store is asked: requests are what an object store is paid for.
+//! Counts object store requests, which are billed individually.
 
 use crate::error::{Operation, StoreError};
 use crate::key::ObjectKey;
@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Counts of all operations, shared between a store and whoever reads them.
+/// Request counts for all operations, shared between a store and its metrics readers.
 #[derive(Debug, Default)]
 pub struct StoreMetrics {
     operations: [Counters; Operation::ALL.len()],
@@ -22,14 +22,14 @@ struct Counters {
     bytes: AtomicU64,
 }
 
-/// What one operation was asked so far.
+/// The cumulative counts of one operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct OperationCounts {
-    /// Requests that have ended, well or not.
+    /// Completed requests, successful or not.
     pub requests: u64,
-    /// Those that failed, whatever the reason; a missing object is one.
+    /// Requests that failed for any reason, including a missing object.
     pub failures: u64,
-    /// Bytes of objects that were written or read by those that succeeded.
+    /// Object bytes written or read by successful requests.
     pub bytes: u64,
 }
 
@@ -55,7 +55,7 @@ impl StoreMetrics {
     }
 }
 
-/// A store that counts.
+/// A store wrapper that counts requests.
 pub struct CountingStore {
     inner: Arc<dyn ObjectStore>,
     metrics: Arc<StoreMetrics>,

@@ -1,4 +1,4 @@
-//! Faults that tests choose: a store that fails, lags, or gives damaged bytes.
+//! Fault injection for tests: a store that fails, is slow, or returns corrupt data.
 
 use crate::error::{Fault, Operation, StoreError};
 use crate::key::ObjectKey;
@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// When something goes wrong, and what.
+/// A fault to inject and the operations it applies to.
 #[derive(Clone, Debug)]
 pub struct FaultRule {
     operation: Option<Operation>,
@@ -20,7 +20,7 @@ pub struct FaultRule {
     effect: Effect,
 }
 
-/// What goes wrong.
+/// The effect of an injected fault.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect {
     /// The operation does nothing and fails.
@@ -29,14 +29,14 @@ pub enum Effect {
     FailAfter(Fault),
     /// The operation takes this much longer.
     Delay(Duration),
-    /// The bytes that are read have one bit flipped: this one, counted from the first byte's lowest, modulo their number.
+    /// Flips one bit of the data read. The index counts from the first byte's lowest bit, modulo the number of bits.
     FlipBit(u64),
-    /// The bytes that are read end after this many.
+    /// Truncates the data read to this many bytes.
     Cut(usize),
 }
 
 impl FaultRule {
-    /// The effect, on every operation until said otherwise.
+    /// A rule that applies the effect to every operation, unless narrowed.
     #[must_use]
     pub const fn new(effect: Effect) -> Self {
         Self { operation: None, key_part: None, skip: 0, times: u64::MAX, effect }
@@ -71,7 +71,7 @@ impl FaultRule {
         self
     }
 
-    /// Whether it strikes this operation; counts it if it matches.
+    /// Whether the rule fires for this operation. Counts the operation if it matches.
     fn strikes(&mut self, operation: Operation, key: &str) -> bool {
         let matches = self.operation.is_none_or(|wanted| wanted == operation) && self.key_part.as_ref().is_none_or(|part| key.contains(part));
         if !matches || self.times == 0 {
@@ -86,20 +86,20 @@ impl FaultRule {
     }
 }
 
-/// A store whose faults are chosen by rules.
+/// A store that injects faults according to rules.
 pub struct FaultyStore {
     inner: Arc<dyn ObjectStore>,
     rules: Mutex<Vec<FaultRule>>,
 }
 
 impl FaultyStore {
-    /// Wraps a store; without rules it does what the store does.
+    /// Wraps a store. Without rules, all operations pass through.
     #[must_use]
     pub fn new(inner: Arc<dyn ObjectStore>) -> Self {
         Self { inner, rules: Mutex::default() }
     }
 
-    /// Adds a rule. All rules that strike take effect.
+    /// Adds a rule. All rules that fire take effect.
     pub fn inject(&self, rule: FaultRule) {
         self.rules.lock().push(rule);
     }
@@ -109,7 +109,7 @@ impl FaultyStore {
         self.rules.lock().clear();
     }
 
-    /// The effects of the rules that strike this operation.
+    /// The effects of the rules that fire for this operation.
     fn effects(&self, operation: Operation, key: &str) -> Vec<Effect> {
         let mut rules = self.rules.lock();
         rules.iter_mut().filter_map(|rule| rule.strikes(operation, key).then(|| rule.effect.clone())).collect()

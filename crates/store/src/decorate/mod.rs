@@ -1,5 +1,5 @@
-//! Stores that wrap another store, one concern each. From the inside out a store is opened as: backend, prefix, counting, retry; so every
-//! request is counted, the repeated ones too.
+//! Store wrappers, each with one concern. From the inside out, a store is layered as backend, prefix, counting, retry, so retried requests are
+//! counted too.
 
 mod breaker;
 mod counting;

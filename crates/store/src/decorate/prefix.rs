@@ -1,4 +1,4 @@
-//! A store below a prefix of another.
+//! A store scoped to a prefix of another store.
 
 use crate::error::{Fault, Operation, StoreError};
 use crate::key::ObjectKey;
@@ -8,7 +8,7 @@ use bytes::Bytes;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Puts a prefix before every key, so that several users share one store. Errors carry the whole key.
+/// Prepends a prefix to every key, so that several users can share one store. Errors contain the full key.
 pub struct PrefixStore {
     inner: Arc<dyn ObjectStore>,
     /// Ends with a slash.
@@ -16,10 +16,10 @@ pub struct PrefixStore {
 }
 
 impl PrefixStore {
-    /// A store whose keys lie below `prefix`, which is checked as a key is.
+    /// Creates a store whose keys are under `prefix`, which is validated like a key.
     ///
     /// # Errors
-    /// `Invalid` where the prefix is no key.
+    /// `Invalid` if the prefix is not a valid key.
     pub fn new(inner: Arc<dyn ObjectStore>, prefix: &str) -> Result<Self, StoreError> {
         let prefix = ObjectKey::parse(prefix).map_err(|error| Fault::Invalid { detail: error.to_string() }.at(Operation::Open, &prefix))?;
         Ok(Self { inner, prefix: format!("{prefix}/") })

@@ -1,6 +1,6 @@
-//! Tries again what may succeed, for a bounded time, and stops asking where access is denied.
+//! Retries transient failures for a bounded time, and backs off when access is denied.
 //!
-//! Whether to try again is decided by the error's kind alone. Puts and deletes may be repeated, as each key is written once with one content.
+//! Only the error's kind determines whether to retry. Puts and deletes are safe to repeat, because each key only ever has one content.
 
 use super::breaker::{Breaker, Change};
 use crate::error::{Operation, StoreError};
@@ -15,24 +15,24 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often and how long to try.
+/// The retry policy for object store operations.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RetryPolicy {
-    /// Requests for one operation, the first included.
+    /// Maximum number of attempts per operation, including the first.
     pub attempts_max: u32,
-    /// The wait before the second attempt; it doubles with each one.
+    /// The delay before the second attempt. It doubles with each attempt.
     pub delay_first: Duration,
-    /// The longest wait between two attempts, unless the store asks for a longer one.
+    /// Maximum delay between attempts, unless the store requests a longer one.
     pub delay_max: Duration,
-    /// No new attempt begins later than this after the first began.
+    /// No attempt starts later than this after the first.
     pub retrying_max: Duration,
-    /// After access was denied three times in a row, at most one request of that operation goes out in this time.
+    /// After three consecutive access denials, at most one request for that operation is sent per this interval.
     pub denied_pause: Duration,
 }
 
 impl Default for RetryPolicy {
-    /// Six attempts: the waits are 0.1, 0.2, 0.4, 0.8 and 1.6 s, some 3 s in all, which outlasts the restart of a load balancer; whoever can
-    /// wait longer asks again.
+    /// Six attempts with delays of 0.1, 0.2, 0.4, 0.8 and 1.6 s. The total of about 3 s outlasts a load balancer restart. Callers that can wait
+    /// longer retry themselves.
     fn default() -> Self {
         Self {
             attempts_max: 6,
@@ -44,23 +44,23 @@ impl Default for RetryPolicy {
     }
 }
 
-/// A store that tries again.
+/// A store wrapper that retries failed operations.
 pub struct RetryStore {
     inner: Arc<dyn ObjectStore>,
     policy: RetryPolicy,
     breaker: Breaker,
-    /// The state of the jitter.
+    /// The state of the jitter generator.
     jitter: Mutex<u64>,
 }
 
 impl RetryStore {
-    /// Wraps a store. Processes need different seeds, so that they do not all come back at once.
+    /// Wraps a store. Processes need different seeds, so that they do not all retry at the same time.
     #[must_use]
     pub fn new(inner: Arc<dyn ObjectStore>, policy: RetryPolicy, jitter_seed: u64) -> Self {
         Self { inner, policy, breaker: Breaker::new(policy.denied_pause), jitter: Mutex::new(jitter_seed) }
     }
 
-    /// Runs attempts of one operation until one succeeds, fails for good, or the bounds are reached; then gives the last error.
+    /// Retries an operation until it succeeds, fails permanently or exhausts the policy, and returns the last result.
     pub(crate) async fn run<T, F, A>(&self, operation: Operation, key: &str, mut attempt: F) -> Result<T, StoreError>
     where
         T: Send,
@@ -81,7 +81,7 @@ impl RetryStore {
             if attempts >= self.policy.attempts_max || began.elapsed() + delay > self.policy.retrying_max {
                 return Err(error);
             }
-            tracing::debug!(%error, attempts, delay_ms = delay.as_millis(), "try the object store again");
+            tracing::debug!(%error, attempts, delay_ms = delay.as_millis(), "retrying object store request");
             tokio::time::sleep(delay).await;
             attempts += 1;
         }
@@ -90,14 +90,14 @@ impl RetryStore {
     fn learn(&self, operation: Operation, error: Option<&StoreError>) {
         match (self.breaker.learn(operation, error.map_or(Ok(()), |error| Err(&error.fault))), error) {
             (Some(Change::Opened), Some(error)) => {
-                tracing::error!(%error, pause_ms = self.policy.denied_pause.as_millis(), "the object store denies access: requests are held back");
+                tracing::error!(%error, pause_ms = self.policy.denied_pause.as_millis(), "the object store denied access; pausing requests");
             }
-            (Some(Change::Closed), _) => tracing::info!(%operation, "the object store gives access again"),
+            (Some(Change::Closed), _) => tracing::info!(%operation, "object store access restored"),
             _ => {}
         }
     }
 
-    /// The wait after this many attempts: doubled each time, and of that a random half to whole.
+    /// The delay after `attempts` attempts: exponential backoff, scaled by a random factor between 0.5 and 1.
     fn delay(&self, attempts: u32) -> Duration {
         let doubled = self.policy.delay_first.saturating_mul(1_u32.checked_shl(attempts - 1).unwrap_or(u32::MAX)).min(self.policy.delay_max);
         let random = splitmix(&mut self.jitter.lock());
@@ -121,7 +121,7 @@ impl ObjectStore for RetryStore {
         self.run(Operation::Put, key.as_str(), || self.inner.put(key, bytes.clone())).await
     }
 
-    /// An attempt whose outcome is unknown may have taken the key: when a later one finds it taken, the bytes there tell whose they are.
+    /// An attempt with an unknown outcome may have created the object. If a retry finds that the key exists, the stored bytes identify the writer.
     async fn put_if_absent(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
         let repeated = AtomicBool::new(false);
         let put = self.run(Operation::PutIfAbsent, key.as_str(), || async {

@@ -100,7 +100,7 @@ async fn a_denied_operation_is_held_back_until_access_is_mended() {
         assert_eq!(error.fault, denied(), "the reason stays the store's");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-    // Three, then one in 30 s of 100 s, where each caller would have sent its own.
+    // Three denials, then one probe every 30 s for 100 s, instead of one request per caller.
     assert_eq!(metrics.of(Operation::Put).requests, 6);
     assert!(store.get(&key()).await.unwrap_err().is_not_found(), "other operations go on");
     faulty.heal();

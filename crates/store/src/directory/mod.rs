@@ -1,10 +1,10 @@
-//! Objects as files of a directory, on a [`Disk`].
+//! An object store backed by a directory on a [`Disk`].
 //!
-//! A put writes a temporary file beside the object's place, syncs it, renames it and syncs the directory; so an object is there whole and
-//! durable, or not at all. Several processes may share the directory. Opening it removes all temporary files, since those that a crash left look
-//! like those of a put under way; such a put begins again.
+//! A put writes a temporary file in the object's directory, syncs it, renames it and syncs the directory, so an object is either complete and
+//! durable or absent. Several processes may share the directory. Opening it removes all temporary files, because those left by a crash are
+//! indistinguishable from those of a put in progress; such a put starts over.
 //!
-//! What is deliberately not here: locks, checksums of contents, removal of empty directories.
+//! Not handled here: locking, content checksums, and removing empty directories.
 
 mod places;
 mod walk;
@@ -25,10 +25,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A page of a list ends at the first directory that fills it. As S3 does.
+/// The list page size, as in S3. A page ends with the first directory that fills it.
 const PAGE_OBJECTS: usize = 1_000;
 
-/// How often a put writes its temporary file. Each process that opens the directory meanwhile may cost it one.
+/// Maximum number of times a put writes its temporary file. Each process that opens the directory in the meantime may cost one attempt.
 const PUT_ATTEMPTS_MAX: u32 = 8;
 
 /// A store in a directory.
@@ -39,17 +39,17 @@ pub struct DirectoryStore {
 struct Inner {
     disk: Arc<dyn Disk>,
     places: Places,
-    /// Numbers the temporary files of this process, from a random start: with equal names, two processes would rename each other's bytes.
+    /// The counter for temporary file names. It starts at a random value, because with equal names two processes would rename each other's data.
     temporaries: AtomicU64,
-    /// How a sync failed, once one has: the state on the medium is unknown from then on, and a later sync that succeeds proves nothing.
+    /// The first sync error, if any. After it the on-disk state is unknown, and a later successful sync proves nothing.
     stopped: Mutex<Option<String>>,
 }
 
 impl DirectoryStore {
-    /// Opens a directory, which is created where it is missing, and removes the temporary files of an earlier process.
+    /// Opens a directory, creating it if missing, and removes temporary files left by earlier processes.
     ///
     /// # Errors
-    /// `AccessDenied`, `Full`, `Invalid` where a file stands in its place.
+    /// `AccessDenied`, `Full`, or `Invalid` if the path is a file.
     pub async fn open(disk: Arc<dyn Disk>, root: &Path) -> Result<Self, StoreError> {
         let root = root.to_owned();
         blocking(Operation::Open, root.display().to_string(), move || {
@@ -60,7 +60,7 @@ impl DirectoryStore {
                 Ok(places)
             };
             let places = open().map_err(|error| Fault::from_io(&error, &place))?;
-            // Not from the caller's seed, nor the process's id: processes may have the same.
+            // Do not use the caller's seed or the process id, which may be equal across processes.
             let temporaries = AtomicU64::new(RandomState::new().hash_one(()));
             Ok(Self { inner: Arc::new(Inner { disk, places, temporaries, stopped: Mutex::new(None) }) })
         })
@@ -77,7 +77,7 @@ impl DirectoryStore {
     }
 }
 
-/// Runs file work on a thread that may block.
+/// Runs file I/O on a blocking thread.
 async fn blocking<T, F>(operation: Operation, key: String, work: F) -> Result<T, StoreError>
 where
     T: Send + 'static,
@@ -86,19 +86,19 @@ where
     let fault = match tokio::task::spawn_blocking(work).await {
         Ok(Ok(done)) => return Ok(done),
         Ok(Err(fault)) => fault,
-        Err(error) => Fault::Other { detail: format!("the file thread ended: {error}") },
+        Err(error) => Fault::Other { detail: format!("the file I/O task failed: {error}") },
     };
     Err(StoreError { operation, key, fault })
 }
 
 impl Inner {
-    /// Reads an error; a missing object is told from a missing root, which is a volume that is not mounted.
+    /// Converts an I/O error, distinguishing a missing object from a missing root, which indicates an unmounted volume.
     fn fault(&self, error: &io::Error) -> Fault {
         let missing = matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory | io::ErrorKind::IsADirectory);
         if missing {
             return match self.disk.stat(self.places.root()) {
                 Ok(root) if root.is_dir => Fault::NotFound,
-                _ => Fault::Unreachable { place: self.places.name(), detail: "the directory is gone; is its volume mounted?".to_owned() },
+                _ => Fault::Unreachable { place: self.places.name(), detail: "the directory no longer exists; is its volume mounted?".to_owned() },
             };
         }
         Fault::from_io(error, &self.places.name())
@@ -115,22 +115,22 @@ impl Inner {
         if let Err(error) = self.fill_and_rename(&directory, &to, bytes, replace) {
             return Err(match self.fault(&error) {
                 Fault::AlreadyExists if !replace => self.taken(&directory),
-                // A put names nothing that could be missing but a directory that this process has seen.
-                Fault::NotFound => Fault::Other { detail: format!("{}: {error}; does another process remove files in it?", directory.display()) },
+                // The only thing that can be missing during a put is a directory that this process has already seen.
+                Fault::NotFound => Fault::Other { detail: format!("{}: {error}; is another process removing files from it?", directory.display()) },
                 fault => fault,
             });
         }
         self.sync_directory(&directory)
     }
 
-    /// Brings the bytes to their place through a temporary file, and through another where that one is removed on the way.
+    /// Writes the bytes to a temporary file and renames it into place, starting over if the temporary file is removed in the meantime.
     fn fill_and_rename(&self, directory: &Path, to: &Path, bytes: &[u8], replace: bool) -> io::Result<()> {
         let mut attempts = 1;
         loop {
             let temporary = directory.join(walk::temporary_name(self.temporaries.fetch_add(1, Ordering::Relaxed)));
             let rename = |()| if replace { self.disk.rename(&temporary, to) } else { self.disk.rename_no_replace(&temporary, to) };
             let Err(error) = self.fill(&temporary, bytes).and_then(rename) else { return Ok(()) };
-            // Best effort: what stays is not listed and goes away at the next open.
+            // Best effort: a leftover file is never listed and is removed at the next open.
             let _ = self.disk.remove_file(&temporary);
             if error.kind() != io::ErrorKind::NotFound || attempts == PUT_ATTEMPTS_MAX {
                 return Err(error);
@@ -139,12 +139,12 @@ impl Inner {
         }
     }
 
-    /// The key is taken. Whoever hears so relies on it, so the name is made durable: its maker may have died before its own sync.
+    /// Reports that the key exists. Callers rely on that, so sync the directory first: the object's creator may have died before its own sync.
     fn taken(&self, directory: &Path) -> Fault {
         self.sync_directory(directory).err().unwrap_or(Fault::AlreadyExists)
     }
 
-    /// Writes and syncs a new file. After a failed sync the file is thrown away, never synced again.
+    /// Writes and syncs a new file. After a failed sync the file is discarded, never synced again.
     fn fill(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         let file = self.disk.create_new(path)?;
         file.write_all_at(bytes, 0)?;
@@ -162,12 +162,12 @@ impl Inner {
         self.disk.sync_dir(directory).map_err(|error| self.stop(&error))
     }
 
-    /// Takes no more writes: names in a directory may be lost, and which ones is unknown. A directory that could not even be opened was not synced:
-    /// that put failed, and a repeated one syncs it.
+    /// Disables writes, because unknown directory entries may have been lost. If the directory could not even be opened, no sync was attempted:
+    /// only that put fails, and a retry syncs it.
     fn stop(&self, error: &io::Error) -> Fault {
         if was_not_opened(error) {
             return match self.fault(error) {
-                Fault::NotFound => Fault::Unreachable { place: self.places.name(), detail: "a directory of it went away".to_owned() },
+                Fault::NotFound => Fault::Unreachable { place: self.places.name(), detail: "one of its directories no longer exists".to_owned() },
                 fault => fault,
             };
         }
@@ -188,7 +188,7 @@ impl Inner {
         Ok((file, size))
     }
 
-    /// Reads a range of the file; all of it where no range is given.
+    /// Reads a range of the file, or all of it if no range is given.
     fn read(&self, key: &ObjectKey, range: Option<&Range<u64>>) -> Result<Bytes, Fault> {
         let (file, size) = self.open_file(key)?;
         let wanted = check_range(range.unwrap_or(&(0..size)), size)?;
@@ -214,8 +214,7 @@ impl Inner {
     }
 }
 
-/// Whether a directory's sync failed before it began: none of these comes from the sync itself (`fsync(2)`), all of them from opening what is to be
-/// synced.
+/// Whether a directory sync failed before it started. These errors come from opening the directory, never from `fsync(2)` itself.
 fn was_not_opened(error: &io::Error) -> bool {
     let kinds = [io::ErrorKind::NotFound, io::ErrorKind::NotADirectory, io::ErrorKind::PermissionDenied];
     is_out_of_descriptors(error) || kinds.contains(&error.kind())

@@ -1,4 +1,4 @@
-//! Where keys lie on the disk, and which directories are known to be durable.
+//! Maps keys to file paths and tracks which directories are known to be durable.
 
 use crate::key::ObjectKey;
 use parking_lot::Mutex;
@@ -13,23 +13,23 @@ pub(super) struct Places {
     durable: Mutex<HashSet<PathBuf>>,
 }
 
-/// Making a directory durable failed.
+/// An error making a directory durable.
 pub(super) enum EnsureError {
     /// It could not be created: nothing has changed.
     Create(io::Error),
-    /// It could not be synced: what is on the medium is unknown.
+    /// It could not be synced: the on-disk state is unknown.
     Sync(io::Error),
 }
 
 impl Places {
-    /// Creates the root and makes its name durable, and those of the directories above it.
+    /// Creates the root and makes it and its ancestors durable.
     pub(super) fn open(disk: &dyn Disk, root: PathBuf) -> io::Result<Self> {
         disk.create_dir_all(&root)?;
         if !disk.stat(&root)?.is_dir {
             return Err(io::ErrorKind::NotADirectory.into());
         }
-        // An earlier process may have created any of these and died before its sync, so all are synced, whoever made them. Directories
-        // far above may be closed to this user; those it cannot have created.
+        // An earlier process may have created any ancestor and died before syncing it, so sync them all. Distant ancestors may be inaccessible to
+        // this user, who then cannot have created them.
         let mut parents = root.ancestors().skip(1).map(|parent| if parent.as_os_str().is_empty() { Path::new(".") } else { parent });
         if let Some(parent) = parents.next() {
             disk.sync_dir(parent)?;
@@ -53,12 +53,12 @@ impl Places {
         self.root.display().to_string()
     }
 
-    /// The file of a key. Keys are checked, so it lies below the root.
+    /// The file path of a key. Keys are validated, so it is under the root.
     pub(super) fn file(&self, key: &ObjectKey) -> PathBuf {
         self.root.join(key.as_str())
     }
 
-    /// The directory that a key's file lies in.
+    /// The directory that contains a key's file.
     pub(super) fn directory(&self, key: &ObjectKey) -> PathBuf {
         match key.as_str().rsplit_once('/') {
             Some((directory, _)) => self.root.join(directory),
@@ -66,12 +66,12 @@ impl Places {
         }
     }
 
-    /// Creates a directory below the root and makes it durable: each name on the way is synced in its parent, top down.
+    /// Creates a directory under the root and makes it durable by syncing the parent of each new component, top down.
     pub(super) fn ensure(&self, disk: &dyn Disk, directory: &Path) -> Result<(), EnsureError> {
         if self.durable.lock().contains(directory) {
             return Ok(());
         }
-        // Without its root the store is an unmounted volume, and creating directories would hide objects below the mount point.
+        // A missing root means an unmounted volume, and creating directories would hide objects under the mount point.
         disk.stat(&self.root).map_err(EnsureError::Create)?;
         disk.create_dir_all(directory).map_err(EnsureError::Create)?;
         let new: Vec<&Path> = {
@@ -79,7 +79,7 @@ impl Places {
             directory.ancestors().take_while(|ancestor| !durable.contains(*ancestor)).collect()
         };
         for name in new.into_iter().rev() {
-            // Several callers may sync the same name at once: each needs it before it goes on.
+            // Several callers may sync the same directory concurrently, because each needs it to be durable before continuing.
             disk.sync_dir(name.parent().unwrap_or(&self.root)).map_err(EnsureError::Sync)?;
             self.durable.lock().insert(name.to_owned());
         }

@@ -1,4 +1,4 @@
-//! Walking over the files of a directory store: lists, and the removal of what a crash left.
+//! Traverses a directory store to list objects and to remove files left by a crash.
 
 use super::places::Places;
 use crate::key::{ObjectKey, is_part};
@@ -7,7 +7,7 @@ use siltstone_disk::{DirEntry, Disk};
 use std::io;
 use std::path::Path;
 
-/// What the name of a temporary file starts with. No part of a key starts with a dot, so none is ever listed.
+/// The name prefix of temporary files. No key part starts with a dot, so they are never listed.
 const TEMPORARY: &str = ".put-";
 
 /// The name of a temporary file.
@@ -34,15 +34,15 @@ pub(super) fn remove_temporaries(disk: &dyn Disk, places: &Places) -> io::Result
     Ok(())
 }
 
-/// One page of the keys that start with `prefix` and come after `after`, in their order. The page ends with the first directory that
-/// brings it to `page_objects`, so it may be longer.
+/// Returns one page of the keys that start with `prefix` and sort after `after`, in order. The page ends with the first directory that brings it
+/// to `page_objects`, so it may be longer.
 pub(super) fn list(disk: &dyn Disk, places: &Places, prefix: &str, after: Option<&ObjectKey>, page_objects: usize) -> io::Result<ListPage> {
     let mut walk = Walk { disk, prefix, after: after.map_or("", ObjectKey::as_str), page_objects, found: Vec::new() };
     let directory = prefix.rsplit_once('/').map_or("", |(directory, _)| directory);
     let ended = match directory {
         "" => walk.directory(places.root(), "")?,
         below => match walk.directory(&places.root().join(below), &format!("{below}/")) {
-            // A prefix below a directory that does not exist names nothing, as long as the root is there.
+            // A prefix under a missing directory matches nothing, provided that the root exists.
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
                 disk.stat(places.root())?;
                 true
@@ -63,11 +63,11 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
-    /// Walks one directory, whose keys start with `below`. Gives whether it came to its end.
+    /// Walks one directory, whose keys start with `below`. Returns whether it reached the end.
     fn directory(&mut self, directory: &Path, below: &str) -> io::Result<bool> {
         let mut entries = self.disk.list_dir(directory)?;
         entries.retain(|entry| is_part(&entry.name));
-        // A directory sorts as its keys do: by its name and the slash after it.
+        // A directory sorts like its keys: by its name followed by a slash.
         entries.sort_by(|left, right| sort_bytes(left).cmp(sort_bytes(right)));
         for entry in entries {
             let key = format!("{below}{}", entry.name);

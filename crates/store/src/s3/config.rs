@@ -1,4 +1,4 @@
-//! The client that is made from what is said of a bucket.
+//! Builds an S3 client from a bucket configuration.
 
 use super::faults::Place;
 use crate::bucket::S3Config;
@@ -15,10 +15,10 @@ use aws_smithy_http_client::tls::{Provider, rustls_provider::CryptoMode};
 use siltstone_core::with_causes;
 use std::time::Duration;
 
-/// The region that servers of other makers expect when none is given.
+/// The region that S3-compatible servers expect by default.
 const REGION_DEFAULT: &str = "us-east-1";
 
-/// A connection that was idle for longer is not used again: the server may have gone without a word, and a request on it would wait in vain.
+/// Connections idle for longer are not reused, because the server may have dropped them silently and a request would hang until it times out.
 const IDLE_MAX: Duration = Duration::from_secs(5);
 
 impl S3Config {
@@ -43,29 +43,29 @@ impl S3Config {
         };
         let missing = |error| Fault::AccessDenied { place: place.to_string(), detail: with_causes(&error), check: "that credentials are configured" };
         let found = tokio::time::timeout(self.timeouts.answer_max, provider.provide_credentials()).await;
-        found.map_err(|_| Fault::Timeout { place: "the source of credentials".to_owned(), after: self.timeouts.answer_max })?.map_err(missing)?;
+        found.map_err(|_| Fault::Timeout { place: "the credentials provider".to_owned(), after: self.timeouts.answer_max })?.map_err(missing)?;
         let timeouts = TimeoutConfig::builder().connect_timeout(self.timeouts.connect_max).build();
         let mut builder = builder
             .http_client(http)
             .credentials_provider(provider)
             .timeout_config(timeouts)
-            // One request an operation: retries belong to whoever wraps the store, and so each one is counted.
+            // One request per operation. Wrappers handle retries, so that every request is counted.
             .retry_config(RetryConfig::disabled())
-            // The store bounds whole operations itself; a server that is busy for seconds is no reason to fail.
+            // The store applies its own per-operation timeouts, and a server stalling for a few seconds is not a failure.
             .stalled_stream_protection(StalledStreamProtectionConfig::disabled())
-            // Every stored block carries a checksum of its own, which its reader checks.
+            // Every stored block has its own checksum, which its reader verifies.
             .response_checksum_validation(ResponseChecksumValidation::WhenRequired)
             .force_path_style(self.path_style);
         if let Some(region) = self.region.clone().or_else(|| self.endpoint.as_ref().map(|_| REGION_DEFAULT.to_owned())) {
             builder = builder.region(Region::new(region));
         }
         if let Some(endpoint) = &self.endpoint {
-            // Some servers of other makers refuse requests with headers of newer checksums.
+            // Some S3-compatible servers reject requests with the newer checksum headers.
             builder = builder.endpoint_url(endpoint).request_checksum_calculation(RequestChecksumCalculation::WhenRequired);
         }
         let config = builder.build();
         if config.region().is_none() {
-            return Err(Fault::Invalid { detail: format!("no region is known for bucket {}; name it, for example region=eu-west-1", self.bucket) });
+            return Err(Fault::Invalid { detail: format!("no region is configured for bucket {}; specify one, for example region=eu-west-1", self.bucket) });
         }
         Ok(Client::from_conf(config))
     }
@@ -80,7 +80,7 @@ impl S3Config {
         let shared = shared.map_err(|_| Fault::Timeout { place: "the AWS environment".to_owned(), after: self.timeouts.answer_max })?;
         let provider = shared.credentials_provider().ok_or_else(|| Fault::AccessDenied {
             place: place.to_string(),
-            detail: "there are no credentials".to_owned(),
+            detail: "no credentials found".to_owned(),
             check: "that credentials are configured",
         })?;
         Ok((Builder::from(&shared), provider))

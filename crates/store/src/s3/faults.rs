@@ -1,4 +1,4 @@
-//! Reads the errors of S3: by status and code, never by the text of a message.
+//! Classifies S3 errors by status and code, never by message text.
 
 use crate::error::{Fault, Operation};
 use aws_sdk_s3::config::http::HttpResponse;
@@ -8,7 +8,7 @@ use std::error::Error;
 use std::fmt;
 use std::time::Duration;
 
-/// Where a bucket lies, for messages.
+/// A bucket's location, for messages.
 pub(super) struct Place {
     pub(super) endpoint: String,
     pub(super) bucket: String,
@@ -20,7 +20,7 @@ impl fmt::Display for Place {
     }
 }
 
-/// What an answer of S3 means, whatever was asked.
+/// The meaning of an S3 error response, independent of the operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Answer {
     NotFound,
@@ -49,7 +49,7 @@ impl Answer {
             (_, "RequestTimeTooSkewed") => Self::ClockSkewed,
             (_, "ExpiredToken" | "ExpiredTokenException" | "TokenRefreshRequired") => Self::Expired,
             (_, "InvalidToken") => Self::AccessDenied,
-            // The class of storage that a lifecycle rule moved the object to: that one object can't be read now, and access is fine.
+            // A lifecycle rule archived the object. Only that object is unreadable; access is otherwise fine.
             (_, "InvalidObjectState") => Self::Archived,
             (_, "AuthorizationHeaderMalformed" | "PermanentRedirect" | "IllegalLocationConstraintException") | (301, _) => Self::WrongRegion,
             (_, "QuotaExceeded" | "InsufficientStorage" | "XMinioStorageFull" | "XMinioAdminBucketQuotaExceeded") | (507, _) => Self::Full,
@@ -60,16 +60,16 @@ impl Answer {
             (401 | 403, _) => Self::AccessDenied,
             (429 | 503, _) => Self::Throttled,
             (501, _) => Self::NotImplemented,
-            // Two conditional writes met: the caller tries again and then loses or wins.
+            // Two conditional writes collided. The caller retries and then wins or loses.
             (409, "ConditionalRequestConflict" | "OperationAborted") => Self::Unavailable,
-            // The name of a new bucket leads elsewhere for some minutes. And an error may come with the status of a success.
+            // A new bucket's name redirects for several minutes, and an error may arrive with a success status.
             (200..=299 | 307 | 500..=599, _) => Self::Unavailable,
             _ => Self::Other,
         }
     }
 }
 
-/// What the answer in an error means; `Other` where there is none.
+/// Classifies the response in an error; `Other` if there is no response.
 pub(super) fn answer<E>(error: &SdkError<E>) -> Answer
 where
     E: ProvideErrorMetadata,
@@ -80,7 +80,7 @@ where
     }
 }
 
-/// Reads an error of the client.
+/// Converts a client error to a fault.
 pub(super) fn fault<E>(operation: Operation, error: &SdkError<E>, place: &Place, after: Duration) -> Fault
 where
     E: ProvideErrorMetadata + Error + 'static,
@@ -89,7 +89,7 @@ where
         SdkError::TimeoutError(_) => Fault::Timeout { place: place.to_string(), after },
         SdkError::DispatchFailure(failure) if !failure.is_user() => Fault::Unreachable { place: place.to_string(), detail: with_causes(error) },
         SdkError::DispatchFailure(_) | SdkError::ConstructionFailure(_) => Fault::Invalid { detail: with_causes(error) },
-        // An answer that broke on its way.
+        // The response was cut off or malformed.
         SdkError::ResponseError(_) => Fault::Unavailable { detail: with_causes(error) },
         _ => match error.raw_response() {
             Some(response) => answered(operation, answer(error), said(error, response), response, place),
@@ -110,21 +110,21 @@ fn answered(operation: Operation, answer: Answer, detail: String, response: &Htt
         Answer::Expired => Fault::AccessDenied {
             place: place.to_string(),
             detail: format!("the credentials have expired ({detail})"),
-            check: "that whoever gives the session's credentials renews them",
+            check: "that the provider of the session credentials renews them",
         },
         Answer::Archived => Fault::Archived { detail },
-        Answer::ClockSkewed => Fault::AccessDenied { place: place.to_string(), detail, check: "that this machine's clock is right" },
-        Answer::NoBucket => Fault::Invalid { detail: format!("there is no bucket {} at {}", place.bucket, place.endpoint) },
-        Answer::WrongRegion => Fault::Invalid { detail: format!("bucket {} lies in another region ({detail}); name its region", place.bucket) },
+        Answer::ClockSkewed => Fault::AccessDenied { place: place.to_string(), detail, check: "that this machine's clock is correct" },
+        Answer::NoBucket => Fault::Invalid { detail: format!("bucket {} does not exist at {}", place.bucket, place.endpoint) },
+        Answer::WrongRegion => Fault::Invalid { detail: format!("bucket {} is in another region ({detail}); specify its region", place.bucket) },
         Answer::Throttled => Fault::Throttled { detail, retry_after: retry_after(response) },
         Answer::Full => Fault::Full { place: place.to_string(), detail },
         Answer::Unavailable => Fault::Unavailable { detail },
-        Answer::NotImplemented => Fault::Other { detail: format!("{} does not support this: {detail}", place.endpoint) },
+        Answer::NotImplemented => Fault::Other { detail: format!("{} does not support this request: {detail}", place.endpoint) },
         Answer::Taken | Answer::RangeNotSatisfiable | Answer::Other => Fault::Other { detail },
     }
 }
 
-/// What the server said: status, code and message.
+/// Formats the server's status, code and message.
 fn said<E>(error: &SdkError<E>, response: &HttpResponse) -> String
 where
     E: ProvideErrorMetadata,
@@ -133,7 +133,7 @@ where
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
-/// The seconds of a `Retry-After`; its other form, a date, is not used by S3.
+/// Parses `Retry-After` as seconds. S3 does not use the date form.
 fn retry_after(response: &HttpResponse) -> Option<Duration> {
     response.headers().get("retry-after").and_then(|text| text.trim().parse().ok()).map(Duration::from_secs)
 }

@@ -1,9 +1,9 @@
-//! Objects in a bucket of S3, or of a server that speaks its protocol.
+//! An object store backed by a bucket in S3 or an S3-compatible server.
 //!
-//! One request an operation, with bounds on time; whoever wants retries wraps the store. Objects are put in one request each, so they stay
-//! below the 5 GiB that S3 allows there.
+//! Each operation is one request with a timeout; wrap the store for retries. Objects are uploaded in a single request, so they must stay below
+//! S3's 5 GiB limit.
 //!
-//! What is deliberately not here: multipart uploads, prefixes (`PrefixStore`), creation of buckets, checks of contents.
+//! Not handled here: multipart uploads, prefixes (`PrefixStore`), bucket creation, and content verification.
 
 mod config;
 mod faults;
@@ -31,10 +31,10 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// About as long as an object is: the bound on a transfer's time is meant for so many bytes.
+/// The typical object size, which the transfer timeout is calibrated for.
 const OBJECT_BYTES: u64 = 64 << 20;
 
-/// Opens a bucket, or a prefix in it, with counting and retries, and asks it once.
+/// Opens a bucket, or a prefix in it, with metrics and retries, and probes it once.
 pub(crate) async fn open(bucket: &S3Config, prefix: Option<&ObjectKey>, options: &StoreOptions) -> Result<Arc<dyn ObjectStore>, StoreError> {
     let s3 = Arc::new(S3Store::open(bucket).await?);
     let inner: Arc<dyn ObjectStore> = match prefix {
@@ -42,13 +42,13 @@ pub(crate) async fn open(bucket: &S3Config, prefix: Option<&ObjectKey>, options:
         None => s3.clone(),
     };
     let store = wrap(inner, options);
-    // Who shares a bucket may list a part of it alone.
+    // In a shared bucket, list permission may be limited to the prefix.
     let prefix = prefix.map_or_else(String::new, |prefix| format!("{prefix}/"));
     store.run(Operation::Open, &s3.place(), || s3.check(&prefix)).await?;
     Ok(Arc::new(store))
 }
 
-/// Opens a bucket whose objects others put, with counting and retries. It is not asked: who may read an object need not be allowed to list.
+/// Opens an external bucket with metrics and retries. It is not probed, because read permission does not imply list permission.
 pub(crate) async fn open_foreign(bucket: &S3Config, options: &StoreOptions) -> Result<Arc<dyn ObjectStore>, StoreError> {
     let s3 = S3Store { takes_any_key: true, ..S3Store::open(bucket).await? };
     Ok(Arc::new(wrap(Arc::new(s3), options)))
@@ -60,7 +60,7 @@ pub struct S3Store {
     bucket: String,
     place: Place,
     timeouts: S3Timeouts,
-    /// Lists name objects of others, too.
+    /// Whether listings include keys that are not valid Siltstone keys.
     takes_any_key: bool,
 }
 
@@ -75,17 +75,17 @@ impl S3Store {
         Ok(Self { client, bucket: config.bucket.clone(), place, timeouts: config.timeouts, takes_any_key: false })
     }
 
-    /// Lists one key below a prefix, to find now what would fail later: endpoint, credentials, bucket.
+    /// Lists one key under a prefix, to detect a wrong endpoint, credentials or bucket early.
     ///
     /// # Errors
-    /// `Unreachable`, `Timeout`, `AccessDenied`, `Invalid` where there is no such bucket or it lies in another region.
+    /// `Unreachable`, `Timeout`, `AccessDenied`, or `Invalid` if the bucket does not exist or is in another region.
     pub async fn check(&self, prefix: &str) -> Result<(), StoreError> {
         let request = self.client.list_objects_v2().bucket(&self.bucket).prefix(prefix).max_keys(1).send();
         self.bounded(Operation::Open, &self.place, async { request.await.map_err(|error| self.fault(Operation::Open, error)) }).await?;
         Ok(())
     }
 
-    /// Runs an operation within its bound and names it in its error.
+    /// Runs an operation with its timeout, and adds the operation and key to any error.
     async fn bounded<T, F>(&self, operation: Operation, key: &(dyn std::fmt::Display + Sync), work: F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, Fault>>,
@@ -110,7 +110,7 @@ impl S3Store {
         }
     }
 
-    /// The same for so many bytes: what is larger than most objects has longer.
+    /// The timeout scaled for a transfer of `bytes`, so that unusually large objects get more time.
     fn max_of(&self, operation: Operation, bytes: u64) -> Duration {
         let objects = bytes.div_ceil(OBJECT_BYTES).max(1);
         self.max(operation).saturating_mul(u32::try_from(objects).unwrap_or(u32::MAX))
@@ -136,10 +136,10 @@ impl S3Store {
     async fn size(&self, operation: Operation, key: &ObjectKey) -> Result<u64, Fault> {
         let request = self.client.head_object().bucket(&self.bucket).key(key.as_str());
         let answer = request.send().await.map_err(|error| self.fault(operation, error))?;
-        u64::try_from(answer.content_length().unwrap_or(-1)).map_err(|_| Fault::Other { detail: "the answer has no length".to_owned() })
+        u64::try_from(answer.content_length().unwrap_or(-1)).map_err(|_| Fault::Other { detail: "the response has no content length".to_owned() })
     }
 
-    /// Reads the bytes of an answer, as many as it promised.
+    /// Reads a response body and checks it against the announced length.
     async fn body(&self, body: ByteStream, promised: Option<i64>) -> Result<Bytes, Fault> {
         let bytes = body.collect().await.map_err(|error| Fault::Unavailable { detail: with_causes(&error) })?.into_bytes();
         match promised.and_then(|promised| u64::try_from(promised).ok()) {
@@ -162,7 +162,7 @@ impl S3Store {
             Ok(answer) => answer,
             Err(error) => {
                 return Err(match faults::answer(&error) {
-                    // The size in the answer is optional, so it is asked for.
+                    // The error response need not include the size, so request it separately.
                     Answer::RangeNotSatisfiable => Fault::RangeBeyondEnd { range: range.clone(), size: self.size(Operation::GetRange, key).await? },
                     _ => self.fault(Operation::GetRange, error),
                 });
@@ -180,7 +180,7 @@ impl S3Store {
         }
     }
 
-    /// One page of at least one object, unless the list ends. Keys that are none of ours are passed over.
+    /// Returns a page with at least one object, unless the listing ends. Keys that are not valid Siltstone keys are skipped.
     async fn page(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, Fault> {
         if !self.takes_any_key {
             check_prefix(prefix).map_err(|error| Fault::Invalid { detail: error.to_string() })?;
@@ -205,7 +205,7 @@ impl S3Store {
                 return Ok(ListPage { objects, next });
             }
             let more = answer.next_continuation_token;
-            token = Some(more.ok_or_else(|| Fault::Other { detail: "the list goes on, and does not say where".to_owned() })?);
+            token = Some(more.ok_or_else(|| Fault::Other { detail: "the listing is truncated but has no continuation token".to_owned() })?);
         }
     }
 }

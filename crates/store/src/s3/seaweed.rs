@@ -1,8 +1,8 @@
 //! A real S3 server for tests: the `weed` binary of SeaweedFS, which `xtask/scripts/test-tools.sh` installs.
 //!
-//! The server has a folder and ports of its own, and ends when its handle is dropped, in a panic too.
+//! The server has its own directory and ports, and stops when its handle is dropped, including during a panic.
 //!
-//! What is deliberately not here: skipping a test where the binary is missing.
+//! Tests fail rather than skip if the binary is missing.
 
 use super::S3Store;
 use crate::bucket::{S3Config, S3Credentials};
@@ -15,11 +15,11 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-/// A busy machine starts it in some 4 s.
+/// Startup timeout. On a busy machine the server starts in about 4 s.
 const START_MAX: Duration = Duration::from_secs(60);
-/// Another process may take a port between its choice and its use.
+/// Startup attempts, because another process may take a port between selecting and binding it.
 const STARTS_MAX: usize = 3;
-/// What the server listens on: S3, master, volume and filer, each with a second port for gRPC.
+/// The server's port flags: S3, master, volume and filer, each with a second port for gRPC.
 const PORT_FLAGS: [&str; 8] =
     ["s3.port", "s3.port.grpc", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc"];
 const ACCESS_KEY_ID: &str = "siltstone-test";
@@ -40,7 +40,7 @@ struct Process(Child);
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It may have ended by itself; nobody can be told here.
+        // It may have exited already, and errors cannot be reported from here.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -50,18 +50,18 @@ impl Drop for Process {
 #[derive(Debug, thiserror::Error)]
 pub enum SeaweedError {
     /// The binary is not installed.
-    #[error("find the S3 test server at {}: run xtask/scripts/test-tools.sh first", path.display())]
+    #[error("failed to find the S3 test server at {}: run xtask/scripts/test-tools.sh first", path.display())]
     Missing {
-        /// Where it was looked for.
+        /// The expected path.
         path: PathBuf,
     },
-    /// The system refused something.
-    #[error("start the S3 test server")]
+    /// An I/O error occurred.
+    #[error("failed to start the S3 test server")]
     Io(#[from] io::Error),
-    /// It ended, or did not answer in time.
-    #[error("start the S3 test server: {reason}; its log ends with:\n{log}")]
+    /// It exited or did not respond in time.
+    #[error("failed to start the S3 test server: {reason}; its log ends with:\n{log}")]
     NotReady {
-        /// What was waited for.
+        /// The reason it is not ready.
         reason: String,
         /// The last lines of its log.
         log: String,
@@ -69,7 +69,7 @@ pub enum SeaweedError {
 }
 
 impl SeaweedServer {
-    /// Starts a server and waits until it answers.
+    /// Starts a server and waits until it responds.
     pub async fn start() -> Result<Self, SeaweedError> {
         let binary = binary()?;
         let mut starts = 1;
@@ -92,12 +92,12 @@ impl SeaweedServer {
         Ok(server)
     }
 
-    /// Stops the process where it is: connections stay, and nothing is answered.
+    /// Suspends the process. Connections stay open but get no responses.
     pub fn freeze(&self) -> Result<(), SeaweedError> {
         self.signal("STOP")
     }
 
-    /// Lets it go on.
+    /// Resumes the process.
     pub fn thaw(&self) -> Result<(), SeaweedError> {
         self.signal("CONT")
     }
@@ -107,7 +107,7 @@ impl SeaweedServer {
         Ok(())
     }
 
-    /// Kills the process and starts another one on the same data at the same address. Returns when that answers.
+    /// Kills the process and starts a new one with the same data and address. Returns once it responds.
     pub async fn restart(&mut self) -> Result<(), SeaweedError> {
         self.process.0.kill()?;
         self.process.0.wait()?;
@@ -115,14 +115,14 @@ impl SeaweedServer {
         self.wait_until_ready().await
     }
 
-    /// Waits until a bucket can be made and an object put: the parts of the server find each other after its ports are open.
+    /// Waits until creating a bucket and putting an object succeed. The server's components connect to each other only after its ports open.
     async fn wait_until_ready(&mut self) -> Result<(), SeaweedError> {
         let log = self.dir.path().join("log");
         let not_ready = |reason| SeaweedError::NotReady { reason, log: tail(&log) };
         let until = Instant::now() + START_MAX;
         loop {
             if let Some(status) = self.process.0.try_wait()? {
-                return Err(not_ready(format!("it ended with {status}")));
+                return Err(not_ready(format!("it exited with {status}")));
             }
             let refused = match self.try_bucket("ready").await {
                 Ok(()) => return Ok(()),
@@ -148,17 +148,17 @@ impl SeaweedServer {
         delete.map(|_| ()).map_err(|error| with_causes(&error))
     }
 
-    /// Makes a bucket.
+    /// Creates a bucket.
     ///
     /// # Panics
-    /// When the server refuses.
+    /// If the server rejects the request.
     pub async fn create_bucket(&self, bucket: &str) {
         if let Err(refused) = self.try_bucket(bucket).await {
-            panic!("the test server makes a bucket: {refused}");
+            panic!("failed to create a bucket on the test server: {refused}");
         }
     }
 
-    /// How to reach a bucket, with the right credentials.
+    /// The configuration for a bucket, with valid credentials.
     #[must_use]
     pub fn config(&self, bucket: &str) -> S3Config {
         let mut config = S3Config::new(bucket);
@@ -176,7 +176,7 @@ impl SeaweedServer {
     }
 }
 
-/// Starts the process on a folder that holds its identities.
+/// Starts the process in a directory that contains its identities file.
 fn spawn(binary: &Path, dir: &Path, ports: &[u16]) -> io::Result<Process> {
     let output = std::fs::File::create(dir.join("log"))?;
     let mut command = Command::new(binary);
@@ -193,7 +193,7 @@ fn spawn(binary: &Path, dir: &Path, ports: &[u16]) -> io::Result<Process> {
     command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output).spawn().map(Process)
 }
 
-/// Where `xtask/scripts/test-tools.sh` puts the binary. `SILTSTONE_TOOLS` names another folder, for both.
+/// The path where `xtask/scripts/test-tools.sh` installs the binary. `SILTSTONE_TOOLS` overrides the directory for both.
 fn binary() -> Result<PathBuf, SeaweedError> {
     let tools = match std::env::var_os("SILTSTONE_TOOLS") {
         Some(tools) => PathBuf::from(tools),
