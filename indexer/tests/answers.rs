@@ -119,7 +119,7 @@ async fn a_name_is_a_field_where_an_entry_has_it_and_text_elsewhere() {
         assert_eq!(bed.find("status=500").await.0, one(bodies[5]));
         let (found, hints) = bed.find("latencyms>250").await;
         assert_eq!((found, hints), (vec![], one("no entry has a field latencyms: did you mean latency_ms:?")));
-        assert_eq!(bed.find("code=500").await, (vec![], one("code=500 is read as text: the field is written code:value")));
+        assert_eq!(bed.find("code=500").await, (vec![], one("code=500 is treated as text; to match the field, write code:value")));
         // If a model is already serving, the hint also suggests a semantic search.
         let (found, hints) = bed.find("order cancelled").await;
         assert!(found.is_empty() && hints.len() == 1 && hints[0].starts_with("no entry has cancelled"), "{hints:?}");
@@ -165,7 +165,7 @@ async fn who_finds_nothing_is_told_where_it_stands() {
             ("pod:checkout", "no entry has pod:checkout: did you mean pod:checkout*?"),
             ("method:get refused", "no entry has method:get: did you mean method:GET?"),
             ("deployment:cart", "no entry has deployment:cart"),
-            ("level=error", "level=error is read as text: the field is written level:value"),
+            ("level=error", "level=error is treated as text; to match the field, write level:value"),
         ] {
             assert_eq!(bed.find(query).await, (vec![], vec![hint.to_owned()]), "{query}");
         }

@@ -82,7 +82,7 @@ async fn the_report_equals_an_independent_count_to_the_last_millionth() {
 
     bed.store.put(&ObjectKey::parse("usage/00020000-ab-01").unwrap(), "damaged".into()).await.unwrap();
     let damaged = hours(0, 3).await;
-    assert!(damaged.rows == report.rows && damaged.warnings()[0].starts_with("usage/00020000-ab-01 is left out"));
+    assert!(damaged.rows == report.rows && damaged.warnings()[0].starts_with("skipped usage/00020000-ab-01: "));
 }
 
 #[tokio::test(start_paused = true)]

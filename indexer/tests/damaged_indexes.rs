@@ -225,7 +225,7 @@ async fn another_index_or_none_in_its_place_is_no_answer_ns_1() {
     let (rows, degraded) = search(&bed.views(WHOLE), "shop", Way::Planned).await;
     assert!(rows == exact.0 && degraded[0].contains(stored.key.as_str()), "an object that is gone: {degraded:?}");
     let plan = explain(&bed.views(WHOLE), "shop").await;
-    assert!(plan.contains("damaged: ") && plan.contains("60 rows that no index has"), "{plan}");
+    assert!(plan.contains("damaged: ") && plan.contains("60 rows without a usable index"), "{plan}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -280,7 +280,7 @@ async fn an_index_of_a_later_version_is_passed_over_and_left_alone() {
     for _ in 0..2 {
         let (rows, degraded) = search(views, "shop", Way::Planned).await;
         assert!(rows == exact.0 && degraded.len() == 1, "{degraded:?}");
-        assert!(degraded[0].contains("of version 2: this program reads up to 1") && !degraded[0].contains("built anew"), "{degraded:?}");
+        assert!(degraded[0].contains("version 2: this binary supports versions up to 1") && !degraded[0].contains("rebuilt"), "{degraded:?}");
         bed.indexer.settle().await.unwrap();
     }
     assert_eq!(bed.index_of("shop").await.record.id, stored.record.id);

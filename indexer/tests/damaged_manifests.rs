@@ -66,18 +66,18 @@ async fn tell(views: &Views, manifest: &Manifest) -> String {
 async fn rows_of_another_namespace_are_damage_wherever_they_lie() {
     let bed = Bed::new().await;
     for text in bed.told(|shop, bank| shop.chunks = bank.chunks.clone()).await {
-        assert!(text.starts_with("NS-1: read a slice of batch ") && text.contains(" of v1/"), "{text}");
+        assert!(text.starts_with("NS-1: failed to read a slice of batch ") && text.contains(" of v1/"), "{text}");
     }
     bed.indexer.settle().await.unwrap();
     for text in bed.told(|shop, bank| shop.segments = bank.segments.clone()).await {
-        assert!(text.starts_with("NS-1: read segment "), "{text}");
+        assert!(text.starts_with("NS-1: failed to read segment "), "{text}");
     }
     let only_packs = |shop: &mut NamespaceManifest, bank: &NamespaceManifest| {
         shop.packs = bank.packs.clone();
         shop.segments = SmallMap::default();
     };
     for text in bed.told(only_packs).await {
-        assert!(text.starts_with("NS-1: read pack "), "{text}");
+        assert!(text.starts_with("NS-1: failed to read pack "), "{text}");
     }
 }
 
@@ -92,7 +92,7 @@ async fn a_slice_that_has_other_rows_than_its_record_is_damage() {
             shop.chunks.insert_mut(id, Arc::new(chunk));
         };
         for text in bed.told(damage).await {
-            assert!(text.starts_with("RA-1: read a slice of batch "), "{text}");
+            assert!(text.starts_with("RA-1: failed to read a slice of batch "), "{text}");
         }
     }
 }

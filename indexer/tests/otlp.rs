@@ -339,7 +339,7 @@ async fn a_request_that_would_wait_too_long_is_refused_before_anything_of_it_is_
             assert!(begun.elapsed() < BOUND);
             // The first requests may still reach the writer. Do not wait for those.
             if let Ok(Err(status)) = timeout(Duration::from_millis(100), bed.export("agent", shop("2"))).await {
-                assert!(status.code() == Code::Unavailable && status.message().contains("nothing of this one was taken in"), "{status}");
+                assert!(status.code() == Code::Unavailable && status.message().contains("earlier requests are taking too long; no entries were stored"), "{status}");
                 refused += 1;
             }
         }

@@ -77,7 +77,7 @@ async fn while_the_store_is_silent_writes_fail_soon_and_nothing_of_them_appears_
         let refused = timeout(SENDERS_WAIT, taken_in).await.expect("they are not left waiting");
         assert!(refused.iter().all(|refused| *refused == Err(ErrorKind::Unavailable)), "{refused:?}");
         let begun = Instant::now();
-        while !bed.indexer.ingest().unwrap().trouble().is_some_and(|trouble| trouble.cause.contains("has not answered")) {
+        while !bed.indexer.ingest().unwrap().trouble().is_some_and(|trouble| trouble.cause.contains("has not responded")) {
             assert!(begun.elapsed() < BOUND, "the absence shows");
             sleep(Duration::from_millis(1)).await;
         }

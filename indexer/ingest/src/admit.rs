@@ -177,6 +177,6 @@ mod tests {
         let codes: Vec<_> = refusals.iter().map(|refusal| refusal.reason.code()).collect();
         let expected = ["vector_length", "vector_not_finite", "vector_zero", "vector_field_name", "vector_length", "too_many_vectors"];
         assert_eq!(codes, expected);
-        assert_eq!(refusals[1].reason.to_string(), "the vector \"text\" cannot be taken: its number at position 1 is NaN or infinite");
+        assert_eq!(refusals[1].reason.to_string(), "invalid vector \"text\": its value at position 1 is NaN or infinite");
     }
 }

@@ -180,6 +180,6 @@ mod tests {
         let roles = Roles::ALL.without(Role::Search);
         assert_eq!(roles.check(Role::Ingest), Ok(()));
         let refused = roles.check(Role::Search).expect_err("it is left out").to_string();
-        assert!(refused.starts_with("answer a query: ") && refused.contains("metadata,ingest,build,embed"), "{refused}");
+        assert!(refused.starts_with("cannot run a query: ") && refused.contains("metadata,ingest,build,embed"), "{refused}");
     }
 }

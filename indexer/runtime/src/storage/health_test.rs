@@ -39,7 +39,7 @@ async fn a_store_that_falls_silent_is_away_within_two_seconds_and_one_that_answe
     tokio::time::timeout(Duration::from_secs(2), health.gone()).await.expect("it shows, though nobody writes");
     tokio::time::sleep(Duration::from_secs(30)).await;
     let trouble = health.trouble().expect("it is away still");
-    assert!(!trouble.is_for_good && trouble.cause.contains("has not answered for 30 s"), "{trouble:?}");
+    assert!(!trouble.is_for_good && trouble.cause.contains("has not responded for 30 s"), "{trouble:?}");
     store.heal();
     tokio::time::sleep(Duration::from_secs(1)).await;
     assert_eq!((health.trouble(), health.check().is_ok()), (None, true));
@@ -136,7 +136,7 @@ async fn a_read_ends_when_the_store_is_away_and_outlives_a_short_absence() {
     for wait_max_s in [5, 1] {
         let read = tokio::time::timeout(Duration::from_secs(wait_max_s), reads.get(&key)).await.expect("an answer");
         let error = read.unwrap_err();
-        assert!(error.kind() == ErrorKind::Unavailable && error.to_string().contains("has not answered"), "{error}");
+        assert!(error.kind() == ErrorKind::Unavailable && error.to_string().contains("has not responded"), "{error}");
     }
     store.heal();
     tokio::time::sleep(Duration::from_secs(1)).await;
