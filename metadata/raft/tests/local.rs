@@ -1,6 +1,6 @@
 //! Client-visible behavior of the group without Raft: lost, delayed and repeated commands.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 use siltstone_core::{BatchId, ChunkId, CommitIndex, CommitToken, Epoch, ErrorKind, Incarnation, ManualClock, NamespaceId, WriterId};
 use siltstone_format::command::{ClientKey, CommandBody, CommitBatch, Rejection, SliceCommit, SliceOutcome};

@@ -1,6 +1,6 @@
 //! All of the crate's integration tests share one binary, because each additional binary links all dependencies again.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod damage;
 mod directory;

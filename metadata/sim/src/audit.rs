@@ -1,4 +1,4 @@
-//! WA-1 looked at directly: if all machines lost their power now, would a quorum of disks still hold each acknowledged command?
+//! Checks WA-1 directly: if all machines lost power now, would a quorum of disks still hold each acknowledged command?
 
 use crate::checks::Failure;
 use crate::event;
@@ -11,13 +11,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The time between two looks.
+/// The time between two audits.
 const GAP_MS: std::ops::RangeInclusive<u64> = 50..=800;
 
-/// How many of the newest acknowledged positions are looked for.
+/// How many of the newest acknowledged log indexes are checked.
 const POSITIONS: u64 = 40;
 
-/// Looks again and again, until the run ends.
+/// Audits repeatedly until the run ends.
 pub async fn run(world: Arc<World>) {
     let mut rng = Rng::new(world.seed, Stream::Audit, 0);
     loop {
@@ -26,7 +26,7 @@ pub async fn run(world: Arc<World>) {
     }
 }
 
-/// One look.
+/// Runs one audit.
 pub fn look(world: &World, rng: &mut Rng) -> Result<(), Failure> {
     let Some(last) = world.acknowledged.lock().last() else { return Ok(()) };
     let mut logs = BTreeMap::new();
@@ -63,7 +63,7 @@ impl Log {
         Ok(Self { wal, purged, next })
     }
 
-    /// Whether it has an entry that ends with these bytes, or a snapshot of it.
+    /// Returns whether the log has an entry at `index` that ends with these bytes, or a snapshot that covers it.
     fn holds(&self, index: u64, mark: &[u8]) -> bool {
         if self.purged >= Some(index) {
             return true;

@@ -1,4 +1,4 @@
-//! Named cases: a topology or a fault that was somebody's undoing, with what must come of it. The seed draws the details.
+//! Named scenarios: topologies and faults that are known to break Raft implementations, with their required outcomes. The seed picks the details.
 
 use crate::audit;
 use crate::checks::Failure;
@@ -17,42 +17,42 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a group may take to elect at first.
+/// The time limit for the first election.
 const BOOT_MS: u64 = 10_000;
 
-/// What happens in a run.
+/// The scenario of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Case {
-    /// Faults of all kinds, by chance.
+    /// Random faults of all kinds.
     #[default]
     Random,
-    /// Of five members the old leader reaches one alone, which the others reach too (openraft issue 2080): they must elect.
+    /// Of five members, the old leader reaches only one, which the others also reach (openraft issue 2080). They must elect a new leader.
     Bridge,
-    /// A leader whose messages arrive, and who hears nothing.
+    /// The leader can send but not receive.
     DeafLeader,
-    /// A leader who hears all, and of whom nothing arrives.
+    /// The leader can receive but not send.
     MuteLeader,
-    /// A leader whose disk takes 100 ms for a sync: no election.
+    /// A disk takes 100 ms per sync. This must not cause an election.
     SlowDisk,
-    /// A leader whose disk hangs loses the lead within two election timeouts.
+    /// A leader whose disk hangs loses leadership within two election timeouts.
     StuckDisk,
-    /// A leader whose every sync stalls, with or without another member that is away: it hands the lead over, and commits go on all the while.
+    /// Every sync of the leader stalls, optionally with another member unreachable. It must transfer leadership while commits continue.
     StutteringDisk,
-    /// A leader is killed: writes go on within three seconds.
+    /// The leader is killed. Writes must resume within three seconds.
     KilledLeader,
-    /// All members lose power at once, again and again.
+    /// All members lose power at the same time, repeatedly.
     Blackout,
-    /// A follower is cut off, comes back, and deposes nobody.
+    /// A partitioned follower reconnects. It must not depose the leader.
     Returning,
-    /// The leader becomes the only voter while clients write, and loses power: what it counted before its disk had it would be lost.
+    /// The leader becomes the only voter while clients write, then loses power. Any entry committed before it was durable would be lost.
     Shrinking,
-    /// Syncs of all disks take longer than a heartbeat, and commands keep coming: they are committed meanwhile, not once nobody asks any more.
+    /// All syncs take longer than a heartbeat under continuous load. Commands must commit during the load, not only after it.
     SteadyLoad,
-    /// Holders renew their epochs while things break: those are kept; and one falls silent, whose epoch ends.
+    /// Holders renew their epochs during faults, and those epochs must stay live. One holder stops renewing, and its epoch must end.
     Leases,
-    /// A disk loses power at its n-th operation, from its first on: neighbouring seeds take neighbouring operations.
+    /// A disk loses power at its n-th operation. Consecutive seeds cover consecutive operations, starting with the first.
     EachOperation,
-    /// The GPU budget is spent while things break: no cap is passed.
+    /// The GPU budget is spent during faults. No cap may be exceeded.
     Budget,
 }
 
@@ -98,7 +98,7 @@ impl Case {
         }
     }
 
-    /// How many members it needs; `None` where any number does.
+    /// Returns the required number of members, or `None` if any number works.
     #[must_use]
     pub const fn members(self) -> Option<u64> {
         match self {
@@ -107,17 +107,17 @@ impl Case {
         }
     }
 
-    /// What it makes of a seed's plan.
+    /// Adapts a seed's plan to this case.
     #[must_use]
     pub fn plan(self, mut plan: Plan) -> Plan {
         if self == Self::Budget {
-            // The oldest programs have no settings.
+            // The oldest binaries do not support settings.
             plan.old_ids.clear();
         }
         if self == Self::Leases { plan.with_leases() } else { plan }
     }
 
-    /// Plays it. What goes wrong is noted in the world.
+    /// Runs the case. Failures are recorded in the world.
     pub async fn play(self, world: &Arc<World>) {
         if self == Self::Random {
             Faults::new(world).run().await;
@@ -136,7 +136,7 @@ impl Case {
             // Before anything is written.
             world.members[&(1 + world.seed % world.plan.members)].crash_at_operation(1 + world.seed / world.plan.members);
             stage.begin().await;
-            // The operation comes within this, as often as not while its member leads: then nobody does for a while.
+            // The operation happens within this time, often on the leader, which leaves the group leaderless for a while.
             tokio::time::sleep(Duration::from_secs(6)).await;
             return;
         }
@@ -158,7 +158,7 @@ impl Case {
     }
 }
 
-/// What a case works with.
+/// The context of a running case.
 struct Stage {
     world: Arc<World>,
     rng: Rng,
@@ -173,7 +173,7 @@ impl Stage {
 
     async fn boot(&mut self) -> Option<u64> {
         self.begin().await;
-        // The founder of the group may have been another than who leads now.
+        // The current leader may not be the one that initialized the group.
         tokio::time::sleep(Duration::from_millis(500 + self.rng.below(2_000))).await;
         let leader = self.world.leader();
         if leader.is_none() {
@@ -190,7 +190,7 @@ impl Stage {
         self.world.plan.ids().into_iter().filter(|id| *id != leader).collect()
     }
 
-    /// Something is committed within a time.
+    /// Requires a commit within the time limit.
     async fn commit_within(&mut self, limit_ms: u64, when: &str) {
         let begin_ms = self.world.trace.now_ms();
         let committed = async {
@@ -204,7 +204,7 @@ impl Stage {
         }
     }
 
-    /// Another leads within a time.
+    /// Requires a new leader within the time limit.
     async fn other_leads_within(&self, old: u64, limit_ms: u64, when: &str) {
         let other_leads = async {
             while self.world.leader().is_none_or(|leader| leader == old) {
@@ -262,7 +262,7 @@ impl Stage {
     async fn stuck_disk(&mut self, leader: u64) {
         event!(self.world.trace, "case: the disk of {leader} hangs");
         self.world.members[&leader].pace.stick();
-        // A disk that nobody asks hangs unseen, and an old program may refuse what the clients write.
+        // A hung disk is only noticed when it is used, and an old binary may reject the clients' writes.
         drop(tokio::spawn(burst(self.world.clone(), 1, 0)));
         let limit_ms = 2 * self.world.plan.config(1).election_ms_max + self.world.plan.think_ms.end();
         self.other_leads_within(leader, limit_ms, "after its disk hung").await;
@@ -279,7 +279,7 @@ impl Stage {
         event!(self.world.trace, "case: each sync of {leader} takes half a second");
         self.world.members[&leader].pace.set(450..=550);
         for _ in 0..30 {
-            // A sync of half a second on each side, and an election now and then.
+            // Allow for a half-second sync on each side, and an occasional election.
             self.commit_within(4_000, "with a leader whose disk stalled").await;
             tokio::time::sleep(Duration::from_millis(300)).await;
         }
@@ -326,7 +326,7 @@ impl Stage {
         let is_over = load.is_finished();
         let acknowledged = load.await.unwrap_or(0);
         if is_over || acknowledged < 400 {
-            self.world.fail(Failure::new("LV-1", format!("{acknowledged} of 500 commands that kept coming were acknowledged")));
+            self.world.fail(Failure::new("LV-1", format!("{acknowledged} of 500 commands under steady load were acknowledged")));
         }
     }
 
@@ -336,7 +336,7 @@ impl Stage {
         Faults::new(&world).run().await;
         calm(&world);
         let silent = Holder::new(&world, 3).register_and_fall_silent().await;
-        // A leader that begins waits a whole lease, and it may change once more.
+        // A new leader waits a whole lease, and the leader may change once more.
         let limit = 3 * Duration::from_millis(world.plan.config(1).lease_ms);
         let is_live = || world.leader().and_then(|id| world.running(id)).is_none_or(|(_, node)| node.watch().borrow().epochs.contains_key(&silent));
         let over = async {
@@ -345,7 +345,7 @@ impl Stage {
             }
         };
         if tokio::time::timeout(limit, over).await.is_err() {
-            world.fail(Failure::new("LE-1", format!("nobody renews epoch {silent}, and it lives after {} ms", limit.as_millis())));
+            world.fail(Failure::new("LE-1", format!("epoch {silent} is not renewed, but is still live after {} ms", limit.as_millis())));
         }
         holders.iter().for_each(tokio::task::JoinHandle::abort);
     }
@@ -353,7 +353,7 @@ impl Stage {
     async fn shrinking(&mut self, leader: u64) {
         let member = &self.world.members[&leader];
         let Some((_, node)) = self.world.running(leader) else { return };
-        // A long time between an entry that the log has and one that the disk has.
+        // Widen the window between appending an entry and making it durable.
         member.pace.set(10..=60);
         let voters = BTreeSet::from([leader]);
         let change = {
@@ -370,7 +370,7 @@ impl Stage {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
         };
-        // An earlier leader may have come back meanwhile; then there is nothing to see.
+        // An earlier leader may have returned in the meantime, in which case there is nothing to check.
         let has_shrunk = tokio::time::timeout(Duration::from_secs(3), shrunk).await.is_ok();
         event!(self.world.trace, "case: {leader} is the only voter: {has_shrunk}");
         for _ in 0..self.rng.below(60) {
@@ -396,7 +396,7 @@ impl FromStr for Case {
     fn from_str(name: &str) -> Result<Self, String> {
         Self::ALL.into_iter().find(|case| case.name() == name).ok_or_else(|| {
             let names: Vec<&str> = Self::ALL.into_iter().map(Self::name).collect();
-            format!("there is no case {name:?}; there are {}", names.join(", "))
+            format!("unknown case {name:?}; expected one of {}", names.join(", "))
         })
     }
 }

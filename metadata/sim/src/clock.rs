@@ -1,10 +1,10 @@
-//! Members' wall clocks: virtual time plus an error that jumps. Nothing in the group may depend on them but state time, which is bounded.
+//! Members' wall clocks: virtual time plus an offset that jumps. Only state time may depend on them, and its jumps are bounded.
 
 use siltstone_core::Clock;
 use std::sync::atomic::{AtomicI64, Ordering};
 use tokio::time::Instant;
 
-/// What the clocks say when a run begins: 2023-11-14.
+/// The wall time at the start of a run: 2023-11-14.
 const BEGIN_MS: i64 = 1_700_000_000_000;
 
 /// One member's wall clock.
@@ -15,18 +15,18 @@ pub struct SimClock {
 }
 
 impl SimClock {
-    /// A clock that is right. Must run within the runtime of the run.
+    /// Creates an accurate clock. Must be called within the run's runtime.
     #[must_use]
     pub fn new(start: Instant) -> Self {
         Self { start, error_ms: AtomicI64::new(0) }
     }
 
-    /// Moves it, forward or back.
+    /// Moves the clock forward or back.
     pub fn jump_ms(&self, by_ms: i64) {
         self.error_ms.fetch_add(by_ms, Ordering::Relaxed);
     }
 
-    /// Sets it right.
+    /// Resets the clock to the correct time.
     pub fn mend(&self) {
         self.error_ms.store(0, Ordering::Relaxed);
     }

@@ -1,7 +1,7 @@
-//! A member's disk in one of its lives: a lossy disk whose loss of power is the end of that life, and how long the log waits for it.
+//! A member's simulated disk: a lossy disk whose power loss ends the member's process, and its sync latency.
 //!
-//! Operations take no time by themselves, as the trait blocks; latency passes between the two halves of a batch of the log. What is therefore not
-//! simulated: slow snapshot files.
+//! Operations take no time, because the disk trait is blocking. Latency is added between the write and the sync of a WAL batch, so slow snapshot
+//! files are not simulated.
 
 use crate::life::Life;
 use crate::rng::Rng;
@@ -13,7 +13,7 @@ use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// How long syncs take.
+/// A disk's sync latency.
 #[derive(Debug)]
 pub struct DiskPace {
     rng: Mutex<Rng>,
@@ -23,18 +23,18 @@ pub struct DiskPace {
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Latency {
     Within(RangeInclusive<u64>),
-    /// Operations hang until the disk is free again.
+    /// Operations hang until a latency is set again.
     Stuck,
 }
 
 impl DiskPace {
-    /// A disk whose syncs take that long.
+    /// Creates a disk latency in this range.
     #[must_use]
     pub fn new(rng: Rng, latency_ms: RangeInclusive<u64>) -> Self {
         Self { rng: Mutex::new(rng), latency_ms: watch::Sender::new(Latency::Within(latency_ms)) }
     }
 
-    /// Syncs take that long from now on; those that hang end.
+    /// Sets the sync latency, and releases hung syncs.
     pub fn set(&self, latency_ms: RangeInclusive<u64>) {
         self.latency_ms.send_replace(Latency::Within(latency_ms));
     }
@@ -44,7 +44,7 @@ impl DiskPace {
         self.latency_ms.send_replace(Latency::Stuck);
     }
 
-    /// Waits as long as one sync takes.
+    /// Waits for the duration of one sync.
     pub async fn sync(&self) {
         let mut latency = self.latency_ms.subscribe();
         loop {
@@ -63,17 +63,17 @@ impl DiskPace {
     }
 }
 
-/// The disk as one life of a member has it.
+/// The disk as seen by one process of a member.
 #[derive(Clone)]
 pub struct SimDisk {
     disk: LossyDisk,
     life: Arc<Life>,
-    /// Syncs say that they are done, and do nothing: a fault of the disk that no protocol survives.
+    /// Syncs report success but do nothing. No protocol survives this fault.
     lies: bool,
 }
 
 impl SimDisk {
-    /// A disk for a life.
+    /// Creates the disk for one process.
     #[must_use]
     pub const fn new(disk: LossyDisk, life: Arc<Life>, lies: bool) -> Self {
         Self { disk, life, lies }

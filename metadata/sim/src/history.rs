@@ -1,11 +1,11 @@
-//! What clients asked and were told, object by object, for the check of LN-1.
+//! The clients' calls and responses per object, for checking LN-1.
 
 use crate::checks::Failure;
 use crate::linear::{JobCall, JobModel, JobReturn, Model, Operation, SettingCall, SettingModel, SettingReturn, Verdict, check};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
-/// A search that takes more steps is given up. Histories of a run take some hundreds.
+/// The step limit of the search. A run's histories take a few hundred steps.
 const STEPS_MAX: u64 = 2_000_000;
 
 /// The histories of all objects of one kind.
@@ -28,21 +28,21 @@ impl<C, R> Default for Histories<C, R> {
 }
 
 impl<C, R> Histories<C, R> {
-    /// A client asks an object at a moment. Without an end it stays a call whose answer is not known.
+    /// Records the start of a call. If it never ends, its outcome stays unknown.
     pub fn begin(&mut self, client: u64, object: &str, call: C, now: u64) -> CallId {
         let history = self.by_object.entry(object.to_owned()).or_default();
         history.push(Operation { client, call, invoked: now, answer: None, is_void: false });
         CallId { object: object.to_owned(), place: history.len() - 1 }
     }
 
-    /// It was answered.
+    /// Records the response to a call.
     pub fn end(&mut self, id: &CallId, answer: R, now: u64) {
         if let Some(operation) = self.by_object.get_mut(&id.object).and_then(|history| history.get_mut(id.place)) {
             operation.answer = Some((now, answer));
         }
     }
 
-    /// It did not happen and never will.
+    /// Records that a call had no effect and never will.
     pub fn forget(&mut self, id: &CallId) {
         if let Some(operation) = self.by_object.get_mut(&id.object).and_then(|history| history.get_mut(id.place)) {
             operation.is_void = true;
@@ -56,7 +56,7 @@ impl<C, R> Histories<C, R> {
         R: Clone + Debug,
     {
         for (object, history) in &self.by_object {
-            // Calls that change nothing and were not answered say nothing.
+            // Calls without an effect or a response do not constrain the order.
             let history: Vec<Operation<C, R>> =
                 history.iter().filter(|operation| !operation.is_void && (operation.answer.is_some() || !is_void(&operation.call))).cloned().collect();
             match check(model, &history, STEPS_MAX) {
@@ -71,7 +71,7 @@ impl<C, R> Histories<C, R> {
                     let shown = |places: &[usize]| places.iter().map(|place| format!("\n    {:?}", history[*place])).collect::<String>();
                     let last = &ordered[ordered.len().saturating_sub(12)..];
                     let what = format!(
-                        "the history of {object} has no order; the longest ends{}\n  and none of these can follow:{}",
+                        "the history of {object} is not linearizable; the longest valid order ends with{}\n  and none of these can follow:{}",
                         shown(last),
                         shown(&next)
                     );
@@ -82,13 +82,13 @@ impl<C, R> Histories<C, R> {
         Ok(())
     }
 
-    /// How many calls there are.
+    /// Returns the number of calls.
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_object.values().map(Vec::len).sum()
     }
 
-    /// Whether there are none.
+    /// Returns whether there are no calls.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
@@ -98,14 +98,14 @@ impl<C, R> Histories<C, R> {
 /// All histories of a run.
 #[derive(Debug, Default)]
 pub struct History {
-    /// Of jobs.
+    /// The histories of jobs.
     pub jobs: Histories<JobCall, JobReturn>,
-    /// Of settings.
+    /// The histories of settings.
     pub settings: Histories<SettingCall, SettingReturn>,
 }
 
 impl History {
-    /// Whether all are linearizable.
+    /// Checks that all histories are linearizable.
     pub fn check(&self) -> Result<(), Failure> {
         self.jobs.check(&JobModel, |call| matches!(call, JobCall::Read | JobCall::Allocate(_)))?;
         self.settings.without_unseen_values().check(&SettingModel, |call| matches!(call, SettingCall::Read))
@@ -113,8 +113,8 @@ impl History {
 }
 
 impl Histories<SettingCall, SettingReturn> {
-    /// The same histories, where all values that nobody saw or expected are one: calls without an answer that give such a value do the same then, and
-    /// the search need not tell them apart.
+    /// Returns the histories with all unobserved values replaced by one placeholder. Unanswered calls that write such values become identical,
+    /// which shrinks the search.
     fn without_unseen_values(&self) -> Self {
         let mut by_object = self.by_object.clone();
         for history in by_object.values_mut() {
@@ -131,10 +131,10 @@ impl Histories<SettingCall, SettingReturn> {
     }
 }
 
-/// No client gives this value.
+/// No client writes this value.
 const UNSEEN: &str = "unseen";
 
-/// The value that a call shows somebody to have seen.
+/// Returns the value that a call observed or expected.
 fn seen_value(operation: &Operation<SettingCall, SettingReturn>) -> Option<String> {
     match (&operation.call, &operation.answer) {
         (SettingCall::Swap { expected, .. }, _) => expected.clone(),

@@ -1,4 +1,4 @@
-//! The metadata group in a seeded simulation: all members in one thread, on virtual time, with faults of network, disks, clocks and processes.
+//! A deterministic simulation of the metadata group: all members on one thread, in virtual time, with network, disk, clock and process faults.
 //!
 //! ```text
 //! clients ─► members (the real ones) ─► transport ─► net: cuts, delays, losses
@@ -7,9 +7,9 @@
 //! history ─► is it linearizable?         faults: what breaks when, by the seed
 //!                                        checks: after each event; audit: disks as a crash would leave them
 //! ```
-//! A seed means the same run, byte for byte: the runtime has one thread, a clock that stands still and a seeded scheduler, and every other choice
-//! comes from `rng`. What is deliberately not here: bytes on a wire, processes that stop and go on (both are tested with real processes), slow
-//! snapshot files, memory that runs out.
+//! A seed reproduces a run byte for byte: the runtime has one thread, a paused clock and a seeded scheduler, and all other randomness comes from
+//! `rng`. Not simulated: the wire protocol and paused processes (both are tested with real processes), slow snapshot files, and memory
+//! exhaustion.
 
 pub mod audit;
 pub mod cases;

@@ -1,23 +1,23 @@
-//! One life of a member: from a start to a crash. After its end nothing that its tasks still do has any effect: its disk and its network are dead
-//! from that instant, and clients hear nothing from it.
+//! One simulated process of a member, from start to crash. After the crash its remaining tasks have no effect: its disk and network are dead, and
+//! clients receive nothing from it.
 
 use parking_lot::Mutex;
 use siltstone_raft::MetadataNode;
 use tokio::sync::watch;
 
-/// One life of a member.
+/// One simulated process of a member.
 pub struct Life {
-    /// Whose.
+    /// The member id.
     pub member: u64,
-    /// Counted from 1.
+    /// The start count, from 1.
     pub number: u64,
     end: watch::Sender<Option<&'static str>>,
     node: Mutex<Option<MetadataNode>>,
-    /// What was seen of it last, so that only news are checked.
+    /// The last observed state, so that only changes are checked.
     pub(crate) seen: Mutex<Seen>,
 }
 
-/// What was seen of a member.
+/// The last observed state of a member.
 #[derive(Debug, Default)]
 pub(crate) struct Seen {
     pub(crate) version: u64,
@@ -27,23 +27,23 @@ pub(crate) struct Seen {
 }
 
 impl Life {
-    /// A life that begins.
+    /// Creates a running process.
     #[must_use]
     pub fn new(member: u64, number: u64) -> Self {
         Self { member, number, end: watch::Sender::new(None), node: Mutex::new(None), seen: Mutex::default() }
     }
 
-    /// Ends it. Only the first end counts.
+    /// Ends the process. Only the first reason is recorded.
     pub fn die(&self, why: &'static str) {
         self.end.send_if_modified(|end| end.is_none() && end.replace(why).is_none());
     }
 
-    /// Whether it has ended.
+    /// Returns whether the process has ended.
     pub fn is_over(&self) -> bool {
         self.end.borrow().is_some()
     }
 
-    /// Waits for its end and tells why.
+    /// Waits for the process to end, and returns the reason.
     pub async fn over(&self) -> &'static str {
         let mut end = self.end.subscribe();
         let why = end.wait_for(Option::is_some).await.map(|end| *end);
@@ -51,17 +51,17 @@ impl Life {
         why.ok().flatten().unwrap_or("it is forgotten")
     }
 
-    /// The member runs.
+    /// Stores the started member.
     pub(crate) fn set_node(&self, node: MetadataNode) {
         *self.node.lock() = Some(node);
     }
 
-    /// The running member, unless it starts yet or has ended.
+    /// Returns the member, unless it is still starting or has ended.
     pub fn node(&self) -> Option<MetadataNode> {
         if self.is_over() { None } else { self.node.lock().clone() }
     }
 
-    /// Takes the member out, to be let go.
+    /// Takes the member out, so that it can be dropped.
     pub(crate) fn take_node(&self) -> Option<MetadataNode> {
         self.node.lock().take()
     }

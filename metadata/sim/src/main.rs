@@ -1,4 +1,4 @@
-//! `sim`: runs seeds of the simulation and tells what failed.
+//! `sim`: runs simulation seeds and reports failures.
 
 use siltstone_sim::sweep::sweep;
 use siltstone_sim::{Case, Options, Outcome, Sabotage, run};
@@ -9,11 +9,11 @@ use std::time::Instant;
 const USAGE: &str = "\
 usage: sim [--seeds A..B | --seed N] [OPTIONS]
 
-  --seeds A..B     seeds from A up to but not with B; unless it is given 0..$SILTSTONE_SIM_SEEDS, or 0..200
-  --seed N         one seed, run twice: both runs must be the same
-  --members N      3 or 5 members; drawn from the seed unless it is given
-  --case NAME      what happens; random unless it is given, all for every one
-  --sabotage NAME  put a fault into the group, to see that it is found
+  --seeds A..B     run seeds A to B, excluding B. Default: 0..$SILTSTONE_SIM_SEEDS, or 0..200
+  --seed N         run one seed twice and check that both runs are identical
+  --members N      3 or 5 members. Default: drawn from the seed
+  --case NAME      the scenario to run, or all. Default: random
+  --sabotage NAME  inject a bug into the group, to check that it is detected
   --trace          print each event
   --keep-going     do not stop at the first failure
 ";
@@ -60,7 +60,7 @@ fn parse(mut words: impl Iterator<Item = String>) -> Result<Arguments, String> {
 }
 
 fn number(text: &str) -> Result<u64, String> {
-    text.parse().map_err(|_| format!("{text:?} is no number"))
+    text.parse().map_err(|_| format!("{text:?} is not a number"))
 }
 
 fn main() -> ExitCode {
@@ -84,7 +84,7 @@ fn run_twice(seed: u64, options: Options) -> bool {
     let second = run(seed, Options { trace: false, ..options });
     println!("seed {seed}: {} events in {} virtual ms, hash {:016x}", first.events, first.virtual_ms, first.hash);
     if first.hash != second.hash {
-        println!("the same seed again: {} events, hash {:016x}: the run does not repeat", second.events, second.hash);
+        println!("the same seed again: {} events, hash {:016x}: the run is not deterministic", second.events, second.hash);
     }
     report(&first, options);
     first.failure.is_none() && first.hash == second.hash
@@ -101,7 +101,7 @@ fn run_many(arguments: &Arguments, options: Options) -> bool {
     });
     let seconds = begin.elapsed().as_secs_f64();
     println!(
-        "{}: {} seeds in {seconds:.1} s ({:.0} a minute): {} virtual minutes, {} events, {} commands acknowledged, {} leaders, {} seeds failed",
+        "{}: {} seeds in {seconds:.1} s ({:.0} per minute): {} virtual minutes, {} events, {} commands acknowledged, {} leaders, {} seeds failed",
         options.case,
         sum.runs,
         sum.runs as f64 * 60.0 / seconds,

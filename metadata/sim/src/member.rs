@@ -1,4 +1,4 @@
-//! Members live, crash and come back from what their disks hold.
+//! Starts members, crashes them, and restarts them from their disks.
 
 use crate::checks::Failure;
 use crate::disk::SimDisk;
@@ -19,10 +19,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// So many of a thousand crashes are used to start a newer program, where a member has an older one.
+/// The chance, per thousand crashes, that a member with an older binary restarts with the newer one.
 const UPGRADED_PERMILLE: u64 = 400;
 
-/// Lets all members live, until the run ends.
+/// Runs all members until the run ends.
 pub(crate) fn spawn_all(world: &Arc<World>) {
     for member in world.members.values() {
         drop(tokio::spawn(keep(world.clone(), member.clone())));
@@ -30,7 +30,7 @@ pub(crate) fn spawn_all(world: &Arc<World>) {
 }
 
 impl Member {
-    /// Ends the present life, if there is one.
+    /// Crashes the current process, if there is one.
     pub fn crash(&self, why: &'static str) {
         let life = self.state.lock().life.clone();
         if let Some(life) = life {
@@ -43,36 +43,36 @@ impl Member {
         self.state.lock().disk.arm_crash_after(nth);
     }
 
-    /// Where it stands.
+    /// Returns its membership status.
     pub fn standing(&self) -> Standing {
         self.state.lock().standing
     }
 
-    /// It is started, to be taken in.
+    /// Starts the member, so that it can join.
     pub fn enter(&self) {
         self.state.lock().standing = Standing::Inside;
         self.set_may_run(true);
     }
 
-    /// It was removed: it ends, for good.
+    /// Marks the member as removed and stops it permanently.
     pub fn remove(&self) {
         self.state.lock().standing = Standing::Removed;
         self.set_may_run(false);
         self.crash("it was removed");
     }
 
-    /// It was removed, and nobody tells it. It is not started again once it has ended.
+    /// Marks the member as removed without stopping it. It is not restarted after it exits.
     pub fn forget(&self) {
         self.state.lock().standing = Standing::Removed;
         self.set_may_run(false);
     }
 
-    /// Whether it starts again after a crash.
+    /// Sets whether the member restarts after a crash.
     pub fn set_may_run(&self, may_run: bool) {
         self.may_run.send_replace(may_run);
     }
 
-    /// The disk as it is found if the power fails now; `None` when it has never been used.
+    /// Returns the disk as it would be after a power loss now, or `None` if it has never been used.
     pub fn disk_image(&self, seed: u64) -> Option<LossyDisk> {
         let state = self.state.lock();
         (state.lives > 0).then(|| state.disk.crash_image(seed))
@@ -86,7 +86,7 @@ impl Member {
         (life, state.disk.clone())
     }
 
-    /// The run is over: a life and its node, which have each other, would stay in memory for ever.
+    /// Breaks the reference cycle between a process and its node at the end of a run.
     pub(crate) fn let_go(&self) {
         let life = self.state.lock().life.take();
         drop(life.and_then(|life| life.take_node()));
@@ -107,11 +107,11 @@ async fn keep(world: Arc<World>, member: Arc<Member>) {
             return;
         }
         let (life, disk) = member.begin_life();
-        event!(world.trace, "{} begins life {}", member.id, life.number);
+        event!(world.trace, "{} starts process {}", member.id, life.number);
         let stepper = live(&world, &member, &life, disk, rng.next()).await;
         let why = life.over().await;
-        event!(world.trace, "{} ends life {}: {why}", member.id, life.number);
-        // Nothing that waits is written or reported any more, not even as a failure.
+        event!(world.trace, "{} ends process {}: {why}", member.id, life.number);
+        // Queued operations are neither written nor reported, not even as failures.
         if let Some(stepper) = stepper {
             stepper.kill();
         }
@@ -127,7 +127,7 @@ async fn keep(world: Arc<World>, member: Arc<Member>) {
     }
 }
 
-/// Starts the member in a life. What drives its log is given back, if it came so far.
+/// Starts the member in a process. Returns the log's stepper, if the log was opened.
 async fn live(world: &Arc<World>, member: &Arc<Member>, life: &Arc<Life>, disk: LossyDisk, seed: u64) -> Option<Stepper> {
     let driver = Arc::new(parking_lot::Mutex::new(None));
     let config = NodeConfig { command_version_max: member.version.load(Ordering::Relaxed), ..world.plan.config(member.id) };
@@ -143,7 +143,7 @@ async fn live(world: &Arc<World>, member: &Arc<Member>, life: &Arc<Life>, disk: 
             world.observe();
         }
         Some(Err(error)) if !life.is_over() => {
-            world.fail(Failure::new("LV-1", format!("member {} does not start: {}", member.id, siltstone_core::with_causes(&error))));
+            world.fail(Failure::new("LV-1", format!("member {} failed to start: {}", member.id, siltstone_core::with_causes(&error))));
             life.die("it does not start");
         }
         _ => {}
@@ -167,7 +167,7 @@ fn parts(
             }
             let is_due = matches!(error, FatalError::Stalled { .. } | FatalError::Removed { .. });
             if let Some(world) = world.upgrade().filter(|_| !is_due) {
-                world.fail(Failure::new("LV-1", format!("member {} ends without a fault: {error}", life.member)));
+                world.fail(Failure::new("LV-1", format!("member {} exited without a fault: {error}", life.member)));
             }
             life.die("it ends itself");
         })
@@ -192,7 +192,7 @@ fn parts(
     }
 }
 
-/// Writes what the log has queued, with the disk's latency between write and sync.
+/// Writes the log's queued operations, with the disk's latency between write and sync.
 async fn write_log(world: std::sync::Weak<World>, member: Arc<Member>, life: Arc<Life>, stepper: Stepper, work: Arc<Notify>) {
     loop {
         let is_begun = stepper.begin();
@@ -214,7 +214,7 @@ async fn write_log(world: std::sync::Weak<World>, member: Arc<Member>, life: Arc
         let Some(world) = world.upgrade() else { return };
         stepper.finish();
         event!(world.trace, "{} syncs its log", member.id);
-        // Whoever waited goes on first.
+        // Let the waiters run first.
         tokio::task::yield_now().await;
         world.observe();
     }

@@ -1,27 +1,27 @@
-//! The network: which ways are cut, and what becomes of a message on one that is not.
+//! The simulated network: cut links, and message delay, loss and duplication.
 
 use crate::rng::Rng;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-/// What the network is like.
+/// The network conditions.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Weather {
-    /// How long a message takes, in milliseconds.
+    /// The message delay in milliseconds.
     pub delay_ms: RangeInclusive<u64>,
-    /// Of a thousand messages, so many take `late_ms` instead. Messages overtake each other.
+    /// Messages per thousand that take `late_ms` instead, which reorders them.
     pub late_permille: u64,
-    /// How long those take.
+    /// The delay of late messages.
     pub late_ms: RangeInclusive<u64>,
-    /// Of a thousand messages, so many are lost.
+    /// Messages per thousand that are lost.
     pub lost_permille: u64,
-    /// Of a thousand requests, so many are delivered twice. Only the first delivery is answered.
+    /// Requests per thousand that are delivered twice. Only the first delivery gets a response.
     pub twice_permille: u64,
 }
 
 impl Weather {
-    /// A network that works.
+    /// Returns healthy conditions.
     #[must_use]
     pub const fn calm() -> Self {
         Self { delay_ms: 0..=2, late_permille: 0, late_ms: 0..=0, lost_permille: 0, twice_permille: 0 }
@@ -38,13 +38,13 @@ pub struct Net {
 struct State {
     rng: Rng,
     weather: Weather,
-    /// Ways that are cut, one direction each.
+    /// Cut links, one entry per direction.
     cuts: BTreeSet<(u64, u64)>,
     messages: u64,
 }
 
 impl Net {
-    /// A network that works.
+    /// Creates a healthy network.
     #[must_use]
     pub const fn new(rng: Rng) -> Self {
         Self { state: Mutex::new(State { rng, weather: Weather::calm(), cuts: BTreeSet::new(), messages: 0 }) }
@@ -57,7 +57,7 @@ impl Net {
         state.messages
     }
 
-    /// Changes the weather.
+    /// Sets the network conditions.
     pub fn set_weather(&self, weather: Weather) {
         self.state.lock().weather = weather;
     }
@@ -75,17 +75,17 @@ impl Net {
         }
     }
 
-    /// Mends all ways.
+    /// Restores all links.
     pub fn heal(&self) {
         self.state.lock().cuts.clear();
     }
 
-    /// Whether a way is cut.
+    /// Returns whether a link is cut.
     pub fn is_cut(&self, from: u64, to: u64) -> bool {
         self.state.lock().cuts.contains(&(from, to))
     }
 
-    /// How long a message takes on a way; `None` when it is lost.
+    /// Draws a message's delay on a link, or `None` if it is lost.
     pub fn delay_ms(&self, from: u64, to: u64) -> Option<u64> {
         let mut state = self.state.lock();
         if state.cuts.contains(&(from, to)) {
@@ -98,7 +98,7 @@ impl Net {
         Some(if rng.chance(weather.late_permille) { rng.within(&weather.late_ms) } else { rng.within(&weather.delay_ms) })
     }
 
-    /// Whether a request is delivered twice.
+    /// Draws whether a request is delivered twice.
     pub fn is_twice(&self) -> bool {
         let mut state = self.state.lock();
         let permille = state.weather.twice_permille;

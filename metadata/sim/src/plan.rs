@@ -1,5 +1,5 @@
-//! What a run is like: drawn from the seed alone, before anything happens. Each run has only some kinds of faults ("swarm testing", Groce et al.
-//! 2012): all at once would hide each other.
+//! The parameters of a run, drawn from the seed before it starts. Each run enables only some kinds of faults ("swarm testing", Groce et al.
+//! 2012), because all of them together would mask each other.
 
 use crate::net::Weather;
 use crate::rng::{Rng, Stream};
@@ -7,7 +7,7 @@ use siltstone_raft::NodeConfig;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-/// A lease that can run out: not much longer than it must be, which is over three election timeouts.
+/// A lease short enough to expire during a run. It is just above the minimum of three election timeouts.
 const LEASE_MS: u64 = 4_000;
 
 /// A kind of fault that a run may have.
@@ -15,17 +15,17 @@ const LEASE_MS: u64 = 4_000;
 pub enum FaultKind {
     /// A member is cut off from all others.
     Isolate,
-    /// One direction between two members is cut, or all that one member sends, or all that it should hear.
+    /// One direction of a link is cut, or all of a member's outgoing or incoming traffic.
     OneWay,
     /// The members are split into two sides.
     Split,
     /// Two sides, and one member that both reach.
     Bridge,
-    /// A member crashes at a moment.
+    /// A member crashes immediately.
     Crash,
     /// A member crashes during one of its next disk operations.
     CrashAtIo,
-    /// All members crash at once.
+    /// All members crash at the same time.
     CrashAll,
     /// A disk gets slow.
     SlowDisk,
@@ -33,13 +33,13 @@ pub enum FaultKind {
     StuckDisk,
     /// A wall clock jumps.
     ClockJump,
-    /// Messages are lost, late, doubled, in another order.
+    /// Messages are lost, delayed, duplicated and reordered.
     BadWeather,
-    /// The leader is told to hand the lead over.
+    /// The leader transfers leadership.
     Transfer,
-    /// Members come and go.
+    /// Members are added and removed.
     Membership,
-    /// Commands come faster than they are answered.
+    /// Commands arrive faster than they are committed.
     Burst,
 }
 
@@ -63,20 +63,20 @@ impl FaultKind {
     ];
 }
 
-/// What a run is like.
+/// The parameters of a run.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// Members, numbered from 1.
     pub members: u64,
-    /// Members that may be taken in later; their numbers follow.
+    /// Members that may join later, with the following ids.
     pub spares: u64,
     /// Clients.
     pub clients: u64,
-    /// Jobs, and as many settings, that clients share.
+    /// The number of jobs, and of settings, that clients share.
     pub objects: u64,
-    /// How long clients think between calls, in milliseconds.
+    /// The clients' think time between calls, in milliseconds.
     pub think_ms: RangeInclusive<u64>,
-    /// How long faults go on, in milliseconds.
+    /// The duration of the fault phase, in milliseconds.
     pub chaos_ms: u64,
     /// The kinds of faults.
     pub faults: Vec<FaultKind>,
@@ -88,11 +88,11 @@ pub struct Plan {
     pub disk_ms: RangeInclusive<u64>,
     /// How long a member stays down after a crash.
     pub down_ms: RangeInclusive<u64>,
-    /// Epochs end when nobody renews them.
+    /// Epochs expire unless they are renewed.
     pub has_leases: bool,
-    /// Members whose programs are older at first, by their number. They are upgraded when they crash, some sooner, some later.
+    /// The ids of members that start with an older binary. Each crash may upgrade them.
     pub old_ids: BTreeSet<u64>,
-    /// Members' settings, but for their numbers.
+    /// The members' configuration, except for their ids.
     config: NodeConfig,
 }
 
@@ -117,14 +117,14 @@ impl Plan {
         };
         let members = members.unwrap_or(drawn);
         let mut config = NodeConfig::member(1, (1..=members).map(|id| (id, format!("member-{id}"))).collect());
-        // Small, so that snapshots, purges and new files of the log happen all the time.
+        // Small limits, so that snapshots, purges and new WAL segments are frequent.
         config.snapshot_entries = *rng.pick(&[8, 30, 200]);
         config.log_entries_kept = *rng.pick(&[0, 5, 50]);
         config.wal.segment_bytes_max = *rng.pick(&[1_000, 4_000, 64_000]);
         config.wal.queue_entries_max = *rng.pick(&[50, 16_384]);
         config.propose_ms_max = 3_000;
         config.stall_ms_fatal = 4_000;
-        // Clients renew nothing; whose epoch is fenced is theirs to say.
+        // Clients do not renew leases. They fence epochs explicitly.
         config.lease_ms = 86_400_000;
         let gap_max = *rng.pick(&[200, 1_000, 3_000]);
         let spares = if faults.contains(&FaultKind::Membership) { 3 } else { 0 };
@@ -149,7 +149,7 @@ impl Plan {
         }
     }
 
-    /// The same with leases that run out within a run.
+    /// Enables leases that expire within a run.
     #[must_use]
     pub fn with_leases(mut self) -> Self {
         self.has_leases = true;
@@ -157,19 +157,19 @@ impl Plan {
         self
     }
 
-    /// The numbers of the group's first members.
+    /// Returns the ids of the initial members.
     #[must_use]
     pub fn ids(&self) -> Vec<u64> {
         (1..=self.members).collect()
     }
 
-    /// The numbers of members that may be taken in later.
+    /// Returns the ids of members that may join later.
     #[must_use]
     pub fn spare_ids(&self) -> Vec<u64> {
         (self.members + 1..=self.members + self.spares).collect()
     }
 
-    /// A member's settings. One that is taken in later knows nobody.
+    /// Returns a member's configuration. A member that joins later starts without peers.
     #[must_use]
     pub fn config(&self, id: u64) -> NodeConfig {
         let members = if id > self.members { BTreeMap::new() } else { self.config.members.clone() };

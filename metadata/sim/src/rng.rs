@@ -1,4 +1,4 @@
-//! The simulation's random numbers (SplitMix64, Steele et al. 2014): a seed means the same run for ever, whatever a library does.
+//! The simulation's random number generator (SplitMix64, Steele et al. 2014). It is our own, so that library changes cannot alter a seed's run.
 
 use std::ops::RangeInclusive;
 
@@ -6,32 +6,32 @@ use std::ops::RangeInclusive;
 #[derive(Clone, Debug)]
 pub struct Rng(u64);
 
-/// What a stream is for. Streams do not disturb each other: a change of the workload leaves the network's draws as they were.
+/// The purpose of a stream. Streams are independent, so changing the workload does not change the network's draws.
 #[derive(Clone, Copy, Debug)]
 #[repr(u64)]
 pub enum Stream {
-    /// The choice of what a run is like.
+    /// The parameters of a run.
     Plan = 1,
     /// Delays and losses of messages.
     Network = 2,
-    /// Latencies of disks, and what crashes leave.
+    /// Disk latencies, and which writes survive a crash.
     Disk = 3,
-    /// When what breaks.
+    /// The fault schedule.
     Faults = 4,
-    /// What clients ask; the client's number is added.
+    /// Client calls, one stream per client.
     Client = 5,
-    /// Members' own seeds; the member's number and life are added.
+    /// Members' own seeds, one stream per member.
     Member = 6,
-    /// When the disks are looked at.
+    /// The audit schedule.
     Audit = 7,
 }
 
 impl Rng {
-    /// A stream of a seed. `number` tells streams of one kind apart.
+    /// Creates a stream for a seed. `number` distinguishes streams of the same kind.
     #[must_use]
     pub const fn new(seed: u64, stream: Stream, number: u64) -> Self {
         let mut rng = Self(seed ^ ((stream as u64) << 56) ^ number.rotate_left(32));
-        // Neighbouring seeds give neighbouring states: one round apart they have nothing in common.
+        // Adjacent seeds give adjacent states. One round of mixing decorrelates them.
         let state = rng.next();
         Self(state)
     }
@@ -45,37 +45,37 @@ impl Rng {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `bound`; 0 when `bound` is 0. The bias of a remainder does not matter here.
+    /// Returns a number below `bound`, or 0 if `bound` is 0. Modulo bias does not matter here.
     pub const fn below(&mut self, bound: u64) -> u64 {
         let number = self.next();
         if bound == 0 { 0 } else { number % bound }
     }
 
-    /// A number of a range.
+    /// Returns a number in the range.
     pub const fn within(&mut self, range: &RangeInclusive<u64>) -> u64 {
         let (start, end) = (*range.start(), *range.end());
         start + self.below(end.saturating_sub(start).saturating_add(1))
     }
 
-    /// True in so many of a thousand cases.
+    /// Returns `true` with this probability per thousand.
     pub const fn chance(&mut self, permille: u64) -> bool {
         self.below(1_000) < permille
     }
 
-    /// One of several.
+    /// Picks one item.
     ///
     /// # Panics
-    /// When there is none.
+    /// If `items` is empty.
     pub fn pick<'t, T>(&mut self, items: &'t [T]) -> &'t T {
         &items[usize::try_from(self.below(items.len() as u64)).expect("below a length")]
     }
 
-    /// Some of several, in their order: each with the same chance.
+    /// Picks each item with the same probability, preserving order.
     pub fn some<T: Copy>(&mut self, items: &[T], permille: u64) -> Vec<T> {
         items.iter().copied().filter(|_| self.chance(permille)).collect()
     }
 
-    /// Puts items into any order.
+    /// Shuffles the items.
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
             let other = usize::try_from(self.below(last as u64 + 1)).expect("an index");

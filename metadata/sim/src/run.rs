@@ -1,4 +1,4 @@
-//! One run from its seed to its outcome.
+//! Executes one run from a seed.
 
 use crate::audit;
 use crate::cases::Case;
@@ -16,44 +16,44 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Builder, RngSeed};
 
-/// After the last fault the group commits within this: members that are down come back, an election, another if votes were split.
+/// The deadline for a commit after the last fault. It allows for restarts, an election, and another after a split vote.
 const CALM_COMMIT: Duration = Duration::from_secs(15);
 
-/// After it, members that were removed and not told have asked and ended within this.
+/// The deadline for removed members that were not stopped to notice their removal and exit.
 const REMOVED_END: Duration = Duration::from_secs(15);
 
-/// Then all members catch up within this.
+/// The deadline for all members to catch up after that commit.
 const CALM_CATCH_UP: Duration = Duration::from_secs(15);
 
-/// What is run.
+/// The options of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Options {
-    /// How many members; drawn from the seed unless it is given.
+    /// The number of members. Default: drawn from the seed.
     pub members: Option<u64>,
-    /// What happens.
+    /// The scenario.
     pub case: Case,
-    /// What is wrong with the group on purpose.
+    /// The injected bug.
     pub sabotage: Sabotage,
-    /// Print what happens.
+    /// Print each event.
     pub trace: bool,
 }
 
-/// What came of a run.
+/// The result of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Outcome {
     /// The seed.
     pub seed: u64,
-    /// What went wrong, if anything did.
+    /// The failure, if any.
     pub failure: Option<Failure>,
-    /// The hash of all that happened.
+    /// The hash of all events.
     pub hash: u64,
-    /// How many events there were.
+    /// The number of events.
     pub events: u64,
     /// Virtual milliseconds.
     pub virtual_ms: u64,
-    /// Commands that were acknowledged.
+    /// The number of acknowledged commands.
     pub acknowledged: usize,
-    /// Leaders that there were.
+    /// The number of leaders.
     pub leaders: usize,
     /// The newest events.
     pub recent: Vec<String>,
@@ -62,7 +62,7 @@ pub struct Outcome {
 /// Runs a seed. Equal seeds and options give equal outcomes.
 ///
 /// # Panics
-/// When no runtime can be made.
+/// If the runtime cannot be created.
 #[must_use]
 pub fn run(seed: u64, options: Options) -> Outcome {
     let mut builder = Builder::new_current_thread();
@@ -106,7 +106,7 @@ async fn script(world: &Arc<World>, case: Case) -> Result<(), Failure> {
     clients.iter().for_each(tokio::task::JoinHandle::abort);
     auditor.abort();
     client.read_all().await;
-    // A client may have heard of the last command before its member told of it.
+    // A client may see the last command before the member's metrics do.
     tokio::time::sleep(Duration::from_millis(50)).await;
     world.observe();
     audit::look(world, &mut Rng::new(world.seed, Stream::Audit, 1))?;
@@ -116,7 +116,7 @@ async fn script(world: &Arc<World>, case: Case) -> Result<(), Failure> {
 
 /// LV-1: without faults the group commits, and all members catch up.
 async fn recover(world: &Arc<World>, client: &mut Client) -> Result<(), Failure> {
-    // What a member tells of itself may be a moment behind what a client has heard.
+    // A member's metrics may briefly lag behind what a client has seen.
     let committed = async {
         while !client.probe().await || world.log.lock().committed_last().is_none() {
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -145,12 +145,12 @@ async fn recover(world: &Arc<World>, client: &mut Client) -> Result<(), Failure>
         }
     })
     .await
-    .map_err(|_| Failure::new("LV-1", format!("member {:?} was removed and runs on after {} s", removed_and_running(world), REMOVED_END.as_secs())))
+    .map_err(|_| Failure::new("LV-1", format!("member {:?} was removed but is still running after {} s", removed_and_running(world), REMOVED_END.as_secs())))
 }
 
-/// A member that was removed and has not ended, though somebody whom it knows could tell it.
+/// Returns a removed member that is still running, although a member that it knows could inform it.
 fn removed_and_running(world: &World) -> Option<u64> {
-    // A group whose log is of version 1 keeps its snapshots readable for older programs, and those know no removed members after a restart.
+    // At command version 1, snapshots stay readable by older binaries, so removed ids are forgotten after a restart.
     if !world.plan.old_ids.is_empty() {
         return None;
     }

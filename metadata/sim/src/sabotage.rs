@@ -1,30 +1,30 @@
-//! Faults of the group itself, put in on purpose: a simulator that does not find them finds nothing.
+//! Deliberate bugs, injected to prove that the simulation can detect real ones.
 
 use crate::cases::Case;
 use std::fmt;
 use std::str::FromStr;
 
-/// What is wrong with the group.
+/// A bug to inject.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Sabotage {
-    /// Nothing.
+    /// No bug.
     #[default]
     None,
-    /// Followers acknowledge entries before their disks have them (against WA-1).
+    /// Followers acknowledge entries before they are durable (violates WA-1).
     AckBeforeDurable,
-    /// Disks say that a sync is done and have done nothing.
+    /// Disks report a successful sync without syncing.
     LyingFsync,
-    /// A leader that crashed goes on to lead in the same term (against LD-1).
+    /// A crashed leader resumes leadership in the same term (violates LD-1).
     ResumeLeadership,
-    /// A vote is given before the disk has it, so that a member may vote twice in a term (against WA-1).
+    /// A vote is granted before it is durable, so a member may vote twice in a term (violates WA-1).
     ForgetVote,
-    /// Clients read from any member what it happens to have applied, and take it for the newest (against LN-1).
+    /// Clients read any member's local state as if it were current (violates LN-1).
     StaleReads,
-    /// A leader that no quorum answers goes on to send heartbeats, and its followers wait for it (against LV-1).
+    /// A leader without a quorum keeps sending heartbeats, so its followers never elect another (violates LV-1).
     StubbornLeader,
-    /// A member that is a quorum alone counts entries before its disk has them (against WA-1).
+    /// A member that is a quorum by itself commits entries before they are durable (violates WA-1).
     CountEarly,
-    /// The GPU budget is written without compare-and-swap (against BG-1).
+    /// The GPU budget is written without compare-and-swap (violates BG-1).
     BlindBudget,
 }
 
@@ -41,7 +41,7 @@ impl Sabotage {
         Self::BlindBudget,
     ];
 
-    /// Within how many seeds of which case it must be found.
+    /// Returns the number of seeds and the case within which this bug must be detected.
     #[must_use]
     pub const fn found_by(self) -> (u64, Case) {
         match self {
@@ -67,7 +67,7 @@ impl Sabotage {
         }
     }
 
-    /// What of it is inside the group; the rest is in the disks, the transport and the clients.
+    /// Returns the bug to inject into the Raft member. The others are injected into the disks, the transport or the clients.
     #[must_use]
     pub const fn in_the_group(self) -> Option<siltstone_raft::Sabotage> {
         use siltstone_raft::Sabotage as Inside;
@@ -110,7 +110,7 @@ impl FromStr for Sabotage {
         let all = || Self::ALL.into_iter().chain([Self::None]);
         all().find(|kind| kind.name() == name).ok_or_else(|| {
             let names: Vec<&str> = all().map(Self::name).collect();
-            format!("there is no sabotage {name:?}; there are {}", names.join(", "))
+            format!("unknown sabotage {name:?}; expected one of {}", names.join(", "))
         })
     }
 }

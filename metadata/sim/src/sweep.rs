@@ -1,4 +1,4 @@
-//! Many seeds on all cores. Each run has its thread to itself, so they do not disturb each other.
+//! Runs many seeds on all cores. Each run has its own thread, so runs do not interfere.
 
 use crate::run::{Options, Outcome, run};
 use std::num::NonZero;
@@ -7,24 +7,24 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::thread;
 
-/// What many runs came to.
+/// The totals of a sweep.
 #[derive(Clone, Debug, Default)]
 pub struct Sum {
     /// Runs.
     pub runs: u64,
-    /// Events in all.
+    /// Total events.
     pub events: u64,
-    /// Virtual milliseconds in all.
+    /// Total virtual milliseconds.
     pub virtual_ms: u64,
-    /// Acknowledged commands in all.
+    /// Total acknowledged commands.
     pub acknowledged: u64,
-    /// Leaders in all.
+    /// Total leaders.
     pub leaders: u64,
-    /// Runs that failed, by their seed.
+    /// The failed runs, sorted by seed.
     pub failed: Vec<Outcome>,
 }
 
-/// Runs seeds until all are done, or until `failures_max` failed. `each` is told of every run as it ends.
+/// Runs seeds until all are done or `failures_max` have failed. Calls `each` after every run.
 pub fn sweep(seeds: Range<u64>, options: Options, failures_max: usize, mut each: impl FnMut(&Outcome, &Sum)) -> Sum {
     let (next, is_enough) = (AtomicU64::new(seeds.start), AtomicBool::new(false));
     let threads = thread::available_parallelism().map_or(1, NonZero::get);
@@ -36,7 +36,7 @@ pub fn sweep(seeds: Range<u64>, options: Options, failures_max: usize, mut each:
             scope.spawn(move || {
                 while !is_enough.load(Ordering::Relaxed) {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
-                    // Nobody listens when the caller panicked.
+                    // The receiver is gone if the caller panicked.
                     if seed >= end || sender.send(run(seed, options)).is_err() {
                         return;
                     }

@@ -1,4 +1,4 @@
-//! What happened, as lines with the virtual time: a hash over all of them, and the newest as text.
+//! The event trace of a run, with virtual timestamps: a hash of all lines, and the text of the most recent ones.
 
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -41,7 +41,7 @@ impl Trace {
         let mut lines = self.lines.lock();
         let mut line = if lines.recent.len() == RECENT_LINES { lines.recent.pop_front().unwrap_or_default() } else { String::new() };
         line.clear();
-        write!(line, "{now_ms:>7} {what}").expect("a string takes everything");
+        write!(line, "{now_ms:>7} {what}").expect("writing to a string cannot fail");
         // FNV-1a (Fowler, Noll, Vo 1991).
         for byte in line.bytes().chain([b'\n']) {
             lines.hash = (lines.hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
@@ -59,7 +59,7 @@ impl Trace {
         self.lines.lock().hash
     }
 
-    /// How many lines there are.
+    /// Returns the number of lines.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.lines.lock().count

@@ -1,4 +1,4 @@
-//! The way between members: each message takes its time on the simulated network, where it may be lost, late, overtaken or doubled.
+//! The simulated transport between members. Messages may be delayed, lost, reordered or duplicated.
 
 use crate::checks::{LogId, SeenEntry};
 use crate::event;
@@ -14,10 +14,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// A connection over which nothing comes for so long is taken for dead. Most callers give up before; a snapshot's does not.
+/// A connection that is idle for this long counts as dead. Most calls time out sooner, but snapshot transfers do not.
 const KEEP_ALIVE: Duration = Duration::from_secs(4);
 
-/// One life's end of the network.
+/// The transport of one simulated process.
 pub(crate) struct SimTransport {
     world: Weak<World>,
     life: Arc<Life>,
@@ -26,7 +26,7 @@ pub(crate) struct SimTransport {
 type Answer = Result<PeerResponse, TransportError>;
 
 impl SimTransport {
-    /// The end of a life.
+    /// Creates the transport of a process.
     #[must_use]
     pub(crate) fn new(world: &Arc<World>, life: Arc<Life>) -> Self {
         Self { world: Arc::downgrade(world), life }
@@ -40,7 +40,7 @@ impl Transport for SimTransport {
         let Some(answer) = answer else { return std::future::pending().await };
         match tokio::time::timeout(KEEP_ALIVE, answer).await {
             Ok(Ok(answer)) => answer,
-            // A lost message, or a lost answer, is silence, until the connection is found to be dead.
+            // A lost request or response is only noticed when the connection times out.
             Ok(Err(_)) => {
                 tokio::time::sleep(KEEP_ALIVE).await;
                 Err(unreachable(to, "the connection is dead"))
@@ -54,13 +54,13 @@ fn unreachable(to: &Peer, reason: &str) -> TransportError {
     TransportError::Unreachable { to: to.id, address: to.address.clone(), reason: reason.to_owned() }
 }
 
-/// Puts a request on its way, and perhaps a second time.
+/// Sends a request, and sometimes a duplicate.
 fn send(world: &Arc<World>, life: &Arc<Life>, to: &Peer, request: PeerRequest) -> oneshot::Receiver<Answer> {
     see(world, life, &request);
     let (sender, receiver) = oneshot::channel();
     let message = Message { world: world.clone(), from: life.clone(), to: to.clone(), number: world.net.number() };
     event!(world.trace, "{message} {}", Shown(&request));
-    // What a retry in the network could repeat. A plea to stand for election is no message of Raft's.
+    // Simulate a network-level retry. A request to campaign is not a Raft message and is never duplicated.
     let is_doubled = world.net.is_twice() && !matches!(request, PeerRequest::Campaign);
     if is_doubled {
         let (unheard, _) = oneshot::channel();
@@ -70,7 +70,7 @@ fn send(world: &Arc<World>, life: &Arc<Life>, to: &Peer, request: PeerRequest) -
     receiver
 }
 
-/// What a request tells about the log and the sender's vote.
+/// Records what a request reveals about the log and the sender's vote.
 fn see(world: &World, life: &Life, request: &PeerRequest) {
     if let PeerRequest::Vote(request) = request {
         world.log.lock().told_vote(life.member, (request.vote.leader_id.term, request.vote.leader_id.node_id));
@@ -119,8 +119,8 @@ impl Message {
             return;
         }
         let Some((life, node)) = self.world.running(to) else {
-            // A machine that is up without the process refuses at once.
-            event!(self.world.trace, "{self} finds nobody");
+            // A host that is up without the process rejects the connection immediately.
+            event!(self.world.trace, "{self} finds no process");
             self.answer(Err(unreachable(&self.to, "connection refused")), answer).await;
             return;
         };
@@ -146,7 +146,7 @@ impl Message {
         };
         tokio::time::sleep(Duration::from_millis(delay_ms)).await;
         if !self.world.net.is_cut(from, to) && !self.from.is_over() {
-            // A caller that gave up hears nothing.
+            // The caller may have given up.
             drop(answer.send(answered));
             tokio::task::yield_now().await;
             self.world.observe();
@@ -159,7 +159,7 @@ async fn handle(world: &World, node: &MetadataNode, directory: u64, request: Pee
     if world.sabotage == Sabotage::AckBeforeDurable
         && let PeerRequest::Append(append) = request
     {
-        // The member still does all that it would, but nobody waits for it.
+        // The member still handles the request normally, but the response does not wait for it.
         let (node, raft) = (node.clone(), node.raft().clone());
         drop(own);
         let gated = PeerRequest::Append(append.clone());
@@ -176,7 +176,7 @@ impl fmt::Display for Message {
     }
 }
 
-/// A request in a trace.
+/// Formats a request for the trace.
 struct Shown<'r>(&'r PeerRequest);
 
 impl fmt::Display for Shown<'_> {
@@ -200,7 +200,7 @@ impl fmt::Display for Shown<'_> {
     }
 }
 
-/// An answer in a trace.
+/// Formats a response for the trace.
 struct ShownAnswer<'a>(&'a Answer);
 
 impl fmt::Display for ShownAnswer<'_> {

@@ -1,4 +1,4 @@
-//! Everything of a run that its tasks share: members, network, what was seen, and the first failure.
+//! The state that a run's tasks share: members, network, observations, and the first failure.
 
 use crate::checks::{Acknowledged, Failure, LogCheck, LogId};
 use crate::clock::SimClock;
@@ -23,56 +23,56 @@ use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// States are compared at every so many positions: a hash costs as much as a snapshot.
+/// States are compared at every this many log indexes, because hashing one costs as much as a snapshot.
 const STATE_STEP: u64 = 3;
 
-/// A run.
+/// The shared state of a run.
 pub struct World {
     /// The seed.
     pub seed: u64,
-    /// What is wrong with the group on purpose.
+    /// The injected bug.
     pub sabotage: Sabotage,
-    /// What the run is like.
+    /// The parameters of the run.
     pub plan: Plan,
-    /// What happened.
+    /// The event trace.
     pub trace: Trace,
     /// The network.
     pub net: Net,
-    /// What was seen of the log.
+    /// The observations of the log.
     pub log: Mutex<LogCheck>,
-    /// What was acknowledged.
+    /// The acknowledged commands.
     pub acknowledged: Mutex<Acknowledged>,
-    /// What clients saw.
+    /// The clients' call histories.
     pub history: Mutex<History>,
-    /// Members by their number.
+    /// The members, by id.
     pub members: BTreeMap<u64, Arc<Member>>,
     moments: AtomicU64,
     failure: watch::Sender<Option<Failure>>,
 }
 
-/// A member through all its lives.
+/// A simulated member, across restarts.
 pub struct Member {
-    /// Its number.
+    /// Its id.
     pub id: u64,
     /// Its wall clock.
     pub clock: Arc<SimClock>,
-    /// How fast its disk is.
+    /// Its disk's latency.
     pub pace: DiskPace,
     pub(crate) state: Mutex<MemberState>,
     /// Whether it is started again after a crash.
     pub(crate) may_run: watch::Sender<bool>,
-    /// The newest version of commands that its program reads.
+    /// The newest command version that its binary supports.
     pub(crate) version: AtomicU16,
 }
 
-/// Where a member stands.
+/// A member's membership status.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Standing {
-    /// It may be taken in later.
+    /// It may join later.
     Outside,
-    /// It is a member, or is being taken in.
+    /// It is a member, or is joining.
     Inside,
-    /// It was removed, for good.
+    /// It was removed permanently.
     Removed,
 }
 
@@ -84,7 +84,7 @@ pub(crate) struct MemberState {
 }
 
 impl World {
-    /// A run that begins. Must run within its runtime.
+    /// Creates the state of a new run. Must be called within its runtime.
     #[must_use]
     pub fn new(seed: u64, plan: Plan, sabotage: Sabotage, is_printed: bool) -> Arc<Self> {
         let start = Instant::now();
@@ -119,12 +119,12 @@ impl World {
         })
     }
 
-    /// A moment that no other event has.
+    /// Returns a unique, increasing logical timestamp.
     pub fn moment(&self) -> u64 {
         self.moments.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Notes a failure; the first one counts.
+    /// Records a failure. Only the first one is kept.
     pub fn fail(&self, failure: Failure) {
         self.failure.send_if_modified(|first| {
             if first.is_some() {
@@ -136,7 +136,7 @@ impl World {
         });
     }
 
-    /// Notes the failure of a check, if it failed.
+    /// Records the result of a check if it is a failure.
     pub fn require(&self, outcome: Result<(), Failure>) {
         if let Err(failure) = outcome {
             self.fail(failure);
@@ -157,30 +157,30 @@ impl World {
         }
     }
 
-    /// The numbers of all members that the group has, or is taking in.
+    /// Returns the ids of all current and joining members.
     pub fn ids(&self) -> Vec<u64> {
         self.members.values().filter(|member| member.standing() == Standing::Inside).map(|member| member.id).collect()
     }
 
-    /// A member's life and handle, where it runs.
+    /// Returns a member's process and handle, if it is running.
     pub fn running(&self, id: u64) -> Option<(Arc<Life>, MetadataNode)> {
         let life = self.members.get(&id)?.state.lock().life.clone()?;
         let node = life.node()?;
         Some((life, node))
     }
 
-    /// All members that run.
+    /// Returns all running members.
     pub fn all_running(&self) -> Vec<(Arc<Life>, MetadataNode)> {
         self.members.keys().filter_map(|id| self.running(*id)).collect()
     }
 
-    /// The member that leads the newest term, as far as the members know.
+    /// Returns the member that claims leadership in the highest term.
     pub fn leader(&self) -> Option<u64> {
         let leading = self.all_running().into_iter().filter(|(_, node)| node.is_leader());
         leading.max_by_key(|(_, node)| node.raft().metrics().borrow().current_term).map(|(life, _)| life.member)
     }
 
-    /// Looks at all members: called after every event that may have changed one.
+    /// Checks all members. Called after every event that may have changed one.
     pub fn observe(&self) {
         for (life, node) in self.all_running() {
             self.observe_one(&life, &node);
@@ -195,10 +195,10 @@ impl World {
             let vote = (metrics.vote.leader_id.term, metrics.vote.leader_id.node_id);
             (node.is_leader().then_some(metrics.vote.leader_id), vote, applied, metrics.running_state.as_ref().err().map(ToString::to_string))
         };
-        // A panic of Raft's task shows nowhere else.
-        let end = end.or_else(|| node.raft().metrics().has_changed().is_err().then(|| "its task has panicked".to_owned()));
+        // A panic in the Raft task is not visible anywhere else.
+        let end = end.or_else(|| node.raft().metrics().has_changed().is_err().then(|| "the Raft task panicked".to_owned()));
         let mut seen = life.seen.lock();
-        // Later on what is told of a member may be a moment behind.
+        // Check only once after a start, because the metrics may lag later on.
         if !std::mem::replace(&mut seen.is_vote_checked, true) {
             self.require(self.log.lock().has_vote(life.member, vote));
         }
@@ -238,7 +238,7 @@ impl World {
         if let Some(reason) = end
             && !life.is_over()
         {
-            self.fail(Failure::new("LV-1", format!("member {} has ended without a fault: {reason}", life.member)));
+            self.fail(Failure::new("LV-1", format!("member {} stopped without a fault: {reason}", life.member)));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A few hundred seeds, and each named case under some. `SILTSTONE_SIM_SEEDS` sets how many, `SILTSTONE_SIM_FIRST` where they begin.
+//! Runs a few hundred seeds, and some for each named case. `SILTSTONE_SIM_SEEDS` sets the count, and `SILTSTONE_SIM_FIRST` the first seed.
 
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
@@ -47,7 +47,7 @@ fn a_seed_repeats_byte_for_byte() {
     let first = first();
     for seed in first..first + setting("SILTSTONE_SIM_SEEDS", 300).div_ceil(50) {
         let once = run(seed, Options::default());
-        // Once more at the same time as another, on threads of their own: neither may notice.
+        // Run it again concurrently with another seed. The runs must not affect each other.
         let other = std::thread::spawn(move || run(seed + 1, Options::default()));
         let again = std::thread::spawn(move || run(seed, Options::default())).join().unwrap();
         other.join().unwrap();
@@ -62,7 +62,7 @@ fn different_seeds_differ() {
     assert_ne!(one.hash, other.hash);
 }
 
-/// A simulator that finds nothing is no use: each fault that is put in must be found.
+/// Every injected bug must be detected, or the simulation proves nothing.
 #[test]
 fn each_sabotage_is_found() {
     for sabotage in Sabotage::ALL {

@@ -1,7 +1,7 @@
-//! Is this disk fit for a metadata member? Prints what the log does there: `cargo run --release -p siltstone-wal --example disk_check -- DIR`
+//! Benchmarks the log on a disk, to check that it suits a metadata member: `cargo run --release -p siltstone-wal --example disk_check -- DIR`
 //!
-//! A health line to compare with: a sync's 99th percentile below 10 ms. With `--compare` the three forms of segment files run beside one another
-//! instead: growing by each write, growing in steps, and recycled; in many short turns, as a shared disk's mood changes.
+//! A healthy disk has a p99 sync latency below 10 ms. `--compare` instead compares three kinds of segment files: growing with each write, growing
+//! in steps, and recycled. They alternate in many short turns, because a shared disk's performance varies.
 
 mod load;
 
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const ROUND: Duration = Duration::from_secs(3);
-/// A turn of a comparison, and how many each form has.
+/// The duration of one turn in a comparison, and the number of turns per kind.
 const TURN: Duration = Duration::from_millis(100);
 const TURNS: usize = 120;
 
@@ -47,7 +47,7 @@ fn compare(dir: &Path) -> Result<(), WalError> {
     let mut logs = Vec::new();
     for (name, config) in forms {
         let wal = open(&dir.join(name.replace(' ', "-")), config)?;
-        // Enough files for all spares of the third form.
+        // Create enough files to fill the spare pool of the third kind.
         while wal.metrics().snapshot().segments_created < 6 {
             Load::default().run(&wal, 64, TURN)?;
         }

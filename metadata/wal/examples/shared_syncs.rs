@@ -1,5 +1,5 @@
-//! What sharing syncs is worth: the same log with one sync for each append and with shared ones, in one run, on a disk whose syncs take an injected
-//! time: `cargo run --release -p siltstone-wal --example shared_syncs -- DIR`
+//! Measures the benefit of group commit: compares one sync per append with shared syncs, on a disk with an injected sync latency: `cargo run
+//! --release -p siltstone-wal --example shared_syncs -- DIR`
 
 mod load;
 
@@ -32,13 +32,13 @@ fn main() -> Result<(), WalError> {
                 one.run(&single, appenders, TURN)?;
                 many.run(&shared, appenders, TURN)?;
             }
-            let what = |mode| format!("{delay_ms} ms a sync, {appenders:>2} appenders, {mode}");
+            let what = |mode| format!("{delay_ms} ms per sync, {appenders:>2} appenders, {mode}");
             one.print(&what("one each"));
             many.print(&what("shared"));
             let mut below =
                 |of: fn(&mut Load) -> Duration| 100.0 * (1.0 - of(&mut many).as_secs_f64() / of(&mut one).as_secs_f64().max(f64::MIN_POSITIVE));
             let [mean, p50, p99] = [below(Load::mean), below(|load| load.percentile(50)), below(|load| load.percentile(99))];
-            println!("  shared syncs are below by: mean {mean:.1} %, p50 {p50:.1} %, p99 {p99:.1} %");
+            println!("  shared syncs reduce latency by: mean {mean:.1} %, p50 {p50:.1} %, p99 {p99:.1} %");
             switch.set(SyncDelay::For(Duration::ZERO));
             purge_all(&single)?;
             purge_all(&shared)?;

@@ -1,26 +1,26 @@
-//! Bounds of the log.
+//! Limits of the log.
 
-/// Bounds of the log. The defaults suit a metadata group: commands of some kilobytes, at most thousands a second.
+/// Limits of the log. The defaults suit a metadata group: commands of a few kilobytes, at most thousands per second.
 #[derive(Clone, Copy, Debug)]
 pub struct WalConfig {
-    /// A segment file that has grown past this is followed by a new one. Small, because only whole files are given back after a purge and
-    /// all retained files are read at start.
+    /// The size after which a new segment file is started. It is small because a purge only frees whole files, and all retained files are read at
+    /// startup.
     pub segment_bytes_max: u32,
-    /// Segment files grow by this much at a time, zeros behind what is written, so that most syncs have bytes to write and no new length or
-    /// place. 0: they grow by what is written.
+    /// Segment files are extended with zeros in steps of this size, so that most syncs need no length or allocation update. With 0, files grow
+    /// with each write.
     pub grow_bytes: u32,
-    /// So many files of purged segments are kept and written again. They need not grow at all.
+    /// The number of purged segment files kept for recycling. A recycled file does not need to grow.
     pub spare_segments_max: usize,
-    /// One write and sync takes at most so many operations. For measuring what sharing a sync is worth: 1 is a log with a sync for each.
+    /// The maximum number of operations per write and sync. 1 disables group commit, for benchmarks.
     pub batch_operations_max: usize,
-    /// One write and sync takes at most about this much, so that a backlog does not become one enormous write.
+    /// The approximate maximum size of one write and sync, so that a backlog does not become one huge write.
     pub batch_bytes_max: usize,
-    /// Payload bytes that may wait to become durable. With three voters the group commits without this member's disk, so its backlog would
-    /// otherwise grow unseen.
+    /// The maximum payload bytes waiting to become durable. With three voters the group can commit without this member's disk, so the backlog
+    /// could otherwise grow unnoticed.
     pub queue_bytes_max: usize,
-    /// Entries that may wait to become durable.
+    /// The maximum number of entries waiting to become durable.
     pub queue_entries_max: usize,
-    /// The longest payload.
+    /// The maximum payload size.
     pub payload_bytes_max: u32,
 }
 

@@ -1,4 +1,4 @@
-//! Lists what a log's files hold, for people: nothing is opened for writing, nothing is judged, and damage is listed, not refused.
+//! Lists the contents of a log's files for troubleshooting. Read-only; corruption is listed instead of causing an error.
 
 use crate::WalError;
 use crate::format::{HEADER_BYTES, Record, RecordKind, SegmentHeader, record_bytes};
@@ -16,15 +16,15 @@ pub struct DumpedSegment {
     pub file: PathBuf,
     /// Its length.
     pub file_bytes: u64,
-    /// Its header, or what is wrong with it; then there are no records, as their checksums begin from the header's.
+    /// Its header, or the reason why it is invalid. An invalid header means no records, because their checksums are seeded from it.
     pub header: Result<DumpedHeader, &'static str>,
     /// Its records, in the order of their offsets.
     pub records: Vec<DumpedRecord>,
-    /// Where the last record that follows its predecessors ends. What lies after it is preallocated, of an earlier life of the file, or broken.
+    /// The end of the last consecutive valid record. Later bytes are preallocated, left over from before recycling, or corrupt.
     pub end: u64,
 }
 
-/// What a segment's header says.
+/// The fields of a segment header.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DumpedHeader {
     /// Version of the format.
@@ -39,14 +39,14 @@ pub struct DumpedHeader {
     pub prologue_bytes: u32,
 }
 
-/// A record, or what looks like the beginning of one.
+/// A record, or bytes that look like the start of one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DumpedRecord {
-    /// Where it begins in the file.
+    /// Its offset in the file.
     pub offset: u64,
-    /// What it says: `entry`, `truncate`, `purge`, `vote`, `committed`, `snapshot`, `identity`, or `unknown` if it is broken.
+    /// Its kind: `entry`, `truncate`, `purge`, `vote`, `committed`, `snapshot`, `identity`, or `unknown` if it is corrupt.
     pub kind: &'static str,
-    /// Its number in the whole log.
+    /// Its sequence number in the whole log.
     pub sequence: u64,
     /// The entry's index; 0 for values.
     pub index: u64,
@@ -54,27 +54,27 @@ pub struct DumpedRecord {
     pub durable_bytes: u32,
     /// The checksum that it carries.
     pub checksum: u32,
-    /// Whether it is whole.
+    /// Whether it is valid.
     pub state: RecordState,
-    /// Its payload; of a broken record as much as the file holds.
+    /// Its payload. For a corrupt record, as much of it as the file contains.
     pub payload: Bytes,
 }
 
-/// Whether a record counts.
+/// The validity of a record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RecordState {
-    /// It is whole, and so is every record before it.
+    /// It is valid, and so is every record before it.
     Whole,
     /// Its checksum is wrong.
     Broken,
-    /// It is whole, but one before it is not: the rest of a torn write, or a witness of damage.
+    /// It is valid, but an earlier record is not. This is the remainder of a torn write, or evidence of corruption.
     Stranded,
 }
 
-/// Reads a log's segments in their order, without changing anything. A log that is in use may be read; its last records may then look broken.
+/// Reads a log's segments in order without modifying them. If the log is in use, its last records may appear corrupt.
 ///
 /// # Errors
-/// The directory can't be listed, or a segment is missing between others; later a file can't be read.
+/// If the directory cannot be listed or a segment is missing between others. The iterator yields an error for an unreadable file.
 pub fn dump<'a>(disk: &'a dyn Disk, dir: &'a Path) -> Result<impl Iterator<Item = Result<DumpedSegment, WalError>> + 'a, WalError> {
     let ids = segment_ids(disk, dir)?;
     Ok(ids.into_iter().map(move |id| {

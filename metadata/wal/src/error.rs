@@ -1,4 +1,4 @@
-//! What can go wrong with the log.
+//! Errors of the log.
 
 use siltstone_core::ErrorKind;
 use std::io;
@@ -9,67 +9,67 @@ use std::sync::Arc;
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum WalError {
     /// A file operation failed. After this the log is poisoned.
-    #[error("{verb} {}", path.display())]
+    #[error("failed to {verb} {}", path.display())]
     Io {
-        /// What was tried.
+        /// The operation.
         verb: &'static str,
         /// The file or directory.
         path: PathBuf,
-        /// What the disk said.
+        /// The I/O error.
         source: Arc<io::Error>,
     },
-    /// Stored bytes are damaged: not a torn tail, so nothing may be cut and the log does not open.
-    #[error("read log file {}: {what} at byte {offset}; nothing was changed", file.display())]
+    /// Stored bytes are corrupt. This is not a torn tail, so nothing is truncated and the log does not open.
+    #[error("failed to read log file {}: {what} at byte {offset}; nothing was changed", file.display())]
     Corrupt {
-        /// The damaged file.
+        /// The corrupt file.
         file: PathBuf,
-        /// Where the damage is, in bytes from the file's start.
+        /// The byte offset of the corruption.
         offset: u64,
-        /// What is wrong there.
+        /// A description of the corruption.
         what: &'static str,
     },
-    /// An entry would leave a hole or stand twice.
-    #[error("append entry {index}: the next index is {next}")]
+    /// An entry would leave a gap or duplicate an index.
+    #[error("failed to append entry {index}: the next index is {next}")]
     OutOfOrder {
         /// The entry's index.
         index: u64,
-        /// The index that would be right.
+        /// The expected index.
         next: u64,
     },
-    /// Entries to be truncated are purged already or never were.
-    #[error("truncate from entry {index}: the log spans {first}..{next}")]
+    /// The entries to truncate are already purged or do not exist.
+    #[error("failed to truncate from entry {index}: the log spans {first}..{next}")]
     OutOfSpan {
-        /// The first entry to go.
+        /// The first entry to remove.
         index: u64,
         /// The first entry that the log holds.
         first: u64,
         /// One past the last entry.
         next: u64,
     },
-    /// Too much waits to become durable. Try again after any operation is done.
-    #[error("queue a log operation: {entries} entries and {bytes} bytes wait for the disk")]
+    /// Too much data is waiting to become durable. Retry after any operation completes.
+    #[error("the log queue is full: {entries} entries and {bytes} bytes are waiting for the disk")]
     QueueFull {
-        /// Entries that wait.
+        /// The number of waiting entries.
         entries: usize,
-        /// Bytes that wait.
+        /// The number of waiting bytes.
         bytes: usize,
     },
-    /// A payload is longer than the log takes.
-    #[error("append a payload of {len} bytes: the most is {max}")]
+    /// A payload exceeds the size limit.
+    #[error("failed to append a payload of {len} bytes: the limit is {max}")]
     TooLarge {
         /// Its length.
         len: usize,
-        /// The most.
+        /// The limit.
         max: u32,
     },
-    /// A write or sync failed before: what is on the medium is unknown, so nothing more is promised by this process.
-    #[error("use the log after it failed")]
+    /// An earlier write or sync failed. The disk's contents are unknown, so this process acknowledges nothing more.
+    #[error("the log is unusable after an earlier failure")]
     Poisoned {
         /// The first failure.
         source: Arc<WalError>,
     },
     /// The log was closed.
-    #[error("use the log after it was closed")]
+    #[error("the log is closed")]
     Closed,
 }
 
@@ -82,7 +82,7 @@ impl WalError {
         Self::Corrupt { file: file.to_owned(), offset: offset as u64, what }
     }
 
-    /// What the caller should do about it.
+    /// Returns the error category, which determines how the caller should react.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {

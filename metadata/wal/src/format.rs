@@ -1,23 +1,23 @@
-//! The bytes of a segment file: one header, then records. `docs/formats/wal.md` is the description for people.
+//! The format of a segment file: one header, then records. See `docs/formats/wal.md`.
 //!
-//! All numbers are little-endian. Every byte of a file is covered by a checksum, padding included. A record's checksum starts from its
-//! segment header's, so a record that lies in another file than the one it was written to does not pass.
+//! All integers are little-endian. Every byte, including padding, is covered by a checksum. A record's checksum is seeded with that of its
+//! segment header, so a record is only valid in the segment it was written to.
 
 /// Bytes of a segment header.
 pub(crate) const HEADER_BYTES: usize = 64;
 /// Bytes of a record before its payload.
 pub(crate) const RECORD_HEADER_BYTES: usize = 32;
-/// Records begin at multiples of this, so that a search for records after a broken one has few places to look at.
+/// Records are aligned to this, which limits the offsets to search after a corrupt record.
 pub(crate) const ALIGN_BYTES: usize = 8;
 
-/// The highest index and sequence number that make sense: far above any use, far below any overflow.
+/// The maximum valid index and sequence number: far above any real use, and far below overflow.
 pub(crate) const NUMBER_MAX: u64 = 1 << 62;
 
 const MAGIC: &[u8; 8] = b"SILTWAL\n";
 /// The version that is written. Its files may be longer than their records: see [`SegmentHeader::is_preallocated`].
 pub(crate) const VERSION: u32 = 2;
 
-/// What a record says.
+/// The kind of a record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u32)]
 pub(crate) enum RecordKind {
@@ -25,7 +25,7 @@ pub(crate) enum RecordKind {
     Entry = 1,
     /// Entries from `index` on are no longer part of the log.
     Truncate = 2,
-    /// Entries up to and with `index` are given up; the payload is the owner's note about the last of them.
+    /// Entries up to and including `index` are purged. The payload is the owner's note about the last of them.
     Purge = 3,
     /// The new value of a slot.
     Vote = 4,
@@ -62,8 +62,8 @@ pub(crate) struct SegmentHeader {
 }
 
 impl SegmentHeader {
-    /// Whether what follows the last record means nothing: zeros of a preallocated file, or an earlier life's records of a recycled one. Files of
-    /// version 1 end with their last record.
+    /// Returns whether bytes after the last record are meaningless: zeros in a preallocated file, or old records in a recycled one. Version 1
+    /// files end with their last record.
     pub(crate) const fn is_preallocated(&self) -> bool {
         self.version > 1
     }
@@ -81,7 +81,7 @@ impl SegmentHeader {
         bytes
     }
 
-    /// Reads a header and its checksum, or says what is wrong with it.
+    /// Decodes a header and returns it with its checksum, or describes why it is invalid.
     pub(crate) fn decode(bytes: &[u8]) -> Result<(Self, u32), &'static str> {
         let bytes = bytes.get(..HEADER_BYTES).ok_or("the file ends within its header")?;
         let crc = u32_at(bytes, 60);
@@ -89,7 +89,7 @@ impl SegmentHeader {
             return Err("the header's checksum is wrong");
         }
         if &bytes[..8] != MAGIC {
-            return Err("the file is no log segment");
+            return Err("the file is not a log segment");
         }
         if !(1..=VERSION).contains(&u32_at(bytes, 8)) {
             return Err("the segment's version is unknown");
@@ -98,7 +98,7 @@ impl SegmentHeader {
             return Err("a reserved byte is set");
         }
         if u64_at(bytes, 24) > NUMBER_MAX || u64_at(bytes, 32) > NUMBER_MAX {
-            return Err("the header has an impossible number");
+            return Err("the header has an out-of-range number");
         }
         let header = Self {
             version: u32_at(bytes, 8),
@@ -111,7 +111,7 @@ impl SegmentHeader {
     }
 }
 
-/// A record as it lies in a file.
+/// A record as stored in a file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Record<'a> {
     pub(crate) kind: RecordKind,
@@ -132,7 +132,7 @@ impl Record<'_> {
     /// Appends the record. `salt` is the checksum of its segment's header. The payload's length must fit a `u32`.
     pub(crate) fn encode(&self, salt: u32, out: &mut Vec<u8>) {
         let start = out.len();
-        let payload_len = u32::try_from(self.payload.len()).expect("the queue refuses longer payloads");
+        let payload_len = u32::try_from(self.payload.len()).expect("the queue rejects longer payloads");
         out.extend_from_slice(&[0; 4]);
         out.extend_from_slice(&payload_len.to_le_bytes());
         out.extend_from_slice(&(self.kind as u32).to_le_bytes());
@@ -147,7 +147,7 @@ impl Record<'_> {
 }
 
 impl<'a> Record<'a> {
-    /// The record that begins at `offset`, or `None` when no whole and undamaged record does.
+    /// Decodes the record at `offset`, or returns `None` if no complete, valid record starts there.
     pub(crate) fn decode(salt: u32, segment: &'a [u8], offset: usize) -> Option<Self> {
         let bytes = segment.get(offset..)?;
         let header = bytes.get(..RECORD_HEADER_BYTES)?;
@@ -166,11 +166,11 @@ impl<'a> Record<'a> {
         })
     }
 
-    /// The whole records that lie after `broken` and belong to this life of the file, with their offsets. `next_sequence` is the number of the
-    /// record that would stand at `broken`.
+    /// Returns the valid records after `broken` that were written since the file was last recycled, with their offsets. `next_sequence` is the
+    /// sequence number expected at `broken`.
     ///
-    /// The numbers are looked at first: payloads may be made of anything, recycled files are full of old records, and a checksum at each place of
-    /// a long one would take for ever.
+    /// Sequence numbers are checked first. Payloads are arbitrary and recycled files are full of old records, so computing a checksum at every
+    /// offset of a large file would be far too slow.
     pub(crate) fn live_after(salt: u32, segment: &'a [u8], broken: usize, next_sequence: u64) -> impl Iterator<Item = (usize, Self)> {
         let start = (broken + 1).next_multiple_of(ALIGN_BYTES);
         let sequences = next_sequence..=next_sequence.saturating_add((segment.len() / RECORD_HEADER_BYTES) as u64);
@@ -183,8 +183,8 @@ impl<'a> Record<'a> {
         })
     }
 
-    /// What the bytes at `offset` say when they look like the record with this number, but are not whole. Only the sequence number is to be
-    /// trusted; the payload is cut where the segment ends.
+    /// Parses the bytes at `offset` if they look like a corrupt record with this sequence number. Only the sequence number is reliable. The
+    /// payload is cut off at the end of the segment.
     pub(crate) fn broken(segment: &'a [u8], offset: usize, sequence: u64) -> Option<Self> {
         let rest = segment.get(offset..)?;
         let (header, after) = rest.split_at_checked(RECORD_HEADER_BYTES)?;

@@ -1,15 +1,14 @@
 //! The write-ahead log of one member of a Raft group: entries by index, and a few named values (vote, committed index, snapshot pointer,
 //! identity), all in one strictly ordered sequence of checksummed records.
 //!
-//! One thread does all I/O, or a simulation that steps the log in its place ([`Stepper`]). It writes and syncs at once when nothing is in flight and
-//! gathers what comes while a sync is; so the longest an operation waits before its own write begins is the sync before it, and an idle log adds
-//! nothing.
+//! One thread does all I/O, or a simulation steps the log instead ([`Stepper`]). The log uses group commit: it writes and syncs immediately when
+//! idle, and batches the operations that arrive during a sync. So an operation waits for at most one earlier sync, and an idle log adds no delay.
 //!
-//! Invariant WA-1: an operation is reported done only after its record, and every record before it, is durable. The bytes are described in
+//! Invariant WA-1: an operation is reported as done only after its record, and every record before it, is durable. The format is described in
 //! `docs/formats/wal.md`.
 //!
-//! What is deliberately not here: Raft (payloads are opaque), async (completion is a callback on the log's thread), a cache smaller than
-//! the log (all entries that are not purged are held in memory: whoever takes snapshots bounds them).
+//! Not handled here: Raft (payloads are opaque), async (completion is a callback on the log's thread), and eviction (all unpurged entries stay in
+//! memory, so the owner must bound them with snapshots).
 
 mod config;
 mod dump;

@@ -1,19 +1,19 @@
-//! The log's contents in memory: what records say, applied in their order.
+//! The log's in-memory contents, built by applying its records in order.
 
 use crate::format::{NUMBER_MAX, Record, RecordKind};
 use bytes::Bytes;
 use std::collections::VecDeque;
 
-/// A named value of which only the newest counts.
+/// A named value. The newest write wins.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Slot {
-    /// Whom this member voted for.
+    /// This member's vote.
     Vote,
-    /// The last entry that is known to be committed. May lag.
+    /// The commit index. It may lag.
     Committed,
-    /// The snapshot that stands for the purged entries.
+    /// The pointer to the snapshot that covers the purged entries.
     Snapshot,
-    /// Who this member is.
+    /// This member's identity.
     Identity,
 }
 
@@ -39,7 +39,7 @@ pub struct LogSpan {
     pub next: u64,
 }
 
-/// The values of all slots, and the purge.
+/// The values of all slots, and the purge point.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Slots {
     values: [Option<Bytes>; 4],
@@ -56,7 +56,7 @@ impl Slots {
         self.values[slot as usize] = Some(value);
     }
 
-    /// Keeps the highest purge.
+    /// Records a purge, unless a higher index is already purged.
     pub(crate) fn purge(&mut self, index: u64, note: Bytes) {
         if self.purged.as_ref().is_none_or(|(purged, _)| index > *purged) {
             self.purged = Some((index, note));
@@ -73,7 +73,7 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    /// An empty log whose next entry has this index.
+    /// Creates an empty log whose next entry has this index.
     pub(crate) fn starting_at(first: u64) -> Self {
         Self { first, ..Self::default() }
     }
@@ -86,12 +86,12 @@ impl Log {
         self.payload_bytes
     }
 
-    /// Whether an entry of this index leaves no hole. A log that holds nothing and gave nothing up may begin anywhere.
+    /// Returns whether an entry with this index leaves no gap. An empty log that was never purged may start at any index.
     pub(crate) fn takes(&self, index: u64) -> bool {
         index == self.span().next || (self.entries.is_empty() && self.slots.purged.is_none() && index <= NUMBER_MAX)
     }
 
-    /// Adds an entry that the log takes.
+    /// Appends an entry. The index must satisfy `takes`.
     pub(crate) fn push(&mut self, index: u64, payload: Bytes) {
         debug_assert!(self.takes(index));
         if self.entries.is_empty() {
@@ -109,7 +109,7 @@ impl Log {
         }
     }
 
-    /// Drops entries up to and with `index`. Past the end of the log it moves the end, as after the installation of a snapshot.
+    /// Drops entries up to and including `index`. An index past the end advances the end, as after a snapshot install.
     pub(crate) fn purge(&mut self, index: u64, note: Bytes) {
         while self.first <= index {
             let Some(payload) = self.entries.pop_front() else {
@@ -122,7 +122,7 @@ impl Log {
         self.slots.purge(index, note);
     }
 
-    /// The entries of a range that the log holds, until they are more than `bytes_max`, but at least one.
+    /// Returns the available entries of a range, limited to `bytes_max` but at least one.
     pub(crate) fn read(&self, start: u64, end: u64, bytes_max: usize) -> Vec<(u64, Bytes)> {
         let span = self.span();
         let (start, end) = (start.max(span.first), end.min(span.next));
@@ -140,7 +140,7 @@ impl Log {
         found
     }
 
-    /// Applies a record that was read from a file, or says why it cannot follow what was applied before.
+    /// Applies a record read from a file, or describes why it cannot follow the earlier records.
     pub(crate) fn replay(&mut self, record: &Record<'_>) -> Result<(), &'static str> {
         let payload = Bytes::copy_from_slice(record.payload);
         match record.kind {
@@ -152,15 +152,15 @@ impl Log {
             }
             RecordKind::Truncate => {
                 if record.index > self.span().next || self.slots.purged.as_ref().is_some_and(|(purged, _)| record.index <= *purged) {
-                    return Err("a truncation names entries that are not there");
+                    return Err("a truncation refers to entries that do not exist");
                 }
                 self.truncate(record.index);
-                // Entries that a later purge covers may lie in files that are gone. They count as there until then, and so can be truncated.
+                // Entries covered by a later purge may be in deleted files. Until that purge they count as present, so they can be truncated.
                 self.first = self.first.min(record.index);
             }
             RecordKind::Purge => {
                 if record.index > NUMBER_MAX {
-                    return Err("a purge has an impossible index");
+                    return Err("a purge has an out-of-range index");
                 }
                 self.purge(record.index, payload);
             }

@@ -1,18 +1,18 @@
-//! Counters of the log. Reading them never takes a lock that the log's thread holds.
+//! Counters of the log. Reading them never blocks on the log's thread.
 
 use crate::MonotonicClock;
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Upper bounds of the sync latency buckets, in milliseconds. 100 ms, 400 ms and 10 s are the rungs of the stall ladder: a metric, giving up
-/// leadership, ending the process.
+/// Upper bounds of the sync latency buckets, in milliseconds. 100 ms, 400 ms and 10 s match the stall thresholds for counting a slow sync, giving
+/// up leadership, and exiting.
 pub const LATENCY_BUCKETS_MS: [u64; 11] = [1, 2, 5, 10, 20, 50, 100, 400, 1_000, 4_000, 10_000];
 
 /// Live counters.
 pub struct WalMetrics {
     clock: MonotonicClock,
-    /// Microseconds on `clock`, plus one, at which the present file operation began; 0 when none is in flight.
+    /// The start of the file operation in flight, in microseconds on `clock` plus one. 0 if there is none.
     busy_since: AtomicU64,
     sync_buckets: [AtomicU64; LATENCY_BUCKETS_MS.len() + 1],
     sync_micros: AtomicU64,
@@ -25,26 +25,26 @@ pub struct WalMetrics {
     segments_removed: AtomicU64,
 }
 
-/// The counters at one moment.
+/// A point-in-time copy of the counters.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct MetricsSnapshot {
-    /// Syncs by latency: one count for each bound of [`LATENCY_BUCKETS_MS`] (not cumulated), and one for longer ones.
+    /// Syncs by latency: one non-cumulative count per bound of [`LATENCY_BUCKETS_MS`], plus an overflow bucket.
     pub sync_buckets: [u64; LATENCY_BUCKETS_MS.len() + 1],
     /// The sum of all sync latencies in microseconds.
     pub sync_micros: u64,
     /// Writes, each followed by one sync.
     pub batches: u64,
-    /// Operations that those batches carried.
+    /// Operations in those batches.
     pub operations: u64,
-    /// The most operations that one batch carried.
+    /// The most operations in one batch.
     pub batch_operations_max: u64,
     /// Bytes of records written to segment files.
     pub written_bytes: u64,
-    /// Segments begun.
+    /// Segments created.
     pub segments_created: u64,
-    /// Those of them that were begun in the file of a purged one.
+    /// Segments created in a recycled file.
     pub segments_recycled: u64,
-    /// Segments removed after a purge, their files removed or kept for later.
+    /// Segments removed after a purge, whether their files were deleted or kept for recycling.
     pub segments_removed: u64,
 }
 
@@ -56,7 +56,7 @@ impl MetricsSnapshot {
         self.sync_buckets[longer..].iter().sum()
     }
 
-    /// Syncs in all.
+    /// Returns the total number of syncs.
     #[must_use]
     pub fn syncs(&self) -> u64 {
         self.sync_buckets.iter().sum()
@@ -80,15 +80,15 @@ impl WalMetrics {
         }
     }
 
-    /// How long the file operation in flight has been running; `None` when there is none. Covers every operation of the log's thread, not
-    /// only syncs: a disk can hang in any of them.
+    /// Returns how long the file operation in flight has been running, or `None` if there is none. This covers every operation of the log's
+    /// thread, because a disk can hang in any of them.
     #[must_use]
     pub fn stall(&self) -> Option<Duration> {
         let since = self.busy_since.load(Ordering::Acquire).checked_sub(1)?;
         Some((self.clock)().saturating_sub(Duration::from_micros(since)))
     }
 
-    /// The counters now.
+    /// Returns the current counters.
     #[must_use]
     pub fn snapshot(&self) -> MetricsSnapshot {
         let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
@@ -122,19 +122,19 @@ impl WalMetrics {
         outcome
     }
 
-    /// A file operation begins now. Gives the time.
+    /// Marks the start of a file operation, and returns the current time.
     pub(crate) fn mark_busy(&self) -> Duration {
         let now = (self.clock)();
         self.busy_since.store(micros(now).saturating_add(1), Ordering::Release);
         now
     }
 
-    /// No file operation is in flight.
+    /// Marks the end of a file operation.
     pub(crate) fn mark_idle(&self) {
         self.busy_since.store(0, Ordering::Release);
     }
 
-    /// A sync that began at a time has just ended.
+    /// Records a completed sync that started at `begun`.
     pub(crate) fn count_sync(&self, begun: Duration) {
         let took = (self.clock)().saturating_sub(begun);
         let bucket = LATENCY_BUCKETS_MS.partition_point(|bound| Duration::from_millis(*bound) < took);

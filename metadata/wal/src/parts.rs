@@ -1,4 +1,4 @@
-//! What a log is made of.
+//! The dependencies of a log.
 
 use crate::{WalConfig, WalError};
 use siltstone_disk::Disk;
@@ -6,28 +6,28 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Time since an origin that never changes; it never goes back.
+/// A monotonic clock that returns the time since a fixed origin.
 pub type MonotonicClock = Arc<dyn Fn() -> Duration + Send + Sync>;
 
-/// Told at most once, by whoever drives the log, that a file operation failed.
+/// Called at most once, by the log's driver, when a file operation fails.
 pub type OnFatal = Box<dyn FnOnce(&WalError) + Send>;
 
-/// What a log is made of.
+/// The dependencies of a log.
 pub struct WalParts {
-    /// Where the files lie.
+    /// The disk.
     pub disk: Arc<dyn Disk>,
-    /// The log's directory. Nobody else may have it open: see `siltstone_disk::lock_dir`.
+    /// The log's directory. It needs exclusive access; see `siltstone_disk::lock_dir`.
     pub dir: PathBuf,
-    /// Bounds.
+    /// The limits.
     pub config: WalConfig,
-    /// Called when a file operation failed: the process must then end.
+    /// Called when a file operation fails. The process must then exit.
     pub on_fatal: OnFatal,
-    /// What stalls and latencies are measured with.
+    /// The clock for measuring stalls and latencies.
     pub clock: MonotonicClock,
 }
 
 impl WalParts {
-    /// Parts with the machine's monotonic clock.
+    /// Creates the dependencies with the system's monotonic clock.
     pub fn new<F>(disk: Arc<dyn Disk>, dir: &Path, config: WalConfig, on_fatal: F) -> Self
     where
         F: FnOnce(&WalError) + Send + 'static,

@@ -1,16 +1,15 @@
-//! What waits for the log's thread.
+//! The queue of operations for the log's thread.
 
 use crate::log::Slot;
 use crate::{WalConfig, WalError};
 use bytes::Bytes;
 use std::collections::VecDeque;
 
-/// Told once, by the log's driver and in the order of the operations, whether an operation is durable. It must return quickly: the log
-/// writes nothing meanwhile.
+/// A completion callback that reports whether an operation is durable. The log's driver calls it once, in operation order. It must return
+/// quickly, because it blocks further writes.
 pub type Done = Box<dyn FnOnce(Result<(), WalError>) + Send>;
 
-/// Operations that nobody waits for are written at the latest when so many have gathered: without this they could fill the queue, and nothing would
-/// ever empty it.
+/// Operations without a callback are written once this many have accumulated. Otherwise they could fill the queue and never be flushed.
 const UNAWAITED_MAX: usize = 256;
 
 pub(crate) enum Change {
@@ -40,25 +39,25 @@ impl Change {
 
 pub(crate) struct Operation {
     pub(crate) change: Change,
-    /// `None`: nobody waits for it, so it may go with the next operation that somebody waits for.
+    /// Without a callback, the write is deferred until the next operation that has one.
     pub(crate) done: Option<Done>,
 }
 
 #[derive(Default)]
 pub(crate) struct Queue {
     operations: VecDeque<Operation>,
-    /// Operations of `operations` that somebody waits for.
+    /// The number of queued operations that have a callback.
     awaited: usize,
-    /// Entries and bytes that are not durable yet, those in flight included.
+    /// Entries and bytes that are not durable yet, including those in flight.
     entries: usize,
     bytes: usize,
-    /// Appends that are not durable yet, those in flight included.
+    /// Appends that are not durable yet, including those in flight.
     appends: usize,
 }
 
 impl Queue {
-    /// Refuses when the bounds are reached, and an earlier append will tell when there is room again. Where none will, the queue takes anything: what
-    /// nobody waits for is written with this one, and an operation that was refused then might be refused for ever.
+    /// Rejects an operation if the queue is full and a pending append will signal when there is space. Without a pending append, anything is
+    /// accepted: the deferred operations are written along with it, and a rejection could otherwise repeat forever.
     pub(crate) fn check_room(&self, entries: usize, bytes: usize, config: &WalConfig) -> Result<(), WalError> {
         let full = self.entries + entries > config.queue_entries_max || self.bytes + bytes > config.queue_bytes_max;
         if full && self.appends > 0 { Err(WalError::QueueFull { entries: self.entries, bytes: self.bytes }) } else { Ok(()) }
@@ -76,18 +75,18 @@ impl Queue {
         self.operations.is_empty()
     }
 
-    /// Whether something is to be written now: somebody waits for it, or so much has gathered that nobody waits for.
+    /// Returns whether a write is due: an operation has a callback, or too many deferred ones have accumulated.
     pub(crate) fn is_due(&self) -> bool {
         self.awaited > 0 || self.operations.len() >= UNAWAITED_MAX
     }
 
-    /// All operations, in order.
+    /// Takes all operations, in order.
     pub(crate) fn take_all(&mut self) -> Vec<Operation> {
         self.awaited = 0;
         self.operations.drain(..).collect()
     }
 
-    /// The next operations, in order, of about one batch's bytes, at least one if there is any.
+    /// Takes the next batch of operations, in order. It has at least one unless the queue is empty.
     pub(crate) fn take(&mut self, config: &WalConfig) -> Vec<Operation> {
         let mut taken = Vec::new();
         let mut bytes = 0;
@@ -104,7 +103,7 @@ impl Queue {
         taken
     }
 
-    /// Operations that were taken are durable: their room is free again.
+    /// Releases the queue space of a batch that has become durable.
     pub(crate) fn settle(&mut self, batch: &[Operation]) {
         self.entries -= batch.iter().map(|operation| operation.change.records()).sum::<usize>();
         self.bytes -= batch.iter().map(|operation| operation.change.payload_bytes()).sum::<usize>();

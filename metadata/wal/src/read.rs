@@ -1,7 +1,7 @@
-//! Reads a log as [`Wal::open`](crate::Wal::open) would find it, and changes nothing: for whoever must leave the files as they are.
+//! Reads a log as [`Wal::open`](crate::Wal::open) would, but without modifying any file.
 //!
-//! The same rules hold: a torn tail is left out, anything else that does not read back is damage. What is deliberately not here: files that
-//! somebody writes to meanwhile, and damage as a person wants to see it ([`dump`](crate::dump())).
+//! The same rules apply: a torn tail is skipped, and any other invalid data is corruption. Not handled here: concurrent writers, and listing
+//! corruption for troubleshooting ([`dump`](crate::dump())).
 
 use crate::WalError;
 use crate::log::{Log, LogSpan, Slot};
@@ -10,7 +10,7 @@ use bytes::Bytes;
 use siltstone_disk::Disk;
 use std::path::{Path, PathBuf};
 
-/// What a log holds.
+/// A read-only copy of a log's contents.
 #[derive(Debug)]
 pub struct ReadLog {
     log: Log,
@@ -18,7 +18,7 @@ pub struct ReadLog {
 }
 
 impl ReadLog {
-    /// Reads the log in a directory; `None` where there is none.
+    /// Reads the log in a directory, or returns `None` if there is none.
     pub fn open(disk: &dyn Disk, dir: &Path) -> Result<Option<Self>, WalError> {
         let ids = segment_ids(disk, dir)?;
         let Some(read) = read_segments(dir, &ids, |path| disk.open_read(path))? else { return Ok(None) };
@@ -50,7 +50,7 @@ impl ReadLog {
         self.log.slots.get(slot).cloned()
     }
 
-    /// The file with a torn tail and how many bytes of it count for nothing: see [`Recovery::cut`](crate::Recovery).
+    /// Returns the file with a torn tail and the number of bytes skipped; see [`Recovery::cut`](crate::Recovery).
     #[must_use]
     pub fn torn(&self) -> Option<&(PathBuf, u64)> {
         self.torn.as_ref()

@@ -1,7 +1,7 @@
-//! Opening a log: reading all segments, cutting a torn tail, refusing damage.
+//! Opens a log: reads all segments, truncates a torn tail, and rejects corruption.
 //!
-//! A crash may tear only what was written after the last sync that succeeded: a tail of the last segment. Everything else that does not
-//! read back as it was written is damage, and the log does not open.
+//! A crash can only tear data written after the last successful sync, which is a tail of the last segment. Any other invalid data is corruption,
+//! and the log does not open.
 
 use crate::WalError;
 use crate::format::SegmentHeader;
@@ -14,22 +14,21 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// What opening a log found.
+/// The result of opening a log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Recovery {
-    /// There was no log: a new one was made.
+    /// No log existed, so a new one was created.
     pub is_new: bool,
     /// Segment files that were read.
     pub segments: usize,
     /// Entries that the log holds.
     pub entries: u64,
-    /// The file whose torn tail was cut, and how many bytes went. Unless the disk lost what it had reported as durable, none of them was
-    /// acknowledged. A torn record of which not even the beginning reached a recycled file can't be told from what stood there before: then
-    /// there is nothing to cut.
+    /// The file whose torn tail was truncated, and the number of bytes removed. None of them were acknowledged, unless the disk lost data that it
+    /// had reported as durable. In a recycled file, a torn record whose start was never written looks like old data, and nothing is truncated.
     pub cut: Option<(PathBuf, u64)>,
 }
 
-/// Everything that the log's thread goes on with.
+/// The recovered state for the log's writer.
 pub(crate) struct Recovered {
     pub(crate) log: Log,
     pub(crate) active: ActiveSegment,
@@ -40,12 +39,12 @@ pub(crate) struct Recovered {
     pub(crate) recovery: Recovery,
 }
 
-/// All segments of a log, read and found sound.
+/// All segments of a log, read and validated.
 pub(crate) struct Segments {
     pub(crate) log: Log,
     pub(crate) next_sequence: u64,
     pub(crate) closed: VecDeque<ClosedSegment>,
-    /// The one that goes on.
+    /// The segment that will be appended to.
     pub(crate) last: SegmentFile,
     pub(crate) scan: Scan,
 }
@@ -58,7 +57,7 @@ pub(crate) fn recover(place: &Place<'_>) -> Result<Recovered, WalError> {
     let Some(read) = read_segments(dir, &ids, |path| disk.open(path))? else { return create_first(place) };
     let Segments { log, next_sequence, closed, last: current, scan } = read;
     let (cut, file_bytes) = mend_tail(&current, &scan, next_sequence, metrics)?;
-    // A name that a killed process left behind un-synced would go at the next loss of power.
+    // A killed process may have left an unsynced directory entry, which the next power loss would drop.
     metrics.watch(|| disk.sync_dir(dir)).map_err(|error| WalError::io("sync log directory", dir, error))?;
 
     let span = log.span();
@@ -81,7 +80,7 @@ pub(crate) fn recover(place: &Place<'_>) -> Result<Recovered, WalError> {
     Ok(Recovered { log, active, closed, next_sequence, next_index: span.next, slots, recovery })
 }
 
-/// Reads the segments with these ids, in order; `None` where there are none. Changes nothing.
+/// Reads the segments with these ids in order, or returns `None` if there are none. Read-only.
 pub(crate) fn read_segments(dir: &Path, ids: &[u64], open: impl Fn(&Path) -> io::Result<Arc<dyn DiskFile>>) -> Result<Option<Segments>, WalError> {
     let Some(first_id) = ids.first() else { return Ok(None) };
     let mut replay: Option<Replay> = None;
@@ -99,7 +98,7 @@ pub(crate) fn read_segments(dir: &Path, ids: &[u64], open: impl Fn(&Path) -> io:
     if let Some(proof) = scan.proof_of_damage(&last, next_sequence) {
         return Err(WalError::corrupt(&last.path, scan.end, proof));
     }
-    // Sequence numbers tell that nothing is missing after the first file; what was before it, if anything, must be purged.
+    // Sequence numbers prove that nothing is missing after the first file. Anything before it must have been purged.
     let is_whole = *first_id == 1 || log.slots.purged.as_ref().is_some_and(|(purged, _)| purged + 1 == log.span().first);
     if !is_whole {
         return Err(WalError::corrupt(&segment_path(dir, *first_id), 0, "entries before this file are missing and were not purged"));
@@ -115,7 +114,7 @@ fn create_first(place: &Place<'_>) -> Result<Recovered, WalError> {
     Ok(Recovered { log, active, closed: VecDeque::new(), next_sequence, next_index: 0, slots, recovery })
 }
 
-/// Removes files that are no segments.
+/// Removes temporary and spare files.
 fn remove_leftovers(disk: &dyn Disk, dir: &Path) -> Result<(), WalError> {
     let entries = disk.list_dir(dir).map_err(|error| WalError::io("list log directory", dir, error))?;
     for entry in entries.iter().filter(|entry| is_leftover(&entry.name)) {
@@ -125,10 +124,10 @@ fn remove_leftovers(disk: &dyn Disk, dir: &Path) -> Result<(), WalError> {
     Ok(())
 }
 
-/// Whether a directory holds a log, sound or not. Changes nothing, where opening it would make one.
+/// Returns whether a directory contains a log, valid or not. Unlike opening, this never creates one.
 ///
 /// # Errors
-/// [`WalError`] when the directory is there and can't be looked at.
+/// [`WalError`] if the directory exists but cannot be listed.
 pub fn holds_log(disk: &dyn Disk, dir: &Path) -> Result<bool, WalError> {
     match disk.list_dir(dir) {
         Ok(entries) => Ok(entries.iter().any(|entry| segment_id(&entry.name).is_some())),
@@ -143,14 +142,14 @@ pub(crate) fn segment_ids(disk: &dyn Disk, dir: &Path) -> Result<Vec<u64>, WalEr
     let mut ids: Vec<u64> = entries.iter().filter_map(|entry| segment_id(&entry.name)).collect();
     ids.sort_unstable();
     match ids.windows(2).find(|pair| pair[1] != pair[0] + 1) {
-        Some(gap) => Err(WalError::corrupt(&segment_path(dir, gap[0] + 1), 0, "the file is missing between others")),
+        Some(gap) => Err(WalError::corrupt(&segment_path(dir, gap[0] + 1), 0, "the file is missing from the sequence of segments")),
         None => Ok(ids),
     }
 }
 
-/// That a segment which others follow is whole.
+/// Checks that a segment other than the last is complete.
 fn check_complete(file: &SegmentFile, scan: &Scan, next: &SegmentFile, replay: Option<&Replay>) -> Result<(), WalError> {
-    let what = "a record is broken, and a later file follows";
+    let what = "a record is corrupt, and a later file follows";
     let (follows, _) = SegmentHeader::decode(&next.bytes).map_err(|what| WalError::corrupt(&next.path, 0, what))?;
     let is_short = replay.is_some_and(|replay| replay.next_sequence < follows.first_sequence);
     let has_rest = !scan.header.is_preallocated() && scan.end < file.bytes.len();

@@ -1,4 +1,4 @@
-//! Reads one segment's records into the log, and makes its end fit to go on from.
+//! Replays one segment's records into the log, and repairs its tail for further appends.
 
 use crate::WalError;
 use crate::format::{HEADER_BYTES, Record, RecordKind, SegmentHeader, record_bytes};
@@ -32,13 +32,13 @@ impl SegmentFile {
     }
 }
 
-/// What was read so far.
+/// The state replayed so far.
 pub(crate) struct Replay {
     pub(crate) log: Log,
     pub(crate) next_sequence: u64,
 }
 
-/// What a segment's records say about its file.
+/// The result of scanning a segment.
 pub(crate) struct Scan {
     pub(crate) header: SegmentHeader,
     pub(crate) salt: u32,
@@ -50,33 +50,33 @@ pub(crate) struct Scan {
     pub(crate) entry_index_max: Option<u64>,
 }
 
-/// Reads a segment's records into the log, up to its end or to a tail that may be a torn write. Damage that cannot be one is an error.
+/// Replays a segment's records up to its end, or up to a tail that may be a torn write. Any other corruption is an error.
 pub(crate) fn scan(file: &SegmentFile, replay: &mut Option<Replay>) -> Result<Scan, WalError> {
     let bytes = &file.bytes;
     let corrupt = |offset, what| WalError::corrupt(&file.path, offset, what);
     let (header, salt) = SegmentHeader::decode(bytes).map_err(|what| corrupt(0, what))?;
     if header.id != file.id {
-        return Err(corrupt(0, "the file has another segment's name"));
+        return Err(corrupt(0, "the file name does not match the segment id"));
     }
     let replay = replay.get_or_insert_with(|| Replay { log: Log::starting_at(header.next_index), next_sequence: header.first_sequence });
     if header.first_sequence != replay.next_sequence {
         return Err(corrupt(0, "records between this file and the one before are missing"));
     }
     if header.next_index != replay.log.span().next {
-        return Err(corrupt(0, "the file does not go on where the one before ended"));
+        return Err(corrupt(0, "the file does not continue where the previous one ended"));
     }
     let prologue_end = HEADER_BYTES + header.prologue_bytes as usize;
     let mut scan = Scan { header, salt, end: HEADER_BYTES, prologue_end, proven: prologue_end, entry_index_max: None };
     while let Some(record) = Record::decode(salt, bytes, scan.end) {
-        // An earlier life's record whose checksum fits by the chance of 1 in 2³².
+        // An old record in a recycled file whose checksum matches by a 1 in 2³² chance.
         if record.sequence < header.first_sequence {
             break;
         }
         if record.sequence != replay.next_sequence {
-            return Err(corrupt(scan.end, "a record is not the next one"));
+            return Err(corrupt(scan.end, "a record is out of sequence"));
         }
         if record.durable_bytes as usize > scan.end {
-            return Err(corrupt(scan.end, "a record says that bytes after it were durable before it"));
+            return Err(corrupt(scan.end, "a record claims that bytes after it were already durable"));
         }
         replay.log.replay(&record).map_err(|what| corrupt(scan.end, what))?;
         if record.kind == RecordKind::Entry {
@@ -87,30 +87,30 @@ pub(crate) fn scan(file: &SegmentFile, replay: &mut Option<Replay>) -> Result<Sc
         scan.end += record_bytes(record.payload.len());
     }
     if scan.end < prologue_end {
-        return Err(corrupt(scan.end, "a record that was durable before the file got its name is broken"));
+        return Err(corrupt(scan.end, "a record in the segment's prologue is corrupt"));
     }
     Ok(scan)
 }
 
 impl Scan {
-    /// Why what does not read back at the end of the last segment cannot be a torn write, if it cannot.
+    /// Returns evidence that invalid data at the end of the last segment is corruption and not a torn write, if there is any.
     ///
-    /// Records of one write may reach the medium in any order, so a later record alone proves nothing; but one of a later write does: that
-    /// write began only after the sync of the one before.
+    /// The records of one write can reach the disk in any order, so a later record alone proves nothing. A record of a later write does, because
+    /// that write started only after the previous sync.
     pub(crate) fn proof_of_damage(&self, file: &SegmentFile, next_sequence: u64) -> Option<&'static str> {
         let proves = |(offset, record): (usize, Record<'_>)| {
             let durable = record.durable_bytes as usize;
             durable > self.end && durable <= offset
         };
         let is_proven = Record::live_after(self.salt, &file.bytes, self.end, next_sequence).any(proves);
-        is_proven.then_some("a record is broken, and a later one shows that it was durable")
+        is_proven.then_some("a record is corrupt, and a later one shows that it was durable")
     }
 
-    /// Where the remains of a torn write end; `end` when there are none.
+    /// Returns the end of the remains of a torn write, or `end` if there are none.
     ///
-    /// In a preallocated file that is the last whole record of this life. Had it stayed, a new record of the right length before it would bring
-    /// it back to life. Pieces of records need not go: a record is whole only when all of it was written as it was, and the next write begins
-    /// where the first piece does.
+    /// In a preallocated file, that is the end of the last valid record written since the file was recycled. If it stayed, a new record of the
+    /// right length before it would revive it. Partial records can stay: a record is only valid if it was written completely, and the next write
+    /// starts at the first fragment.
     pub(crate) fn torn_end(&self, file: &SegmentFile, next_sequence: u64) -> usize {
         let file_end = file.bytes.len();
         if !self.header.is_preallocated() {
@@ -124,10 +124,10 @@ impl Scan {
     }
 }
 
-/// Cuts what is torn and makes durable what was read. Gives the number of bytes cut, if there was a torn tail, and the file's length.
+/// Truncates a torn tail and makes the replayed records durable. Returns the number of bytes truncated, if any, and the file's length.
 ///
-/// Records of the last write may be in the system's memory only: because the process was killed before its sync, or because the sync failed
-/// and the system has since taken the bytes for clean. They are written once more, as a sync alone would not help in the second case.
+/// The last write may exist only in the page cache, either because the process was killed before its sync, or because the sync failed and the
+/// kernel marked the pages clean. It is written again, because a sync alone would not help in the second case.
 pub(crate) fn mend_tail(file: &SegmentFile, scan: &Scan, next_sequence: u64, metrics: &WalMetrics) -> Result<(Option<u64>, u64), WalError> {
     let torn_end = scan.torn_end(file, next_sequence);
     let SegmentFile { file, path, bytes, .. } = file;
@@ -138,11 +138,11 @@ pub(crate) fn mend_tail(file: &SegmentFile, scan: &Scan, next_sequence: u64, met
     }
     let mut rewritten = bytes[scan.proven..scan.end].to_vec();
     if cut > 0 {
-        tracing::warn!(file = %path.display(), offset = scan.end, bytes = cut, "cut the torn tail of the log: a write that a crash broke off, not acknowledged unless the disk lost what it had reported as durable");
+        tracing::warn!(file = %path.display(), offset = scan.end, bytes = cut, "truncated the torn tail of the log: a write interrupted by a crash, never acknowledged unless the disk lost data that it had reported as durable");
         if scan.header.is_preallocated() {
             rewritten.resize(rewritten.len() + cut, 0);
         } else {
-            metrics.watch(|| file.set_len(scan.end as u64)).map_err(|error| WalError::io("cut log file", path, error))?;
+            metrics.watch(|| file.set_len(scan.end as u64)).map_err(|error| WalError::io("truncate log file", path, error))?;
             file_bytes = scan.end;
         }
     }

@@ -1,4 +1,4 @@
-//! Segment files: their names, how one is made, and the one that is written.
+//! Segment files: naming, creation, and the active segment.
 
 use crate::format::{HEADER_BYTES, Record, RecordKind, SegmentHeader, VERSION, record_bytes};
 use crate::log::{Slot, Slots};
@@ -22,13 +22,13 @@ pub(crate) fn segment_id(name: &str) -> Option<u64> {
     u64::from_str_radix(digits, 16).ok()
 }
 
-/// Whether a file is no segment, but one that was to become one or was one once. Such files are worth nothing after a restart. A spare least
-/// of all: a crash may have left it as the second name of a segment, where a disk keeps one rename and loses the one before it.
+/// Returns whether a file is a temporary or spare file. Both are discarded at startup. A spare is unsafe to reuse: if a disk persists one rename
+/// but loses the one before it, a crash can leave the spare as a second name of a live segment.
 pub(crate) fn is_leftover(name: &str) -> bool {
     name.ends_with(TEMPORARY_SUFFIX) || name.ends_with(SPARE_SUFFIX)
 }
 
-/// The name that a purged segment's file gets when it is kept.
+/// Returns the path of a purged segment's file that is kept for recycling.
 pub(crate) fn spare_path(dir: &Path, id: u64) -> PathBuf {
     dir.join(format!("{id:016x}{SPARE_SUFFIX}"))
 }
@@ -45,7 +45,7 @@ pub(crate) struct ActiveSegment {
     pub(crate) file_bytes: u64,
     /// Whether the file may be longer than its records.
     pub(crate) is_preallocated: bool,
-    /// Where the records begin that are its own, not repeated from earlier segments.
+    /// The end of the prologue, the records repeated from earlier segments.
     pub(crate) prologue_end: u32,
     /// The highest index of an entry in it, truncated ones included.
     pub(crate) entry_index_max: Option<u64>,
@@ -59,7 +59,7 @@ pub(crate) struct ClosedSegment {
     pub(crate) entry_index_max: Option<u64>,
 }
 
-/// How long a file should be when records are written up to `end`: not shorter, a multiple of `grow_bytes`, and within a segment.
+/// Returns the file length needed to write up to `end`: rounded up to a multiple of `grow_bytes`, but capped at the segment size if possible.
 pub(crate) fn grown_bytes(end: u64, file_bytes: u64, config: &WalConfig) -> u64 {
     if end <= file_bytes || config.grow_bytes == 0 {
         return end.max(file_bytes);
@@ -67,14 +67,14 @@ pub(crate) fn grown_bytes(end: u64, file_bytes: u64, config: &WalConfig) -> u64 
     end.next_multiple_of(u64::from(config.grow_bytes)).min(u64::from(config.segment_bytes_max)).max(end)
 }
 
-/// Where a new segment stands in the log.
+/// The position of a new segment in the log.
 pub(crate) struct Position {
     pub(crate) id: u64,
     pub(crate) first_sequence: u64,
     pub(crate) next_index: u64,
 }
 
-/// Where segments are made.
+/// The context for creating segments.
 pub(crate) struct Place<'a> {
     pub(crate) disk: &'a dyn Disk,
     pub(crate) dir: &'a Path,
@@ -82,12 +82,12 @@ pub(crate) struct Place<'a> {
     pub(crate) metrics: &'a WalMetrics,
 }
 
-/// Makes a segment that begins with the values of all slots, so that every segment before it may go once its entries are purged. The file
-/// gets its name only when it is durable: a named segment with a broken header is damage, never a torn write.
+/// Creates a segment that starts with the values of all slots, so that earlier segments can be removed once their entries are purged. The file is
+/// renamed into place only once it is durable, so a segment with an invalid header is always corrupt, never torn.
 ///
-/// `spare` is a file to write it in.
+/// `spare` is a file to recycle.
 ///
-/// Gives the segment and the next sequence number.
+/// Returns the segment and the next sequence number.
 pub(crate) fn create_segment(
     place: &Place<'_>,
     position: &Position,
@@ -112,7 +112,7 @@ pub(crate) fn create_segment(
     }
     metrics.watch(|| file.write_all_at(&bytes, 0)).map_err(|error| WalError::io("write log file", &temporary, error))?;
     metrics.watch_sync(|| file.sync_data()).map_err(|error| WalError::io("sync log file", &temporary, error))?;
-    metrics.watch(|| disk.rename_no_replace(&temporary, &path)).map_err(|error| WalError::io("name log file", &path, error))?;
+    metrics.watch(|| disk.rename_no_replace(&temporary, &path)).map_err(|error| WalError::io("rename a new log file to", &path, error))?;
     metrics.watch(|| disk.sync_dir(dir)).map_err(|error| WalError::io("sync log directory", dir, error))?;
     metrics.count_created(is_recycled);
     let active =
@@ -120,7 +120,7 @@ pub(crate) fn create_segment(
     Ok((active, next_sequence))
 }
 
-/// A segment's header and prologue, the salt of its records, and the sequence number of the first of its own.
+/// Encodes a segment's header and prologue. Also returns the checksum salt and the next sequence number.
 fn encode_beginning(position: &Position, slots: &Slots) -> (Vec<u8>, u32, u64) {
     let mut carried: Vec<(RecordKind, u64, &[u8])> = Vec::new();
     if let Some((index, note)) = &slots.purged {

@@ -1,4 +1,4 @@
-//! What callers and the log's driver share.
+//! The state shared between callers and the log's driver.
 
 use crate::log::Log;
 use crate::parts::OnFatal;
@@ -8,14 +8,14 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use siltstone_core::with_causes;
 use std::sync::Arc;
 
-/// Told that there is something to write.
+/// Called when there is something to write.
 pub(crate) type OnWork = Box<dyn Fn() + Send + Sync>;
 
 pub(crate) struct Shared {
     pub(crate) state: Mutex<State>,
-    /// Told when there is something to write, or when the log closes.
+    /// Notified when there is something to write, or when the log closes.
     work: Condvar,
-    /// The same for a driver that is no thread.
+    /// The equivalent of `work` for a stepped log.
     on_work: Option<OnWork>,
 }
 
@@ -42,7 +42,7 @@ impl Shared {
         Self { state: Mutex::new(state), work: Condvar::new(), on_work }
     }
 
-    /// The state of a log that neither failed nor was closed.
+    /// Locks the state, or fails if the log has failed or is closed.
     pub(crate) fn usable(&self) -> Result<MutexGuard<'_, State>, WalError> {
         let state = self.state.lock();
         if let Some(failure) = &state.failure {
@@ -51,7 +51,7 @@ impl Shared {
         if state.is_closing { Err(WalError::Closed) } else { Ok(state) }
     }
 
-    /// Tells the driver that there is something to write.
+    /// Notifies the driver that there is something to write.
     pub(crate) fn wake(&self) {
         self.work.notify_one();
         if let Some(on_work) = &self.on_work {
@@ -59,7 +59,7 @@ impl Shared {
         }
     }
 
-    /// Refuses changes from now on.
+    /// Rejects all further changes.
     pub(crate) fn close(&self) {
         self.state.lock().is_closing = true;
         self.work.notify_all();
@@ -73,7 +73,7 @@ impl Shared {
         self.state.lock().has_work()
     }
 
-    /// Waits for something to write; false when the log is closed and all is written.
+    /// Waits for something to write. Returns `false` once the log is closed and fully written.
     pub(crate) fn wait_for_work(&self) -> bool {
         let mut state = self.state.lock();
         while !state.has_work() && !state.is_closing {
@@ -82,18 +82,18 @@ impl Shared {
         state.has_work()
     }
 
-    /// The next operations to write: none when there is no work.
+    /// Takes the next operations to write, if any are due.
     pub(crate) fn next_batch(&self, config: &WalConfig) -> Vec<Operation> {
         let mut state = self.state.lock();
         if state.has_work() { state.queue.take(config) } else { Vec::new() }
     }
 
-    /// A batch is durable.
+    /// Releases the queue space of a durable batch.
     pub(crate) fn settle(&self, batch: &[Operation]) {
         self.state.lock().queue.settle(batch);
     }
 
-    /// Closes the log and drops what waits, unwritten and without telling anybody.
+    /// Closes the log and drops the queued operations without writing them or calling their callbacks.
     pub(crate) fn forget(&self) {
         let waiting = {
             let mut state = self.state.lock();
@@ -103,14 +103,14 @@ impl Shared {
         drop(waiting);
     }
 
-    /// Poisons the log: the process hears of it first, then everybody who waits.
+    /// Poisons the log. Calls `on_fatal` first, then fails all waiting operations.
     pub(crate) fn fail(&self, error: WalError, batch: Vec<Operation>) {
         let (waiting, on_fatal) = {
             let mut state = self.state.lock();
             state.failure.get_or_insert_with(|| error.clone());
             (state.queue.take_all(), state.on_fatal.take())
         };
-        tracing::error!(error = with_causes(&error), "the log failed: nothing more is promised");
+        tracing::error!(error = with_causes(&error), "the log failed: no further writes will be acknowledged");
         if let Some(on_fatal) = on_fatal {
             on_fatal(&error);
         }

@@ -17,12 +17,12 @@ use std::path::Path;
 use std::sync::{Arc, mpsc};
 use std::thread::{self, JoinHandle};
 
-/// An open log. Changes are readable when their call returns and durable when their `done` is told so.
+/// An open log. A change is readable when its call returns, and durable when its `done` callback reports success.
 ///
-/// To ensure correctness, the owner
-/// - appends entries without holes, and truncates only what was never committed;
-/// - lets nobody rely on a change before its `done` said `Ok`;
-/// - ends the process when `on_fatal` is called.
+/// The owner must:
+/// - append entries without gaps, and truncate only uncommitted entries;
+/// - not acknowledge a change before its `done` callback reports `Ok`;
+/// - exit the process when `on_fatal` is called.
 pub struct Wal {
     shared: Arc<Shared>,
     config: WalConfig,
@@ -30,19 +30,19 @@ pub struct Wal {
     driver: Driver,
 }
 
-/// Who writes.
+/// The driver that performs the writes.
 enum Driver {
     Thread(Mutex<Option<JoinHandle<()>>>),
     Stepped(Stepper),
 }
 
 impl Wal {
-    /// Opens the log in a directory, or makes a new one there. Nobody else may have it open: see `siltstone_disk::lock_dir`.
+    /// Opens the log in a directory, or creates a new one. It needs exclusive access; see `siltstone_disk::lock_dir`.
     ///
-    /// `on_fatal` is called at most once, on the log's thread, when a file operation failed: the process must then end.
+    /// `on_fatal` is called at most once, on the log's thread, when a file operation fails. The process must then exit.
     ///
     /// # Errors
-    /// [`WalError::Corrupt`] when stored bytes are damaged, [`WalError::Io`] when the disk refuses.
+    /// [`WalError::Corrupt`] if stored bytes are corrupt, [`WalError::Io`] if a file operation fails.
     pub fn open<F>(disk: Arc<dyn Disk>, dir: &Path, config: WalConfig, on_fatal: F) -> Result<(Self, Recovery), WalError>
     where
         F: FnOnce(&WalError) + Send + 'static,
@@ -50,7 +50,7 @@ impl Wal {
         Self::open_with(WalParts::new(disk, dir, config, on_fatal))
     }
 
-    /// As [`Wal::open`], from parts.
+    /// Like [`Wal::open`], with explicit dependencies.
     pub fn open_with(parts: WalParts) -> Result<(Self, Recovery), WalError> {
         let dir = parts.dir.clone();
         let (writer, mut wal, recovery) = Self::recovered(parts, None)?;
@@ -62,11 +62,9 @@ impl Wal {
         Ok((wal, recovery))
     }
 
-    /// As [`Wal::open_with`], but without a thread: nothing is written until the [`Stepper`] is told to. For simulations, where time passes only
-    /// when they say so.
+    /// Like [`Wal::open_with`], but without a thread: nothing is written until the [`Stepper`] is called. For simulations that control time.
     ///
-    /// `on_work` is called, on the caller's thread, whenever there is something to write. It must not wait, and may be called more often than
-    /// needed.
+    /// `on_work` is called on the caller's thread whenever there is something to write. It must not block, and may be called spuriously.
     pub fn open_stepped<F>(parts: WalParts, on_work: F) -> Result<(Self, Stepper, Recovery), WalError>
     where
         F: Fn() + Send + Sync + 'static,
@@ -77,7 +75,7 @@ impl Wal {
         Ok((wal, stepper, recovery))
     }
 
-    /// A log that nobody drives yet.
+    /// Recovers the log without starting a driver.
     fn recovered(parts: WalParts, on_work: Option<OnWork>) -> Result<(Writer, Self, Recovery), WalError> {
         let WalParts { disk, dir, config, on_fatal, clock } = parts;
         let metrics = Arc::new(WalMetrics::new(clock));
@@ -89,7 +87,7 @@ impl Wal {
         Ok((writer, Self { shared, config, metrics, driver: Driver::Thread(Mutex::new(None)) }, recovery))
     }
 
-    /// Appends entries. They are readable when this returns. A log that holds nothing and gave nothing up may begin with any index.
+    /// Appends entries. They are readable when this returns. An empty log that was never purged may start at any index.
     ///
     /// # Errors
     /// [`WalError::QueueFull`], [`WalError::OutOfOrder`] and [`WalError::TooLarge`] change nothing, and `done` is dropped.
@@ -115,11 +113,11 @@ impl Wal {
         Ok(())
     }
 
-    /// Gives a slot a new value. With `done` it is written at once; without, it goes with the next operation that somebody waits for, and
-    /// may be lost at a crash.
+    /// Sets a slot's value. With `done` it is written immediately. Without it, the write is deferred until the next operation with a callback,
+    /// and may be lost in a crash.
     ///
     /// # Errors
-    /// When the log failed or was closed, or the value is too long; `done` is dropped then.
+    /// If the log has failed or is closed, or the value is too large. `done` is then dropped.
     pub fn set(&self, slot: Slot, value: Bytes, done: Option<Done>) -> Result<(), WalError> {
         self.check_len(&value)?;
         let mut state = self.usable()?;
@@ -143,14 +141,14 @@ impl Wal {
         Ok(())
     }
 
-    /// Gives up the entries up to and with `index`, with a note about the last of them. An index past the end moves the end: the next entry
-    /// is then `index + 1`. An index that is purged already changes nothing.
+    /// Purges the entries up to and including `index`, with a note about the last of them. An index past the end advances the end, so the next
+    /// entry is `index + 1`. An index that is already purged has no effect.
     ///
-    /// With `done` it is written at once; without, it goes with the next operation that somebody waits for. Files are removed only after the
-    /// purge is durable: a crash in between leaves files that the next purge removes.
+    /// With `done` it is written immediately; without it, with the next operation that has a callback. Files are removed only after the purge is
+    /// durable. A crash in between leaves files for the next purge to remove.
     ///
     /// # Errors
-    /// When the log failed or was closed, or the note is too long; `done` is dropped then.
+    /// If the log has failed or is closed, or the note is too large. `done` is then dropped.
     pub fn purge_to(&self, index: u64, note: Bytes, done: Option<Done>) -> Result<(), WalError> {
         self.check_len(&note)?;
         let mut state = self.usable()?;
@@ -163,11 +161,10 @@ impl Wal {
         Ok(())
     }
 
-    /// The entries with `start <= index < end` that the log holds, until their payloads are more than `bytes_max`, but at least one if
-    /// there is any.
+    /// Returns the available entries with `start <= index < end`, limited to `bytes_max` of payload but at least one if any exists.
     ///
     /// # Errors
-    /// When the log failed or was closed.
+    /// If the log has failed or is closed.
     pub fn read(&self, start: u64, end: u64, bytes_max: usize) -> Result<Vec<(u64, Bytes)>, WalError> {
         Ok(self.usable()?.log.read(start, end, bytes_max))
     }
@@ -178,7 +175,7 @@ impl Wal {
         self.shared.state.lock().log.span()
     }
 
-    /// Payload bytes of all entries that the log holds: what a snapshot and a purge would free.
+    /// Returns the total payload size of all entries, which a snapshot and purge would free.
     #[must_use]
     pub fn payload_bytes(&self) -> usize {
         self.shared.state.lock().log.payload_bytes()
@@ -208,24 +205,24 @@ impl Wal {
         self.shared.state.lock().failure.clone()
     }
 
-    /// Runs one change and waits until it is durable: for callers that may block.
+    /// Runs one change and blocks until it is durable.
     ///
     /// # Errors
-    /// Those of the change, and the failure of its write.
+    /// The error of the change or of its write.
     pub fn blocking<F>(change: F) -> Result<(), WalError>
     where
         F: FnOnce(Done) -> Result<(), WalError>,
     {
         let (sender, receiver) = mpsc::channel();
         change(Box::new(move |outcome| {
-            // Nobody listens only when this function returned with an error before.
+            // The receiver is only gone if this function already returned an error.
             let _ = sender.send(outcome);
         }))?;
         receiver.recv().unwrap_or(Err(WalError::Closed))
     }
 
-    /// Writes what waits and ends the log's thread, if it has one. Later changes fail. Called from a callback of the log, it returns at once, and
-    /// what waits is written after the callback.
+    /// Writes the queued operations and stops the log's thread, if any. Later changes fail. When called from one of the log's callbacks, it
+    /// returns immediately and the queue is written after the callback.
     pub fn close(&self) {
         self.shared.close();
         match &self.driver {
@@ -234,7 +231,7 @@ impl Wal {
                 if let Some(thread) = thread
                     && thread.thread().id() != thread::current().id()
                 {
-                    // A panic of the thread was reported as a failure already.
+                    // A panic in the thread has already been reported as a failure.
                     let _ = thread.join();
                 }
             }

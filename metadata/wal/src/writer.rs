@@ -1,4 +1,4 @@
-//! Takes what waits, writes it in one piece, syncs once, reports. Driven by the log's own thread, or step by step by a simulation.
+//! Takes queued operations, writes them in one batch, syncs once, and runs their callbacks. Driven by the log's thread or by a simulation.
 
 use crate::WalConfig;
 use crate::WalError;
@@ -24,10 +24,10 @@ pub(crate) struct Writer {
     active: ActiveSegment,
     /// Oldest first.
     closed: VecDeque<ClosedSegment>,
-    /// Files of purged segments to write again.
+    /// Files of purged segments, kept for recycling.
     spares: Vec<PathBuf>,
     next_sequence: u64,
-    /// The log as it is in the files: behind the log in memory by what waits.
+    /// The log's state as written to the files. It lags behind the in-memory log by the queued operations.
     next_index: u64,
     slots: Slots,
     in_flight: Option<InFlight>,
@@ -66,7 +66,7 @@ impl Writer {
         while self.shared.wait_for_work() && self.begin() && self.finish() {}
     }
 
-    /// Takes the next batch and writes it. False when there is none or the log failed.
+    /// Takes the next batch and writes it. Returns `false` if there is none or the log failed.
     pub(crate) fn begin(&mut self) -> bool {
         let _guard = PoisonOnPanic(self.shared.clone());
         debug_assert!(self.in_flight.is_none(), "one batch at a time");
@@ -87,7 +87,7 @@ impl Writer {
         }
     }
 
-    /// Syncs the batch in flight, reports it, and removes what it purged. False when the log failed.
+    /// Syncs the batch in flight, runs its callbacks, and removes the segments that it purged. Returns `false` if the log failed.
     pub(crate) fn finish(&mut self) -> bool {
         let _guard = PoisonOnPanic(self.shared.clone());
         let Some(InFlight { batch, bytes, sync_begun }) = self.in_flight.take() else { return true };
@@ -121,7 +121,7 @@ impl Writer {
         }
     }
 
-    /// Writes a batch behind what is durable. Gives the bytes of its records.
+    /// Writes a batch after the durable records, and returns its size in bytes.
     fn write(&mut self, batch: &[Operation]) -> Result<usize, WalError> {
         let len: usize = batch.iter().map(|operation| change_bytes(&operation.change)).sum();
         let has_own_records = self.active.len > self.active.prologue_end;
@@ -134,7 +134,7 @@ impl Writer {
             ActiveSegment { is_preallocated: true, file_bytes, .. } => grown_bytes(end, *file_bytes, &self.config),
             _ => end,
         };
-        // What lies behind the records in a file that is long enough already stays as it is.
+        // If the file is already long enough, the bytes after the records are left untouched.
         let write_bytes = if padded_end > self.active.file_bytes { padded_end - start } else { len as u64 };
         let write_bytes = usize::try_from(write_bytes).expect("a segment fits in memory");
         let mut bytes = Vec::with_capacity(write_bytes);
@@ -180,7 +180,7 @@ impl Writer {
         self.next_sequence += 1;
     }
 
-    /// Begins a new segment. The present one is durable to its end, as the last batch was synced.
+    /// Starts a new segment. The current one is fully durable, because its last batch was synced.
     fn rotate(&mut self) -> Result<(), WalError> {
         let position = Position { id: self.active.id + 1, first_sequence: self.next_sequence, next_index: self.next_index };
         let spare = self.spares.pop();
@@ -193,15 +193,15 @@ impl Writer {
         Ok(())
     }
 
-    /// Removes the oldest segments whose entries are all purged, or keeps their files for later. One at a time with a sync of the directory after
-    /// each: two un-synced removals might survive a crash in the wrong order and leave a gap.
+    /// Removes the oldest fully purged segments, or keeps their files for recycling. The directory is synced after each one, because two unsynced
+    /// removals could persist out of order in a crash and leave a gap.
     fn remove_purged(&mut self) -> Result<(), WalError> {
         let Some((purged, _)) = &self.slots.purged else { return Ok(()) };
         while let Some(oldest) = self.closed.front()
             && oldest.entry_index_max.is_none_or(|max| max <= *purged)
         {
             let path = &oldest.path;
-            // A payload may be longer than a segment should be: such a file is not worth its space.
+            // A large payload can make a file exceed the segment size. Such a file is not worth keeping.
             let is_kept = self.spares.len() < self.config.spare_segments_max && oldest.file_bytes <= u64::from(self.config.segment_bytes_max);
             let spare = is_kept.then(|| spare_path(&self.dir, oldest.id));
             match &spare {
@@ -211,7 +211,7 @@ impl Writer {
             .map_err(|error| WalError::io("remove log file", path, error))?;
             self.metrics.watch(|| self.disk.sync_dir(&self.dir)).map_err(|error| WalError::io("sync log directory", &self.dir, error))?;
             self.metrics.count_removed();
-            // Written again only now that it is durable that the file is no segment any more.
+            // Recycle the file only once its rename is durable.
             self.spares.extend(spare);
             self.closed.pop_front();
         }
@@ -227,7 +227,7 @@ fn change_bytes(change: &Change) -> usize {
     }
 }
 
-/// A panic (of a callback, say) must not leave callers waiting for ever.
+/// Poisons the log on a panic, for example in a callback, so that callers do not wait forever.
 struct PoisonOnPanic(Arc<Shared>);
 
 impl Drop for PoisonOnPanic {

@@ -1,4 +1,4 @@
-//! What an open log does: order, reading, sharing syncs, bounds, failing.
+//! Behavior of an open log: ordering, reads, group commit, limits and failures.
 
 use crate::support;
 use crate::support::{Contents, Step, dir, ends, open, run, script, submit, try_open};
@@ -143,7 +143,7 @@ fn a_queue_full_of_what_nobody_waits_for_refuses_nobody() {
     let config = WalConfig { queue_entries_max: 4, ..support::config() };
     let wal = Wal::open(Arc::new(LossyDisk::new()), dir(), config, |_| {}).unwrap().0;
     for index in 0..3 {
-        // Nothing of this is written by itself, so nothing would ever make room.
+        // These deferred operations trigger no write, so nothing would ever free space.
         for _ in 0..6 {
             wal.set(Slot::Committed, Bytes::from_static(b"position"), None).unwrap();
         }
@@ -241,7 +241,7 @@ fn purged_segments_go_and_the_newest_values_stay() {
     let before = ends(&disk).len();
     assert!(before > 5, "{before} segments");
     run(&wal, &Step::Purge(45));
-    // Files go after the purge was reported; closing waits for that.
+    // Files are removed after the purge is reported. Closing waits for that.
     wal.close();
     let after = ends(&disk).len();
     assert!(after <= 2, "{after} segments are left");

@@ -1,11 +1,11 @@
-//! WA-1 under loss of power at every single operation: what was acknowledged is there, and nothing is invented.
+//! WA-1 under a power loss at every operation: all acknowledged data survives, and no other data appears.
 
 use crate::support::{Contents, Step, open, prefixes, rounds, run, run_stepped, script, script_from, submit, try_open, try_open_stepped};
 use siltstone_disk::LossyDisk;
 use siltstone_wal::WalError;
 use std::sync::mpsc;
 
-/// Steps that are submitted together, so that writes carry several.
+/// Groups steps that are submitted together, so that each write carries several.
 fn groups(steps: &[Step]) -> impl Iterator<Item = &[Step]> {
     let mut rest = steps;
     let mut size = 1;
@@ -17,7 +17,7 @@ fn groups(steps: &[Step]) -> impl Iterator<Item = &[Step]> {
     })
 }
 
-/// Runs a script until the power goes. Gives how many steps were acknowledged and how many submitted.
+/// Runs a script until the power fails. Returns the numbers of acknowledged and submitted steps.
 fn run_until_crash(disk: &LossyDisk, steps: &[Step]) -> (usize, usize) {
     let (mut acknowledged, mut submitted) = (0, 0);
     let Ok((wal, _)) = try_open(disk) else { return (0, 0) };
@@ -59,7 +59,7 @@ fn sweep(steps: &[Step], seeds: u64) -> usize {
             assert_eq!(read, found, "{what}: what is read is what is opened");
             assert!(prefixes[acknowledged..=submitted].contains(&found), "{what}: found {found:?}");
 
-            // Life goes on: more is written over whatever the crash left, power fails once more, and it is all there.
+            // Keep writing over whatever the crash left, lose power again, and check that everything survives.
             let mut model = found;
             for step in script_from(model.clone(), 12 + 20 * (seed % 2), seed + point) {
                 run_stepped(&wal, &stepper, &step);
@@ -128,7 +128,7 @@ fn a_killed_process_leaves_a_log_that_survives_a_later_loss_of_power() {
         let disk = LossyDisk::new();
         let wal = open(&disk);
         run(&wal, &Step::Append(vec![1; 40]));
-        // Written but never synced: as the process dies here, the bytes are with the system only.
+        // Written but never synced. The process dies here, so the bytes are only in the page cache.
         disk.hold_syncs();
         submit(&wal, &Step::Append(vec![2; 400]), Box::new(|_| {})).unwrap();
         while disk.counts().syncs_waiting == 0 {

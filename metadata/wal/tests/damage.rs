@@ -1,4 +1,4 @@
-//! Damaged files: what is damage refuses to open, and only what a torn write can look like is cut.
+//! Corrupt files: the log must fail to open on corruption, and may only truncate what could be a torn write.
 
 use crate::support::{Contents, Step, dir, disk_with, ends, files, open, rounds, run, script, submit, try_open, try_open_stepped};
 use siltstone_core::ErrorKind;
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 struct Sample {
-    /// Segments; the spare files stand in `spares`.
+    /// The segments. Spare files are in `spares`.
     files: BTreeMap<PathBuf, Vec<u8>>,
     spares: BTreeMap<PathBuf, Vec<u8>>,
     /// Where the records of each segment end.
@@ -16,7 +16,7 @@ struct Sample {
     /// Where the last write begins, in the last file.
     last_write: usize,
     contents: Contents,
-    /// The contents without the last write's steps, and with more and more of them.
+    /// The contents before the last write, and after each of its steps.
     prefixes: Vec<Contents>,
 }
 
@@ -49,7 +49,7 @@ fn dump_last(disk: &LossyDisk) -> DumpedSegment {
     dump(disk, dir()).unwrap().last().unwrap().unwrap()
 }
 
-/// A sample that has everything: several segments, spare files, and behind the records of some file zeros, of another old records.
+/// A sample with several segments, spare files, one file that ends in zeros, and one that ends in old records.
 fn rich_sample() -> Sample {
     let is_rich = |sample: &Sample| {
         let tails: Vec<_> = sample.files.iter().map(|(path, bytes)| &bytes[sample.ends[path]..]).collect();
@@ -60,7 +60,7 @@ fn rich_sample() -> Sample {
     (0..500).map(sample).find(is_rich).expect("one of so many scripts meets everything")
 }
 
-/// Opens a sample with one file changed. Damage must name that file, at or before the change; else what the log holds is given.
+/// Opens a sample with one file changed. A corruption error must name that file, at or before the change. Otherwise returns the log's contents.
 fn open_changed(sample: &Sample, path: &Path, changed: Vec<u8>, offset: usize, what: &dyn Fn() -> String) -> Option<Contents> {
     let mut files = sample.files.clone();
     files.extend(sample.spares.clone());
@@ -83,7 +83,7 @@ fn open_changed(sample: &Sample, path: &Path, changed: Vec<u8>, offset: usize, w
     }
 }
 
-/// Flips each bit of each file. Gives how many flips were refused, cut, and without effect.
+/// Flips each bit of each file. Returns how many flips were rejected, truncated, and harmless.
 fn flip_all(sample: &Sample) -> [usize; 3] {
     let last = sample.files.keys().next_back().unwrap().clone();
     let mut counts = [0; 3];
@@ -166,7 +166,7 @@ fn a_shortened_last_file_is_a_torn_tail_and_a_shortened_earlier_one_is_damage() 
             } else if len >= sample.ends[path] {
                 assert_eq!(opened.unwrap(), sample.contents, "{} cut at {len}: no record is there", path.display());
             } else if path == last {
-                // Lengths are durable with the bytes, so no crash does this; still nothing may be invented.
+                // No crash produces this, because lengths are durable along with the bytes. Even so, no new data may appear.
                 assert!(opened.is_ok() || matches!(opened, Err(WalError::Corrupt { .. })));
             } else {
                 assert!(matches!(opened, Err(WalError::Corrupt { .. })), "{} cut at {len}", path.display());
@@ -221,7 +221,7 @@ fn a_cut_tail_stays_cut() {
     let (wal, recovery) = try_open(&disk).unwrap();
     assert!(recovery.cut.is_some());
     assert_eq!(Contents::of(&wal), sample.prefixes[0]);
-    // A record of the same length as the torn one: had the two others stayed behind it, they would come back to life.
+    // Append a record of the same length as the torn one. If the other two had stayed, it would revive them.
     Wal::blocking(|done| submit(&wal, &Step::Append(vec![7; 40]), done)).unwrap();
     let mut model = sample.prefixes[0].clone();
     model.apply(&Step::Append(vec![7; 40]));

@@ -1,4 +1,4 @@
-//! The list of what the files hold: complete for whole files, honest for damaged ones, and never a writer.
+//! The dump lists valid files completely, reports corruption accurately, and never writes.
 
 use crate::support;
 use crate::support::{Step, dir, disk_with, files, open, run, script};

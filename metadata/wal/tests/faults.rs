@@ -1,5 +1,5 @@
-//! Every single file operation fails once, in opening, writing, rotating, purging, recycling and closing: the log refuses cleanly, and the next
-//! start finds all that was acknowledged.
+//! Fails each file operation once during open, write, rotate, purge, recycle and close. The log must fail cleanly, and the next start must find
+//! everything that was acknowledged.
 
 use crate::support::{Contents, Step, config, dir, prefixes, rounds, run_stepped, script, script_from, submit, try_open_stepped};
 use siltstone_core::ErrorKind;
@@ -15,7 +15,7 @@ const FAULTS: [Fault; 4] = [
     Fault { kind: FaultKind::NoSpace, takes_effect: true },
 ];
 
-/// What a run of a script came to.
+/// The result of running a script.
 struct Run {
     acknowledged: usize,
     submitted: usize,
@@ -24,7 +24,7 @@ struct Run {
     fatal: usize,
 }
 
-/// Runs a script, stepped, a few steps to a batch; closes; and opens and closes once more.
+/// Runs a script on a stepped log with a few steps per batch, closes it, then opens and closes it again.
 fn run_script(disk: &LossyDisk, steps: &[Step]) -> Run {
     let (fatal, acknowledged) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
     let open = || {
@@ -53,7 +53,7 @@ fn submit_all(wal: &Wal, stepper: &Stepper, steps: &[Step], acknowledged: &Arc<A
         if submit(wal, step, done).is_err() {
             return number;
         }
-        // The last ones are left to the closing.
+        // The last steps are written on close.
         if number % 3 != 1 && number + 2 < steps.len() {
             stepper.step();
         }
@@ -73,7 +73,7 @@ fn check_restart(disk: &LossyDisk, legal: &[Contents], what: &str) -> Contents {
     found
 }
 
-/// Gives how many faults met the run, how many the opening, and how many nobody.
+/// Returns how many faults hit the run, hit the opening, and had no effect.
 fn sweep(steps: &[Step], fault: Fault) -> [usize; 3] {
     let prefixes = prefixes(steps);
     let mut counts = [0; 3];
@@ -92,14 +92,14 @@ fn sweep(steps: &[Step], fault: Fault) -> [usize; 3] {
             assert_eq!(outcome.fatal, 0, "{what}: nothing was open yet");
             counts[1] += 1;
         } else if outcome.fatal == 0 {
-            // Whether a directory stood before is asked only to spare a sync.
+            // The check whether a directory exists only serves to skip a sync.
             assert_eq!(outcome.acknowledged, steps.len(), "{what}: an error that does not count");
             counts[2] += 1;
         } else {
             assert_eq!(outcome.fatal, 1, "{what}: the process hears of it once");
             counts[0] += 1;
         }
-        // The process starts again on the same system; or the machine does, and the process after it.
+        // Restart the process, with or without a reboot.
         let legal = &prefixes[outcome.acknowledged..=outcome.submitted];
         for seed in 0..2 {
             check_restart(&disk.crash_image(seed * 7_919 + nth), legal, &format!("{what}, power loss {seed}"));

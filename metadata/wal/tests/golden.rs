@@ -1,4 +1,4 @@
-//! The stored forms, byte for byte: the newest version must be written as it always was, and every version read for ever.
+//! Golden files: the newest version must be written byte for byte, and every version must stay readable.
 
 use crate::support::{Contents, Step, dir, disk_with, ends, files, open, run, script, try_open};
 use siltstone_disk::LossyDisk;

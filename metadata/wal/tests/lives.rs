@@ -1,5 +1,5 @@
-//! Many lives of one log, each ended in its own way: by a loss of power, a kill, an error of the disk, or a close. Torn writes, cuts and recycled
-//! files of many lives lie in the same files; what each life acknowledged is there in the next.
+//! Restarts one log many times after a power loss, a kill, a disk error or a clean close. Torn writes, truncations and recycled files accumulate,
+//! and everything acknowledged must survive each restart.
 
 use crate::support::{Contents, Step, rounds, script_from, submit, try_open_stepped};
 use parking_lot::Mutex;
@@ -20,7 +20,7 @@ impl Rng {
     }
 }
 
-/// Submits a script in small batches, some of them while another is in flight. Gives how many steps were submitted.
+/// Submits a script in small batches, some while another is in flight. Returns the number of submitted steps.
 fn live(wal: &Wal, stepper: &Stepper, steps: &[Step], acknowledged: &Arc<Mutex<usize>>, rng: &mut Rng) -> usize {
     let mut submitted = 0;
     for step in steps {
@@ -40,7 +40,7 @@ fn live(wal: &Wal, stepper: &Stepper, steps: &[Step], acknowledged: &Arc<Mutex<u
     submitted
 }
 
-/// Gives how many segments were recycled, and how many torn tails were cut.
+/// Returns the numbers of recycled segments and truncated torn tails.
 fn lives(seed: u64) -> (u64, u64) {
     let mut rng = Rng(seed);
     let mut disk = LossyDisk::new();
@@ -80,7 +80,7 @@ fn lives(seed: u64) -> (u64, u64) {
             states.push(model.clone());
         }
         legal = states.split_off(*acknowledged.lock());
-        // A process that died leaves the system's memory; a loss of power does not. Either may follow the other.
+        // The page cache survives a process crash but not a power loss. Either may follow the other.
         if end < 2 || rng.below(3) == 0 {
             disk = disk.crash(rng.below(1 << 40));
         }

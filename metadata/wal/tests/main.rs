@@ -1,6 +1,6 @@
-//! One program for all tests of the crate: each further one is linked with all that the crate needs once more.
+//! All of the crate's integration tests share one binary, because each additional binary links all dependencies again.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod behaviour;
 mod crash;

@@ -1,4 +1,4 @@
-//! A log without a thread: nothing happens until it is stepped, and then what the thread would have done.
+//! A log without a thread does nothing until it is stepped, and then behaves like the threaded one.
 
 use crate::support;
 use crate::support::{Contents, Step, dir, open, script, submit};
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// A stepped log and all that its owner hears.
+/// A stepped log and the callbacks that it has made.
 struct Stepped {
     disk: LossyDisk,
     wal: Arc<Wal>,

@@ -10,7 +10,7 @@ use tonic::{Code, Status};
 
 pub(crate) async fn take(node: &MetadataNode, publishes: bool, name: &str) -> Result<pb::TakeBackupResponse, Status> {
     if !publishes {
-        // Whoever leads must have the store, so a member that does not lead has no say in this.
+        // Only the leader's configuration matters, so a follower redirects instead of reporting this error.
         node.read_index().await.map_err(|error| of_client_error(node, &error))?;
         return Err(Status::failed_precondition("the leader of this group has no object store: start its members with --store"));
     }
@@ -29,7 +29,7 @@ pub(crate) async fn remove(node: &MetadataNode, name: &str) -> Result<pb::Remove
     Ok(pb::RemoveBackupResponse {})
 }
 
-/// A backup as members and the command line tell of it: made, or asked for.
+/// Converts a completed or pending backup to the message that members and the CLI report.
 #[must_use]
 pub fn backup_message(name: String, made: Option<&BackupInfo>) -> pb::Backup {
     let Some(made) = made else { return pb::Backup { name, ..pb::Backup::default() } };

@@ -1,4 +1,4 @@
-//! Between messages and plain values. A message that lacks what it must have is refused.
+//! Conversions between protobuf messages and plain values. A message without a required field is rejected.
 
 use crate::{Hello, Phase, WireLogId, WireRequest, WireResponse, WireVote};
 use bytes::Bytes;
@@ -6,9 +6,9 @@ use siltstone_core::Incarnation;
 use siltstone_proto::metadata::v1 as pb;
 use siltstone_proto::metadata::v1::append_response::Outcome;
 
-/// A message lacks a part.
+/// A message lacks a required field.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("read a message of another member: it has no {0}")]
+#[error("invalid message from another member: missing {0}")]
 pub(crate) struct Missing(pub(crate) &'static str);
 
 pub(crate) fn log_id(wire: WireLogId) -> pb::LogId {
@@ -99,7 +99,7 @@ pub(crate) fn wire_hello(response: &pb::HelloResponse) -> Result<Hello, Missing>
     })
 }
 
-/// A snapshot's parts: the first carries all but the machine, which is cut into pieces.
+/// Splits a snapshot into parts. The first carries the metadata, and the rest carry pieces of the state machine.
 pub(crate) fn snapshot_parts(
     header: pb::Header,
     wire_vote: WireVote,

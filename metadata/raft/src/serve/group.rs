@@ -1,4 +1,4 @@
-//! What other services and people call.
+//! The gRPC service for other services and administrators.
 
 use crate::MetadataNode;
 use crate::serve::backups;
@@ -20,7 +20,7 @@ use tonic::{Request, Response, Status};
 pub(crate) struct GroupService {
     pub(crate) node: MetadataNode,
     pub(crate) watchers: Watchers,
-    /// Where the member publishes when it leads.
+    /// The publisher's statistics, if this member publishes when it is the leader.
     pub(crate) publishing: Option<Arc<PublishInsight>>,
 }
 
@@ -48,7 +48,7 @@ impl Group for GroupService {
 
     async fn propose(&self, request: Request<pb::ProposeRequest>) -> Result<Response<pb::ProposeResponse>, Status> {
         let body = CommandBody::decode(&request.into_inner().command).map_err(|error| match error {
-            // It comes from a newer program, and another member may know it.
+            // A newer binary sent this command, and another member may support it.
             EnvelopeError::Version { .. } => of_client_error(&self.node, &ClientError::Unavailable { reason: error.to_string() }),
             error => Status::invalid_argument(error.to_string()),
         })?;
@@ -109,7 +109,7 @@ impl Group for GroupService {
     async fn add_learner(&self, request: Request<pb::AddLearnerRequest>) -> Result<Response<pb::MembershipResponse>, Status> {
         let pb::AddLearnerRequest { id, address } = request.into_inner();
         if id == 0 || address.is_empty() {
-            return Err(Status::invalid_argument("a member has a number above 0 and an address, host:port"));
+            return Err(Status::invalid_argument("a member needs an id greater than 0 and an address (host:port)"));
         }
         self.node.add_learner(id, &address).await.map_err(|error| of_membership_error(&self.node, &error))?;
         Ok(Response::new(self.membership().await))
@@ -124,7 +124,7 @@ impl Group for GroupService {
     async fn move_member(&self, request: Request<pb::MoveMemberRequest>) -> Result<Response<pb::MembershipResponse>, Status> {
         let pb::MoveMemberRequest { id, address } = request.into_inner();
         if address.is_empty() {
-            return Err(Status::invalid_argument("a member has an address, host:port"));
+            return Err(Status::invalid_argument("a member needs an address (host:port)"));
         }
         self.node.move_member(id, &address).await.map_err(|error| of_membership_error(&self.node, &error))?;
         Ok(Response::new(self.membership().await))
@@ -142,9 +142,9 @@ impl Group for GroupService {
         if has_left {
             return Ok(Response::new(pb::TransferLeadResponse { leader }));
         }
-        // Not as unavailable: who is told that asks again at once, and while it is tried the group takes nothing in.
+        // Not `UNAVAILABLE`: clients retry that immediately, and the group accepts no proposals during each attempt.
         let reason =
-            "hand the lead over: no other member took it; none that has a vote has caught up, or none answers: look at siltstone metadata status";
+            "failed to transfer leadership: no other voter has caught up, or none is reachable; check siltstone metadata status";
         Err(Status::failed_precondition(reason))
     }
 

@@ -1,10 +1,10 @@
-//! The metadata group over gRPC: the way between its members ([`GrpcTransport`]), and the services that they and other services call ([`serve`]).
+//! The metadata group over gRPC: the transport between members ([`GrpcTransport`]), and the services for peers and clients ([`serve`]).
 //!
 //! ```text
 //! member ─► GrpcTransport ─► Peers service ─► MetadataNode::handle
 //! indexer, CLI ────────────► Group service ─► MetadataNode
 //! ```
-//! What is deliberately not here: Raft, the machine, and which process runs a member.
+//! Not handled here: Raft, the state machine, and process management.
 
 mod backups;
 mod convert;

@@ -1,4 +1,4 @@
-//! What other members call.
+//! The gRPC service for other members.
 
 use crate::MetadataNode;
 use crate::serve::convert::{Missing, append, append_response, hello_response, log_id, vote, wire_log_id, wire_vote};
@@ -9,7 +9,7 @@ use siltstone_proto::metadata::v1 as pb;
 use siltstone_proto::metadata::v1::peers_server::Peers;
 use tonic::{Request, Response, Status, Streaming};
 
-/// A machine's bytes at most: a manifest of ten billion entries has some hundred megabytes.
+/// The maximum size of a snapshot. A manifest of ten billion entries takes a few hundred megabytes.
 const MACHINE_BYTES_MAX: u64 = 16 << 30;
 
 pub(crate) struct PeersService {
@@ -18,7 +18,7 @@ pub(crate) struct PeersService {
 }
 
 impl PeersService {
-    /// Refuses what is meant for another member, or comes from another group.
+    /// Rejects a request meant for another member or sent by another group. Returns the expected directory id.
     fn check(&self, header: Option<&pb::Header>) -> Result<u64, Status> {
         let header = header.ok_or_else(|| missing(Missing("header")))?;
         let own = self.node.incarnation().0;
@@ -28,7 +28,7 @@ impl PeersService {
         }
         if header.incarnation != 0 && own != 0 && header.incarnation != own {
             let message = format!(
-                "this is a member of the metadata group that lives as incarnation {own:x}, and the caller is of {:x}: check the addresses of the members",
+                "this member belongs to incarnation {own:x} of the metadata group, but the caller belongs to {:x}: check the addresses of the members",
                 header.incarnation
             );
             return Err(Status::failed_precondition(message));
@@ -36,7 +36,7 @@ impl PeersService {
         Ok(header.directory)
     }
 
-    /// `meant` is the id of the directory that the other side means.
+    /// `meant` is the directory id that the caller expects.
     async fn answer(&self, meant: u64, request: WireRequest) -> Result<WireResponse, Status> {
         let request = PeerRequest::try_from(request).map_err(|error| {
             self.node.report_unreadable(&error);
@@ -59,7 +59,7 @@ fn missing(missing: Missing) -> Status {
 }
 
 fn other_answer() -> Status {
-    Status::internal("the answer is to another question")
+    Status::internal("unexpected response type")
 }
 
 #[tonic::async_trait]
@@ -101,7 +101,7 @@ impl Peers for PeersService {
     }
 
     async fn hello(&self, request: Request<pb::HelloRequest>) -> Result<Response<pb::HelloResponse>, Status> {
-        // Whoever asks need not know this member, nor be of its group.
+        // The caller does not need to know this member or belong to its group.
         let from = request.get_ref().header.as_ref().map_or(0, |header| header.from);
         match self.answer(0, WireRequest::Hello { from }).await? {
             WireResponse::Hello(hello) => Ok(Response::new(hello_response(hello))),
@@ -116,18 +116,18 @@ impl Peers for PeersService {
         self.node.check_directory(meant).map_err(refused)?;
         let leader = wire_vote(first.vote).map_err(missing)?;
         if first.machine_len > MACHINE_BYTES_MAX {
-            return Err(Status::invalid_argument(format!("a machine of {} bytes is not taken", first.machine_len)));
+            return Err(Status::invalid_argument(format!("a snapshot of {} bytes is too large", first.machine_len)));
         }
-        // What was announced is not yet there: room grows with what comes.
+        // Do not trust the declared length for allocation. Grow the buffer as data arrives.
         let mut machine = BytesMut::new();
         while let Some(part) = parts.message().await? {
             if (machine.len() + part.machine.len()) as u64 > first.machine_len {
-                return Err(Status::invalid_argument("the pieces of the machine are longer than was announced"));
+                return Err(Status::invalid_argument("the snapshot is longer than its declared length"));
             }
             machine.extend_from_slice(&part.machine);
         }
         if machine.len() as u64 != first.machine_len {
-            return Err(Status::invalid_argument("the pieces of the machine end too early"));
+            return Err(Status::invalid_argument("the snapshot is shorter than its declared length"));
         }
         match self.answer(meant, WireRequest::Snapshot { vote: leader, meta: first.meta.into(), machine: machine.freeze() }).await? {
             WireResponse::Snapshot { vote: holds } => Ok(Response::new(pb::SnapshotResponse { vote: Some(vote(holds)) })),

@@ -1,4 +1,4 @@
-//! Serves a member.
+//! The gRPC server of a member.
 
 use crate::MetadataNode;
 use crate::serve::group::GroupService;
@@ -25,43 +25,43 @@ use tonic::transport::server::TcpIncoming;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
-/// Calls that are under way when the server is told to stop may go on for so long.
+/// The grace period for calls in flight at shutdown.
 const DRAIN: Duration = Duration::from_secs(2);
 
-/// How often the health service looks whether the member is ready.
+/// How often the health service checks the member's readiness.
 const HEALTH_EVERY: Duration = Duration::from_millis(500);
 
-/// Where a member is served, and to whom.
+/// The server's configuration.
 pub struct ServeConfig {
-    /// Where it listens.
+    /// The listener.
     pub listener: TcpListener,
-    /// Its number.
+    /// The member id.
     pub node_id: u64,
-    /// Mutual TLS; none only where nobody else can reach the listener.
+    /// Mutual TLS. Use `None` only if no untrusted client can reach the listener.
     pub tls: Option<TlsFiles>,
-    /// Its way to the others, which learns the group's life from here.
+    /// The member's transport. The server sets the group's incarnation on it.
     pub transport: Arc<GrpcTransport>,
-    /// How its publisher does, where it publishes to an object store.
+    /// The publisher's statistics, if the member publishes to an object store.
     pub publishing: Option<Arc<PublishInsight>>,
 }
 
-/// Why serving ended, or did not begin.
+/// An error starting or running the server.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
-    /// TLS is not set up.
+    /// TLS could not be set up.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// The descriptors of our own services are broken: a bug.
-    #[error("set up server reflection: {0}")]
+    /// Our own service descriptors are invalid, which is a bug.
+    #[error("failed to set up server reflection: {0}")]
     Reflection(String),
-    /// gRPC ended.
-    #[error("serve gRPC: {0}")]
+    /// The gRPC server failed.
+    #[error("failed to serve gRPC: {0}")]
     Grpc(#[from] tonic::transport::Error),
 }
 
-/// Serves a member until `stop` says true.
+/// Serves a member until `stop` becomes `true`.
 pub fn serve(config: ServeConfig, node: MetadataNode, stop: watch::Receiver<bool>) -> BoxFuture<'static, Result<(), ServeError>> {
-    // Boxed, so that it is compiled here once: an `async fn` is compiled anew in every crate that awaits it, and this one with all of its services.
+    // Boxed so that it is compiled once. An `async fn` is compiled again in every crate that awaits it, and this one pulls in all services.
     Box::pin(serve_here(config, node, stop))
 }
 
@@ -75,7 +75,7 @@ async fn serve_here(config: ServeConfig, node: MetadataNode, mut stop: watch::Re
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
     };
     let unreadable = |error: tonic_reflection::server::Error| ServeError::Reflection(error.to_string());
-    // Many clients still ask by the older version.
+    // Many clients still use the older reflection API.
     let (reflection, reflection_old) = (reflection().build_v1().map_err(unreadable)?, reflection().build_v1alpha().map_err(unreadable)?);
     let tls = tls.map(|files| files.server()).transpose()?;
     let mut builder = Server::builder().http2_keepalive_interval(Some(Duration::from_secs(30)));
@@ -94,13 +94,13 @@ async fn serve_here(config: ServeConfig, node: MetadataNode, mut stop: watch::Re
         }
     });
     let mut stopped = stop.clone();
-    // A listener of one's own gets none of the builder's settings: without this, answers wait 40 ms for the caller's acknowledgement.
+    // A custom listener ignores the builder's TCP settings. Without `TCP_NODELAY`, responses wait 40 ms for a delayed ACK.
     let incoming = TcpIncoming::from(listener).with_nodelay(Some(true)).map_ok(move |stream| match &tls {
         Some(tls) => tls.accept(stream, Protocol::Http2),
         None => ServerStream::plain(stream),
     });
     let served = router.serve_with_incoming_shutdown(incoming, async move {
-        // An error means that nobody can stop us any more: then we stop.
+        // An error means that the sender was dropped, which also stops the server.
         let _ = stop.wait_for(|stop| *stop).await;
     });
     let outcome = tokio::select! {
@@ -114,7 +114,7 @@ async fn serve_here(config: ServeConfig, node: MetadataNode, mut stop: watch::Re
     outcome
 }
 
-/// Says whether the member is ready, for the group's service and for the server as a whole, which probes ask for by an empty name.
+/// Sets the health status of the group service and of the whole server, which probes request with an empty name.
 async fn tell_health(health: &HealthReporter, is_ready: bool) {
     let status = if is_ready { ServingStatus::Serving } else { ServingStatus::NotServing };
     for service in ["", GroupServer::<GroupService>::NAME] {

@@ -1,4 +1,4 @@
-//! The whole state as bytes, encoded once for all watchers that need it at a time.
+//! Caches the encoded state, so that concurrent watchers share one encoding.
 
 use crate::MetadataNode;
 use bytes::Bytes;
@@ -9,13 +9,13 @@ use std::sync::{Arc, Weak};
 use tokio::sync::Mutex;
 use tonic::Status;
 
-/// A state of at most so many bytes stays for the next watcher; a longer one only while somebody gets it.
+/// States up to this size stay cached for the next watcher. Larger ones are cached only while they are being sent.
 const KEPT_BYTES_MAX: usize = 16 << 20;
 
-/// A state that is at most so many places old is given to one more watcher: applying them costs it less than encoding anew costs us.
+/// A cached state is reused if it is at most this many entries old. Applying them is cheaper than encoding the state again.
 const AGE_MAX: u64 = 1_024;
 
-/// The state at a position, as bytes.
+/// The encoded state at a log index.
 pub(crate) struct EncodedState {
     pub(crate) token: CommitToken,
     pub(crate) bytes: Bytes,
@@ -23,12 +23,12 @@ pub(crate) struct EncodedState {
 
 #[derive(Default)]
 pub(crate) struct StateCache {
-    /// Locked while a state is encoded, so that all who need one wait for the same.
+    /// Held during encoding, so that concurrent callers wait for the same result.
     newest: Mutex<(Weak<EncodedState>, Option<Arc<EncodedState>>)>,
 }
 
 impl StateCache {
-    /// A state from which the member's applied places lead on.
+    /// Returns a recent state whose following entries are still in the member's feed.
     pub(crate) async fn current(&self, node: &MetadataNode) -> Result<Arc<EncodedState>, Status> {
         let mut newest = self.newest.lock().await;
         let manifest = node.manifest();

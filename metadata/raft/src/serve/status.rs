@@ -1,4 +1,4 @@
-//! From our errors to gRPC statuses: a code that clients act on, and where the leader is.
+//! Converts errors to gRPC statuses, with a code that clients act on and the leader's address.
 
 use crate::MembershipError;
 use crate::MetadataNode;
@@ -8,7 +8,7 @@ use siltstone_proto::metadata::{LEADER_TRAILER, OUTCOME_REFUSED, OUTCOME_TRAILER
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
 
-/// A status of a proposal. Only UNAVAILABLE and OUT_OF_RANGE mean that the command changed nothing and never will.
+/// Converts a proposal's error. Only UNAVAILABLE and OUT_OF_RANGE guarantee that the command had no effect and never will.
 pub(crate) fn of_client_error(node: &MetadataNode, error: &ClientError) -> Status {
     let code = match error {
         ClientError::Unavailable { .. } | ClientError::Ended { .. } | ClientError::Stopped { .. } => Code::Unavailable,

@@ -1,20 +1,20 @@
-//! Mutual TLS: every side shows a certificate of the cluster's own authority, or there is none of it at all.
+//! Mutual TLS. Either both sides present a certificate from the cluster's CA, or TLS is off.
 
 use siltstone_tls::{Authorities, ClientFiles, ClientTls, Fault, ServerFiles, ServerTls};
 use std::path::PathBuf;
 
 pub use siltstone_tls::TlsError;
 
-/// The files of mutual TLS, in PEM. They may be renewed at any time: each new connection has what they hold then.
+/// The PEM files for mutual TLS. They can be rotated at any time; each new connection uses their current contents.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TlsFiles {
-    /// The authorities that certificates of the other side must come from.
+    /// The CA certificates used to verify the peer.
     pub authority: PathBuf,
-    /// This side's certificate, with those between it and the authority.
+    /// This side's certificate, followed by any intermediates.
     pub certificate: PathBuf,
-    /// Its key.
+    /// Its private key.
     pub key: PathBuf,
-    /// The name that members' certificates carry; where there is none, the host that is dialled.
+    /// The name in the members' certificates. Defaults to the dialed host.
     pub server_name: Option<String>,
 }
 
@@ -23,10 +23,10 @@ impl TlsFiles {
         ServerTls::open(ServerFiles { certificate: self.certificate.clone(), key: self.key.clone(), clients: Some(self.authority.clone()) })
     }
 
-    /// What a caller connects with.
+    /// Returns the client-side TLS configuration.
     ///
     /// # Errors
-    /// [`TlsError`] names the file that is not read, or does not hold what it should.
+    /// [`TlsError`] with the name of the unreadable or invalid file.
     pub fn client(&self) -> Result<ClientTls, TlsError> {
         ClientTls::open(ClientFiles {
             authorities: Authorities::File(self.authority.clone()),
@@ -36,40 +36,40 @@ impl TlsFiles {
     }
 }
 
-/// Without what the libraries below say of every error before they say which.
+/// Strips the generic "transport error" text that the underlying libraries add to every error.
 #[must_use]
 pub fn without_preface(text: &str) -> String {
     text.replace("transport error: ", "").trim_end_matches(": transport error").to_owned()
 }
 
-/// Whether all that is known is that a connection ended: one that was good may end like that, and one that was refused.
+/// Returns whether the reason is only that the connection closed, which happens to both healthy and rejected connections.
 pub(crate) fn is_mere_end(reason: &str) -> bool {
     Fault::of(reason) == Some(Fault::MereEnd)
 }
 
-/// What a failure to connect to a member likely means where TLS is in it, and which flag mends it.
+/// Returns the likely TLS-related cause of a connection failure, and the flag that fixes it.
 #[must_use]
 pub fn tls_hint(reason: &str, speaks_tls: bool) -> Option<&'static str> {
     let fault = Fault::of(reason);
     if !speaks_tls {
-        // Older members say nothing that is understood: each side sees bytes that mean nothing to it, and what comes of that depends on who hangs up.
+        // Older members send no recognizable error. Each side sees invalid bytes, and the resulting error depends on which side closes first.
         let wants_tls = matches!(fault, Some(Fault::WantsTls | Fault::MereEnd)) || reason.contains("invalid size");
-        return wants_tls.then_some("perhaps the other side wants TLS: give --tls-ca, --tls-cert and --tls-key");
+        return wants_tls.then_some("the peer may require TLS: pass --tls-ca, --tls-cert and --tls-key");
     }
     Some(match fault? {
         Fault::SpeaksPlainly | Fault::WantsTls => {
-            "the other side does not seem to speak TLS: leave out --tls-ca, --tls-cert and --tls-key here, or give them there as well"
+            "the peer does not seem to use TLS: omit --tls-ca, --tls-cert and --tls-key here, or pass them to the peer as well"
         }
-        Fault::NoHttp2 => "something else than a member of the group answers there",
-        Fault::OtherName => "the other side's certificate is for another name: dial that name, or say with --tls-name which one it carries",
-        Fault::NotValidNow => "the other side's certificate is not valid now: renew the one that it is given with --tls-cert",
-        Fault::OtherAuthority => "the other side's certificate comes from another authority than the one in --tls-ca",
+        Fault::NoHttp2 => "the server at that address is not a member of the group",
+        Fault::OtherName => "the peer's certificate is for another name: connect to that name, or specify it with --tls-name",
+        Fault::NotValidNow => "the peer's certificate has expired or is not valid yet: renew the one in its --tls-cert",
+        Fault::OtherAuthority => "the peer's certificate was not issued by the CA in --tls-ca",
         Fault::OwnExpired => "this side's certificate has expired: renew the one in --tls-cert",
         Fault::OwnMissing | Fault::OwnRefused => {
-            "the other side knows another authority than the one that made this side's certificate: give one of its authority with --tls-cert and --tls-key"
+            "the peer does not trust the CA of this side's certificate: pass a certificate from its CA with --tls-cert and --tls-key"
         }
         Fault::MereEnd => {
-            "perhaps the other side does not take this side's certificate: see that the one in --tls-cert is of its authority, and has not expired"
+            "the peer may have rejected this side's certificate: check that the one in --tls-cert is from the peer's CA and has not expired"
         }
     })
 }

@@ -1,4 +1,4 @@
-//! The way to the other members over gRPC.
+//! The gRPC transport between members.
 
 use crate::serve::convert::{Missing, log_id, snapshot_parts, vote, wire_append_response, wire_hello, wire_log_id, wire_vote};
 use crate::serve::tls::{TlsError, TlsFiles, is_mere_end, tls_hint, without_preface};
@@ -19,29 +19,29 @@ use tokio::time::Instant;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
-/// A snapshot travels in pieces of this size.
+/// The size of the pieces in which a snapshot is streamed.
 const SNAPSHOT_PIECE_BYTES: usize = 1 << 20;
-/// A connection that was not made by then is not made: half the shortest election timeout.
+/// The connect timeout: half the minimum election timeout.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(400);
 const KEEPALIVE: Duration = Duration::from_secs(KEEPALIVE_S);
 
-/// The way to the other members over gRPC. To each member there are several connections, so that no heartbeat waits behind a snapshot.
+/// The gRPC transport between members. It uses several connections per peer, so that a snapshot never delays a heartbeat.
 pub struct GrpcTransport {
     node_id: u64,
     tls: Option<ClientTls>,
-    /// The group's life, once it is known; 0 before.
+    /// The group's incarnation, or 0 until it is known.
     incarnation: AtomicU64,
     channels: Mutex<BTreeMap<(u64, Lane), Lanes>>,
     told: Mutex<Told>,
 }
 
-/// What the log is told of other members: calls are made many times a second.
+/// Rate-limits log messages about peers, which are called many times a second.
 #[derive(Default)]
 struct Told {
     unreached: Troubles<u64>,
-    /// Members that answer, but not what they are asked.
+    /// Peers that are reachable but reject requests.
     refusing: Troubles<u64>,
-    /// Members that were reached: where their connections end, TLS is not the reason.
+    /// Peers that were reached before. If their connections close, TLS is not the cause.
     known: BTreeSet<u64>,
 }
 
@@ -49,7 +49,7 @@ struct Told {
 enum Lane {
     Short,
     Snapshots,
-    /// Candidates are looked for where they say that they are, which may not be where the membership has them.
+    /// Hellos go to the address that a candidate claims, which may differ from its address in the membership.
     Hellos,
 }
 
@@ -59,16 +59,16 @@ struct Lanes {
 }
 
 impl GrpcTransport {
-    /// A member's end.
+    /// Creates a member's transport.
     ///
     /// # Errors
-    /// [`TlsError`] where a file is not read.
+    /// [`TlsError`] if a file cannot be read.
     pub fn new(node_id: u64, tls: Option<&TlsFiles>) -> Result<Arc<Self>, TlsError> {
         let tls = tls.map(TlsFiles::client).transpose()?;
         Ok(Arc::new(Self { node_id, tls, incarnation: AtomicU64::new(0), channels: Mutex::default(), told: Mutex::default() }))
     }
 
-    /// The group's life became known. From now on, members of another group refuse what this one says.
+    /// Sets the group's incarnation. From then on, members of other groups reject this member's requests.
     pub fn set_incarnation(&self, incarnation: Incarnation) {
         self.incarnation.store(incarnation.0, Ordering::Relaxed);
     }
@@ -77,33 +77,33 @@ impl GrpcTransport {
         pb::Header { from: self.node_id, to: to.id, incarnation: self.incarnation.load(Ordering::Relaxed), directory: to.directory }
     }
 
-    /// A member was reached, and answered what it was asked if `has_answered`. Hellos are answered to anybody, so they say nothing of refusals.
+    /// Records that a peer was reached, and with `has_answered` that it accepted the request. Hellos are always accepted, so they do not count.
     fn tell_reached(&self, to: &Peer, has_answered: bool) {
         let (now, id, address) = (Instant::now().into_std(), to.id, &to.address);
         let mut told = self.told.lock();
         told.known.insert(id);
         if let Some(lasted) = told.unreached.end(&id, now) {
-            tracing::warn!(to = id, address, lasted_s = lasted.as_secs(), "a metadata member is reached again");
+            tracing::warn!(to = id, address, lasted_s = lasted.as_secs(), "a metadata member is reachable again");
         }
         if has_answered && let Some(lasted) = told.refusing.end(&id, now) {
-            tracing::warn!(to = id, address, lasted_s = lasted.as_secs(), "a metadata member refuses no more what it is asked");
+            tracing::warn!(to = id, address, lasted_s = lasted.as_secs(), "a metadata member is accepting requests again");
         }
     }
 
     fn tell_refused(&self, to: &Peer, reason: &str) {
         self.tell_reached(to, false);
         if let Some(lasts) = self.told.lock().refusing.note(to.id, reason, Instant::now().into_std()) {
-            tracing::warn!(to = to.id, address = to.address, lasts_s = lasts.as_secs(), reason, "a metadata member refuses what it is asked");
+            tracing::warn!(to = to.id, address = to.address, lasts_s = lasts.as_secs(), reason, "a metadata member is rejecting requests");
         }
     }
 
-    /// Returns the reason, with what it likely means.
+    /// Records that a peer is unreachable. Returns the reason, with a TLS hint if one applies.
     fn tell_unreached(&self, to: &Peer, reason: &str) -> String {
         let mut told = self.told.lock();
         let hint = tls_hint(reason, self.tls.is_some()).filter(|_| !(told.known.contains(&to.id) && is_mere_end(reason)));
         let reason = hint.map_or_else(|| reason.to_owned(), |hint| format!("{reason} ({hint})"));
         if let Some(lasts) = told.unreached.note(to.id, &reason, Instant::now().into_std()) {
-            tracing::warn!(to = to.id, address = to.address, lasts_s = lasts.as_secs(), reason, "a metadata member is not reached");
+            tracing::warn!(to = to.id, address = to.address, lasts_s = lasts.as_secs(), reason, "a metadata member is unreachable");
         }
         reason
     }
@@ -190,7 +190,7 @@ impl Transport for GrpcTransport {
                 self.tell_reached(to, !is_hello);
                 Ok(answer.into())
             }
-            // A status with a cause was not sent by the member: it was not reached.
+            // A status with a source is a transport error, not a response from the member.
             Err(CallError::Status(status)) if status.code() != Code::Unavailable && status.source().is_none() => {
                 Err(refused(status.message().to_owned()))
             }

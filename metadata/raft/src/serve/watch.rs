@@ -1,11 +1,10 @@
-//! Following a member: what it applied after a position, and before that the whole state where the position is too far behind, of another life of the
-//! group, or none.
+//! Streams a member's applied entries after a log index. The full state is sent first if the index is missing, too far behind, or from another
+//! incarnation.
 //!
-//! Each watcher is a stream that makes its next message when the connection has room for one, so that a slow watcher costs a position in the log and
-//! nothing else (flow control is HTTP/2's). Commands are shared by all watchers as they came with the log; the state is encoded once for all that
-//! need it at a time.
+//! Each watcher is a stream that produces its next message only when HTTP/2 flow control allows, so a slow watcher only costs a cursor. All
+//! watchers share the encoded commands from the log, and concurrent watchers share one encoding of the state.
 //!
-//! What is deliberately not here: what is kept of the log (`siltstone-metadata`), and what followers do with it (`siltstone-metadata-remote`).
+//! Not handled here: retaining entries (`siltstone-raft`), and applying them on the client (`siltstone-metadata-remote`).
 
 use crate::MetadataNode;
 use crate::serve::state_cache::{EncodedState, StateCache};
@@ -20,10 +19,10 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tonic::Status;
 
-/// Bytes of a piece of the state, and of commands in one message (a command that is longer goes alone).
+/// The size of a piece of the state, and the limit for commands in one message. A larger command is sent alone.
 const MESSAGE_BYTES: usize = 1 << 20;
 
-/// How often a watcher is told that there is nothing new.
+/// The heartbeat interval of an idle stream.
 const BEAT: Duration = Duration::from_secs(1);
 
 /// Serves all watchers of a member.
@@ -40,15 +39,15 @@ struct Watcher {
 }
 
 enum Step {
-    /// It has this position, or none.
+    /// The watcher starts from this position, which may be unset.
     Begin { from: CommitToken },
-    /// It waits for the state. The task goes on without it, for whoever comes next.
+    /// Waiting for the encoded state. If the watcher disconnects, the task continues for the next one.
     Wait { state: JoinHandle<Result<Arc<EncodedState>, Status>> },
-    /// It gets the state, from this byte on.
+    /// Sending the state, from this byte offset.
     State { state: Arc<EncodedState>, sent: usize },
-    /// It stands at a position, and has yet to be told that the member has come there.
+    /// Waiting to confirm that the member has reached the watcher's position.
     Greet { deltas: Deltas },
-    /// It follows.
+    /// Streaming deltas.
     Follow { deltas: Deltas },
 }
 
@@ -57,7 +56,7 @@ impl Watchers {
         Self { node, states: Arc::default() }
     }
 
-    /// The messages for a watcher that asks for this.
+    /// Returns the stream of messages for a watch request.
     pub(crate) fn watch(&self, request: pb::WatchRequest) -> impl futures::Stream<Item = Result<pb::WatchResponse, Status>> + Send + use<> {
         let from = request.from.unwrap_or_default();
         let from = CommitToken { incarnation: Incarnation(from.incarnation), index: CommitIndex(from.index) };
@@ -83,7 +82,7 @@ impl Watcher {
                 Step::Begin { from } => self.step = begin(&self.node, &self.states, *from).await?,
                 Step::Wait { state } => match timeout(BEAT, state).await {
                     Ok(encoded) => self.step = Step::State { state: encoded.map_err(|error| Status::unavailable(error.to_string()))??, sent: 0 },
-                    // A long state takes a while: silence would send the watcher to another member, to wait there anew.
+                    // Encoding a large state takes a while. Without heartbeats, the watcher would switch to another member and wait again.
                     Err(_) => return Ok(nothing_new(self.node.manifest().version)),
                 },
                 Step::State { state, sent } => {
@@ -92,7 +91,7 @@ impl Watcher {
                     let token = state.token;
                     *sent = end;
                     if is_last {
-                        // Where its way through the pieces took too long, it begins anew from there.
+                        // If the transfer took so long that the feed has moved on, start over.
                         let deltas = self.node.deltas_from(token.index);
                         self.step = deltas.map_or(Step::Begin { from: token }, |deltas| Step::Follow { deltas });
                     }
@@ -113,7 +112,7 @@ impl Watcher {
                         Ok(Ok(places)) => return Ok(message(deltas, places)),
                         Ok(Err(FeedError::TooFarBehind { .. })) => self.begin_anew(at),
                         Ok(Err(error @ FeedError::Ended { .. })) => return Err(ended(error)),
-                        // Silence is how a watcher finds out that this member has lost touch.
+                        // A member that lost contact with its group sends no heartbeats, which is how the watcher detects it.
                         Err(_) if self.node.is_in_touch() => return Ok(message(deltas, Vec::new())),
                         Err(_) => {}
                     }
@@ -128,10 +127,10 @@ impl Watcher {
 }
 
 async fn begin(node: &MetadataNode, states: &Arc<StateCache>, from: CommitToken) -> Result<Step, Status> {
-    // A member that knows no life of its group yet has nothing to show: its own state would be older than any.
+    // A member that does not know its incarnation yet has no usable state, so wait.
     let mut manifests = node.watch();
     let known = manifests.wait_for(|manifest| manifest.incarnation != Incarnation(0)).await;
-    let incarnation = known.map_err(|_| Status::unavailable("the member has ended"))?.incarnation;
+    let incarnation = known.map_err(|_| Status::unavailable("the member has stopped"))?.incarnation;
     if from.incarnation == incarnation && from.index != CommitIndex(0) {
         match node.deltas_from(from.index) {
             Ok(deltas) => return Ok(Step::Greet { deltas }),

@@ -28,7 +28,7 @@ const fn from(token: CommitToken) -> pb::WatchRequest {
     pb::WatchRequest { from: Some(message_token(token)) }
 }
 
-/// Follows with a machine until it stands at `until`; how many times it got the whole state.
+/// Applies the stream to a state machine until it reaches `until`. Returns how many full states it received.
 async fn follow<S>(stream: S, machine: &mut Machine, until: CommitIndex) -> usize
 where
     S: Stream<Item = Result<pb::WatchResponse, Status>>,
@@ -133,7 +133,7 @@ async fn a_watcher_is_told_that_there_is_nothing_new_and_that_the_member_ends() 
         let Event::Deltas(deltas) = stream.next().await.unwrap().unwrap().event.unwrap() else { panic!("it needs no state") };
         assert_eq!((deltas.deltas.len(), deltas.applied_index), (0, node.manifest().version.0));
     }
-    // One that is ahead of this member is told nothing until the member has come there.
+    // A watcher that is ahead of this member receives nothing until the member catches up.
     let mut ahead = node.manifest().token();
     ahead.index.0 += 1;
     let mut early = Box::pin(watchers.watch(from(ahead)));

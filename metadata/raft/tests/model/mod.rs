@@ -1,6 +1,6 @@
 //! Compares the state machine with a naive model over random histories.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod embedder;
 mod expiry;

@@ -1,4 +1,4 @@
-//! A snapshot of which the connection is lost half-way, silently.
+//! A snapshot transfer whose connection is silently lost halfway.
 
 use crate::serve::support::proxy::Proxy;
 use crate::serve::support::{Served, keep_port, listeners};
@@ -48,11 +48,11 @@ async fn a_snapshot_that_is_lost_half_way_holds_its_follower_up_for_seconds_only
     for member in served.values() {
         member.node.wait_ready(Duration::from_secs(60)).await.unwrap();
     }
-    // Once this is taken in, the group has heard from each member which commands it reads.
+    // Once this is accepted, every member has reported its command version.
     let nodes: Vec<&MetadataNode> = served.values().map(|member| &member.node).collect();
     put(&nodes, "first").await;
     drop(nodes);
-    // While it is away, the others write more than its log could ever bring it.
+    // While it is down, the others write so much that it needs a snapshot.
     let away = served.remove(&3).unwrap();
     let (disk, address) = (away.disk.clone(), away.address.clone());
     away.stop().await;
@@ -60,7 +60,7 @@ async fn a_snapshot_that_is_lost_half_way_holds_its_follower_up_for_seconds_only
     for number in 0..80 {
         put(&nodes, &format!("k{number}")).await;
     }
-    // The snapshot has more than twice as much.
+    // The snapshot is more than twice this size.
     proxy.lose_after(512 << 10);
     let listener = TcpListener::bind(&address).await.unwrap();
     let begun = Instant::now();

@@ -1,4 +1,4 @@
-//! Mutual TLS with real certificates: who may speak, who may not, and what is said of it.
+//! Mutual TLS with real certificates: which peers are accepted, and the errors for the others.
 
 use crate::serve::support::proxy::Proxy;
 use crate::serve::support::{Authority, Served, garbage, listeners};
@@ -12,21 +12,21 @@ use std::error::Error;
 use std::time::Duration;
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint};
 
-/// A group of one, that shows this certificate and wants one of the same authority.
+/// A single-member group that presents this certificate and requires one from the same CA.
 async fn server(files: &TlsFiles) -> Served {
     let (id, listener) = listeners(&[1]).await.pop_first().unwrap();
     let members = BTreeMap::from([(1, listener.local_addr().unwrap().to_string())]);
     Served::start(id, listener, members, Some(files), |_| {}).await
 }
 
-/// What a peer with these files hears from a member.
+/// Sends a hello to a member as a peer with these files.
 async fn hello(files: Option<&TlsFiles>, address: &str) -> Result<PeerResponse, TransportError> {
     let transport = GrpcTransport::new(2, files).unwrap();
     let peer = Peer { id: 1, address: address.to_owned(), directory: 0 };
     tokio::time::timeout(Duration::from_secs(30), transport.call(&peer, PeerRequest::Hello { from: 9 })).await.unwrap()
 }
 
-/// Why a peer is not heard.
+/// Returns the error of a rejected peer.
 async fn refused(files: Option<&TlsFiles>, address: &str) -> String {
     let error = hello(files, address).await.unwrap_err();
     let text = error.to_string();
@@ -59,7 +59,7 @@ async fn three_members_and_a_client_speak_over_tls() {
     }
 }
 
-/// Whoever leads takes it; the others get it from the leader.
+/// Commits on the current leader, which replicates to the others.
 async fn commit(served: &[Served], namespace: &str) {
     let deadline = tokio::time::Instant::now() + Duration::from_secs(60);
     'found: loop {
@@ -96,7 +96,7 @@ async fn certificates_and_their_authority_are_replaced_while_the_members_commit(
     for member in &served {
         member.node.wait_ready(Duration::from_secs(60)).await.unwrap();
     }
-    // Each step is one that a person makes: all members trust both, then they show the new ones, then they trust the new authority alone.
+    // The steps of a CA rotation: all members trust both CAs, then present new certificates, then trust only the new CA.
     let both = format!("{}{}", old.pem(), new.pem());
     for (step, authorities, is_renewed) in [("trust-both", both.as_str(), false), ("show-new", both.as_str(), true), ("trust-new", new.pem(), true)] {
         for (at, files) in files.iter().enumerate() {
@@ -108,7 +108,7 @@ async fn certificates_and_their_authority_are_replaced_while_the_members_commit(
             std::fs::write(&files.authority, authorities).unwrap();
             commit(&served, &format!("{step}-at-{at}")).await;
         }
-        // Connections that live have what they began with.
+        // Existing connections keep their original certificates.
         proxies.iter().for_each(Proxy::cut);
         commit(&served, step).await;
     }
@@ -136,8 +136,8 @@ async fn a_certificate_that_has_expired_is_replaced_and_the_member_is_heard_agai
     server.stop().await;
 }
 
-/// Whether a refusal tells one of these alerts, or that the connection ended: the member refuses after the caller's handshake is done (RFC 8446,
-/// 4.4.2.4), so the end may be seen before the alert.
+/// Returns whether an error contains one of these alerts or reports a closed connection. The member rejects the certificate after the client's
+/// handshake is complete (RFC 8446, 4.4.2.4), so the client may see the close before the alert.
 fn tells(text: &str, alerts: &[&str]) -> bool {
     let ends = ["connection closed", "roken pipe", "onnection reset"];
     alerts.iter().chain(&ends).any(|reason| text.contains(reason))
@@ -164,7 +164,7 @@ async fn who_has_no_certificate_of_the_authority_is_refused_with_the_reason() {
     let text = refused(None, &server.address).await;
     assert!(text.contains("give --tls-ca, --tls-cert and --tls-key"), "{text}");
 
-    // A client that shows none.
+    // A client without a certificate.
     let authorities = Certificate::from_pem(std::fs::read(&good.authority).unwrap());
     let endpoint = Endpoint::from_shared(format!("https://{}", server.address)).unwrap();
     let channel = endpoint.tls_config(ClientTlsConfig::new().ca_certificate(authorities)).unwrap().connect_lazy();
@@ -208,7 +208,7 @@ fn files_that_do_not_hold_what_they_should_are_named() {
     let good = authority.files("good", "127.0.0.1", false);
     let error = |files: TlsFiles| GrpcTransport::new(1, Some(&files)).err().unwrap().to_string();
     let (missing, garbage) = (authority.path("missing"), garbage(&authority.path("garbage")));
-    // In form they are certificates.
+    // Valid PEM with invalid contents.
     let hollow = authority.path("hollow");
     std::fs::write(&hollow, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n").unwrap();
     for bad in [&missing, &garbage, &hollow, &authority.path("")] {
@@ -222,7 +222,7 @@ fn files_that_do_not_hold_what_they_should_are_named() {
             assert!(text.contains(bad.to_str().unwrap()), "{text}");
         }
     }
-    // A key of another certificate.
+    // The key of another certificate.
     let other = authority.files("other", "127.0.0.1", false);
     let text = error(TlsFiles { key: other.key.clone(), ..good.clone() });
     assert!(text.contains(other.key.to_str().unwrap()) && text.contains(good.certificate.to_str().unwrap()), "{text}");

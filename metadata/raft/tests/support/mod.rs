@@ -1,6 +1,6 @@
 //! Members on simulated disks.
 
-#![allow(unreachable_pub, reason = "a test program has no outside, so `pub` is the short form of `pub(crate)`")]
+#![allow(unreachable_pub, reason = "a test binary exports nothing, so `pub` is short for `pub(crate)`")]
 
 pub mod leader;
 pub mod stepped;

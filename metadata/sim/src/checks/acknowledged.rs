@@ -1,9 +1,9 @@
-//! What was acknowledged to clients: WA-1 and RA-1.
+//! Checks acknowledgements to clients against WA-1 and RA-1.
 
 use super::{Failure, LogCheck};
 use std::collections::BTreeMap;
 
-/// Acknowledged commands by their position, and the ids that were given.
+/// The acknowledged commands by log index, and the allocated ids.
 #[derive(Debug, Default)]
 pub struct Acknowledged {
     commands: BTreeMap<u64, Command>,
@@ -14,12 +14,12 @@ pub struct Acknowledged {
 #[derive(Debug)]
 struct Command {
     text: String,
-    /// Bytes that its stored form holds and no other command's.
+    /// Bytes that occur only in this command's encoding.
     mark: Vec<u8>,
 }
 
 impl Acknowledged {
-    /// A command was acknowledged at a position. `text` is part of its entry's text, `mark` of its entry's bytes.
+    /// Records that a command was acknowledged at a log index. `text` is part of its entry's text, and `mark` part of its bytes.
     pub fn add(&mut self, index: u64, text: &str, mark: &[u8]) -> Result<(), Failure> {
         let command = Command { text: text.to_owned(), mark: mark.to_owned() };
         match self.commands.insert(index, command) {
@@ -28,43 +28,43 @@ impl Acknowledged {
         }
     }
 
-    /// Ids `first..first + count` were given to a client.
+    /// Records that ids `first..first + count` were allocated to a client.
     pub fn given(&mut self, kind: &'static str, first: u64, count: u64) -> Result<(), Failure> {
         let end = first + count;
         let before = self.given.range((kind, 0)..(kind, end)).next_back();
         if let Some(((_, other), other_end)) = before
             && *other_end > first
         {
-            return Err(Failure::new("RA-1", format!("{kind} {first}..{end} were given, and {other}..{other_end} before")));
+            return Err(Failure::new("RA-1", format!("{kind} {first}..{end} overlap the earlier allocation {other}..{other_end}")));
         }
         self.given.insert((kind, first), end);
         Ok(())
     }
 
-    /// How many commands were acknowledged.
+    /// Returns the number of acknowledged commands.
     #[must_use]
     pub fn len(&self) -> usize {
         self.commands.len()
     }
 
-    /// Whether none was.
+    /// Returns whether no command was acknowledged.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.commands.is_empty()
     }
 
-    /// The newest acknowledged position.
+    /// Returns the highest acknowledged log index.
     #[must_use]
     pub fn last(&self) -> Option<u64> {
         self.commands.last_key_value().map(|(index, _)| *index)
     }
 
-    /// Acknowledged positions from one on, with the marks of their entries.
+    /// Returns the acknowledged log indexes from `index` on, with the marks of their entries.
     pub fn marks_from(&self, index: u64) -> impl Iterator<Item = (u64, &[u8])> {
         self.commands.range(index..).map(|(index, command)| (*index, command.mark.as_slice()))
     }
 
-    /// Whether everything that was acknowledged is what was committed.
+    /// Checks that every acknowledged command was committed at its index.
     pub fn compare(&self, log: &LogCheck) -> Result<(), Failure> {
         for (index, Command { text, .. }) in &self.commands {
             match log.committed_text(*index) {

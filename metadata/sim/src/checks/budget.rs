@@ -1,7 +1,7 @@
-//! BG-1, judged by every version that the budget had and by what its spenders really used.
+//! Checks BG-1 against every version of the budget and the spenders' actual usage.
 //!
-//! A compare-and-swap succeeds only on a version that its proposer has read. So the versions that were read, and the last one, are all that there
-//! were, at any log index.
+//! A compare-and-swap only succeeds on a version that its proposer has read. So the versions that were read, plus the last one, are all versions
+//! that ever existed.
 
 use super::Failure;
 use siltstone_core::CommitIndex;
@@ -9,7 +9,7 @@ use siltstone_cost::budget::{Account, Block, Budget, Day, Money};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// What was seen of the budget.
+/// The observed budget versions and usage.
 #[derive(Debug, Default)]
 pub struct BudgetCheck {
     versions: BTreeMap<CommitIndex, Budget>,
@@ -17,17 +17,17 @@ pub struct BudgetCheck {
 }
 
 impl BudgetCheck {
-    /// Somebody has read a version.
+    /// Records a version that was read.
     pub fn read(&mut self, changed_at: CommitIndex, budget: &Budget) {
         self.versions.entry(changed_at).or_insert_with(|| budget.clone());
     }
 
-    /// A worker has worked on a block.
+    /// Records a worker's usage of a block.
     pub fn used(&mut self, block: &Block, time: Duration) {
         self.used.entry((block.account, block.day)).or_default().0 += time.as_millis() as u64 * block.price_per_hour.0 / 3_600_000;
     }
 
-    /// No version raises a day or a month above its cap, and the last one accounts for all that was used.
+    /// Checks that no version raises a day or month above its cap, and that the last one accounts for all usage.
     pub fn check(&self) -> Result<(), Failure> {
         let mut before = &Budget::default();
         for (index, after) in &self.versions {
@@ -43,7 +43,7 @@ impl BudgetCheck {
         }
         let booked = sums(before, |day| day.0);
         let unbooked = self.used.iter().find(|((account, day), used)| used.0 > booked.get(&(*account, day.0)).copied().unwrap_or(0));
-        unbooked.map_or(Ok(()), |(period, used)| Err(Failure::new("BG-1", format!("{period:?} has used {used}, more than the ledger knows of"))))
+        unbooked.map_or(Ok(()), |(period, used)| Err(Failure::new("BG-1", format!("{period:?} has used {used}, more than the ledger records"))))
     }
 }
 

@@ -1,24 +1,24 @@
-//! Leaders, entries and states as they were seen: LD-1 and CP-1.
+//! Checks the observed leaders, entries and states against LD-1 and CP-1.
 //!
-//! Entries are seen where leaders send them, lost messages included; what is committed is seen where a member has applied it. Between the two, an
-//! entry's predecessor is known, so one applied position tells of all before it.
+//! Entries are observed when a leader sends them, even if the message is lost. Commits are observed when a member applies an entry. Each entry's
+//! predecessor is known, so one applied index determines all earlier entries.
 
 use super::Failure;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// Of so many memberships one holds: the newest may not be committed, and those before it may be the two halves of one change.
+/// One of this many newest memberships is in effect: the newest may be uncommitted, and earlier ones may be the two steps of one change.
 const MEMBERSHIPS: usize = 4;
 
-/// An entry's id: its leader's term and number, and its position.
+/// A log id: the leader's term and id, and the log index.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct LogId {
     /// The leader's term.
     pub term: u64,
     /// The leader.
     pub leader: u64,
-    /// The position.
+    /// The log index.
     pub index: u64,
 }
 
@@ -28,29 +28,29 @@ impl fmt::Display for LogId {
     }
 }
 
-/// An entry on its way.
+/// An entry observed in an append request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SeenEntry {
     /// Its id.
     pub id: LogId,
-    /// What it says.
+    /// Its content.
     pub text: String,
-    /// The sets of voters of the membership that it sets, if it sets one.
+    /// The voter sets, if it is a membership entry.
     pub voters: Option<Vec<BTreeSet<u64>>>,
 }
 
-/// What was seen of the group's log.
+/// The observations of the group's log.
 #[derive(Debug, Default)]
 pub struct LogCheck {
-    /// The life in which a leader (term, member) was seen to lead.
+    /// The process in which each leader (term, member) was observed.
     leaders: BTreeMap<(u64, u64), u64>,
     entries: BTreeMap<LogId, Known>,
     committed: BTreeMap<u64, LogId>,
-    /// Entries that were applied before anybody was sent them, as where one member is a quorum, and by whom: what stands before them is not known.
+    /// Entries that were applied before being sent, as with a single-voter quorum, and the member that applied them. Their predecessors are unknown.
     unlinked: BTreeMap<LogId, u64>,
-    /// The highest vote (term, candidate) of each member that another was told of.
+    /// The highest vote (term, candidate) that each member has sent to another.
     votes: BTreeMap<u64, (u64, u64)>,
-    /// Sets of voters by the entry that made them so; `None` for those that the group began with.
+    /// The voter sets by the entry that set them, or `None` for the initial ones.
     voters: BTreeMap<Option<LogId>, Vec<BTreeSet<u64>>>,
     /// The hash of the state at each version that was seen.
     states: BTreeMap<u64, u64>,
@@ -69,43 +69,43 @@ impl LogCheck {
         Self { voters: BTreeMap::from([(None, vec![voters.into_iter().collect()])]), ..Self::default() }
     }
 
-    /// The newest sets of voters that may hold: those of entries that were sent, committed or not.
+    /// Returns the newest voter sets that may be in effect, from sent entries whether committed or not.
     pub fn newest_voters(&self) -> impl Iterator<Item = &[BTreeSet<u64>]> {
         self.voters.values().rev().take(MEMBERSHIPS).map(Vec::as_slice)
     }
 
-    /// A member leads, in a life of it.
+    /// Records that a member is the leader of a term in the given process.
     pub fn leads(&mut self, term: u64, member: u64, life: u64) -> Result<(), Failure> {
         let first = *self.leaders.entry((term, member)).or_insert(life);
         if first == life {
             return Ok(());
         }
-        Err(Failure::new("LD-1", format!("member {member} leads term {term} in its life {life}, and led it in life {first}")))
+        Err(Failure::new("LD-1", format!("member {member} leads term {term} in process {life}, but already led it in process {first}")))
     }
 
-    /// A member told another that its vote is this: from then on it must know.
+    /// Records that a member sent this vote to another. It must never forget it.
     pub fn told_vote(&mut self, member: u64, vote: (u64, u64)) {
         let told = self.votes.entry(member).or_insert(vote);
         *told = vote.max(*told);
     }
 
-    /// A member's vote as it knows it.
+    /// Checks a member's current vote against the votes that it has sent.
     pub fn has_vote(&mut self, member: u64, vote: (u64, u64)) -> Result<(), Failure> {
         match self.votes.get(&member) {
             Some(told) if vote < *told => {
-                Err(Failure::new("WA-1", format!("member {member} has vote {}-{}, and told others of {}-{}", vote.0, vote.1, told.0, told.1)))
+                Err(Failure::new("WA-1", format!("member {member} has vote {}-{}, but has already sent {}-{}", vote.0, vote.1, told.0, told.1)))
             }
             _ => Ok(()),
         }
     }
 
-    /// How many leaders there were.
+    /// Returns the number of leaders.
     #[must_use]
     pub fn leaders(&self) -> usize {
         self.leaders.len()
     }
 
-    /// A leader sends entries that follow `before`.
+    /// Records that a leader sent entries that follow `before`.
     pub fn sent<I>(&mut self, before: Option<LogId>, entries: I) -> Result<(), Failure>
     where
         I: IntoIterator<Item = SeenEntry>,
@@ -137,7 +137,7 @@ impl LogCheck {
         Ok(())
     }
 
-    /// A member has applied the log up to and with an entry.
+    /// Records that a member has applied the log up to and including `last`.
     pub fn applied(&mut self, member: u64, last: LogId) -> Result<(), Failure> {
         self.committed_up_to(member, Some(last), last)
     }
@@ -163,7 +163,7 @@ impl LogCheck {
         Ok(())
     }
 
-    /// A member's state after a position.
+    /// Checks the hash of a member's state at a log index against those of the other members.
     pub fn state(&mut self, member: u64, version: u64, hash: u64) -> Result<(), Failure> {
         let first = *self.states.entry(version).or_insert(hash);
         if first == hash {
@@ -172,19 +172,19 @@ impl LogCheck {
         Err(Failure::new("CP-1", format!("the state of member {member} at position {version} has hash {hash:016x}, another's had {first:016x}")))
     }
 
-    /// What the entry that was committed at a position says; `None` when that is not known.
+    /// Returns the content of the entry committed at a log index, if known.
     #[must_use]
     pub fn committed_text(&self, index: u64) -> Option<&str> {
         self.entries.get(self.committed.get(&index)?).map(|known| known.text.as_str())
     }
 
-    /// Whether the entry at a position was committed before anybody was sent it, and then travelled in a snapshot: nobody saw what it says.
+    /// Returns whether the entry at a log index was committed before being sent and then only replicated in a snapshot, so its content is unknown.
     #[must_use]
     pub fn is_unseen(&self, index: u64) -> bool {
         self.committed.range(index..).next().is_some_and(|(_, next)| self.unlinked.contains_key(next))
     }
 
-    /// The newest position that was applied anywhere.
+    /// Returns the newest log id applied by any member.
     #[must_use]
     pub fn committed_last(&self) -> Option<LogId> {
         self.committed.last_key_value().map(|(_, id)| *id)

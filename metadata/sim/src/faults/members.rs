@@ -1,4 +1,4 @@
-//! Members come and go while other things break. What fails half-way stays so, as when an operator gives up.
+//! Adds and removes members during other faults. A change that fails halfway is left unfinished, as when an operator gives up.
 
 use crate::event;
 use crate::rng::Rng;
@@ -9,16 +9,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A group does not shrink below this, so that it outlives a crash.
+/// The minimum number of voters, so that the group survives a crash.
 const VOTERS_MIN: usize = 3;
 
-/// How often a step is tried.
+/// The number of attempts per change.
 const TRIES: u32 = 30;
 
 /// The time between tries.
 const PAUSE: Duration = Duration::from_millis(150);
 
-/// Takes a member in, or lets one go.
+/// Adds or removes a member.
 pub(super) fn change(world: &Arc<World>, rng: &mut Rng) {
     let outside = world.members.values().find(|member| member.standing() == Standing::Outside).map(|member| member.id);
     let inside = world.ids();
@@ -41,7 +41,7 @@ fn voters(node: &MetadataNode) -> BTreeSet<u64> {
 }
 
 async fn take_in(world: Arc<World>, id: u64) {
-    event!(world.trace, "member {id} is to be taken in");
+    event!(world.trace, "member {id} is joining");
     world.members[&id].enter();
     let address = format!("member-{id}");
     let mut is_learner = false;
@@ -57,7 +57,7 @@ async fn take_in(world: Arc<World>, id: u64) {
         let mut voters = voters(&node);
         voters.insert(id);
         let outcome = node.change_voters(&voters).await;
-        event!(world.trace, "member {id} is given a vote: {outcome:?}");
+        event!(world.trace, "member {id} is promoted: {outcome:?}");
         if outcome.is_ok() {
             return;
         }
@@ -65,7 +65,7 @@ async fn take_in(world: Arc<World>, id: u64) {
 }
 
 async fn let_go(world: Arc<World>, id: u64, is_told: bool) {
-    event!(world.trace, "member {id} is to go");
+    event!(world.trace, "member {id} is leaving");
     let mut has_vote = true;
     for _ in 0..TRIES {
         tokio::time::sleep(PAUSE).await;
@@ -77,7 +77,7 @@ async fn let_go(world: Arc<World>, id: u64, is_told: bool) {
                 return;
             }
             let outcome = node.change_voters(&voters).await;
-            event!(world.trace, "member {id} loses its vote: {outcome:?}");
+            event!(world.trace, "member {id} is demoted: {outcome:?}");
             has_vote = outcome.is_err();
             continue;
         }
@@ -85,7 +85,7 @@ async fn let_go(world: Arc<World>, id: u64, is_told: bool) {
         event!(world.trace, "member {id} is removed: {outcome:?}");
         match outcome {
             Ok(()) if is_told => return world.members[&id].remove(),
-            // Nobody ends its process: it must find out by itself.
+            // Its process is not stopped, so it must detect the removal itself.
             Ok(()) => return world.members[&id].forget(),
             Err(MembershipError::Unknown { .. }) => return,
             Err(_) => {}

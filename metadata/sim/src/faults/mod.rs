@@ -1,4 +1,4 @@
-//! What breaks, when, and for how long: drawn from the seed.
+//! The fault schedule, drawn from the seed.
 
 mod members;
 
@@ -12,7 +12,7 @@ use siltstone_raft::MetadataNode;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Syncs of a disk that works.
+/// The sync latency of a healthy disk.
 const CALM_DISK_MS: std::ops::RangeInclusive<u64> = 0..=2;
 
 /// Faults of one run.
@@ -28,7 +28,7 @@ impl Faults {
         Self { world: world.clone(), rng: Rng::new(world.seed, Stream::Faults, 0) }
     }
 
-    /// Breaks things for as long as the plan says.
+    /// Injects faults for the duration that the plan specifies.
     pub async fn run(&mut self) {
         let world = self.world.clone();
         world.net.set_weather(world.plan.weather.clone());
@@ -44,7 +44,7 @@ impl Faults {
         }
     }
 
-    /// One kind of fault ends.
+    /// Ends one kind of fault.
     fn ease(&mut self) {
         let world = self.world.clone();
         match self.rng.below(4) {
@@ -53,17 +53,17 @@ impl Faults {
                 world.net.heal();
             }
             2 => {
-                event!(world.trace, "fault: disks are as they were");
+                event!(world.trace, "fault: disk latencies are restored");
                 world.members.values().for_each(|member| member.pace.set(world.plan.disk_ms.clone()));
             }
             _ => {
-                event!(world.trace, "fault: the weather is as it was");
+                event!(world.trace, "fault: network conditions are restored");
                 world.net.set_weather(world.plan.weather.clone());
             }
         }
     }
 
-    /// A member: more often than by chance the one that leads.
+    /// Picks a member, with a bias towards the leader.
     fn victim(&mut self) -> u64 {
         let any = *self.rng.pick(&self.world.ids());
         let prefers_leader = self.rng.chance(400);
@@ -116,7 +116,7 @@ impl Faults {
                 let (member, trace_world, hang_ms) = (member.clone(), world.clone(), self.rng.within(&(100..=6_000)));
                 drop(tokio::spawn(async move {
                     tokio::time::sleep(Duration::from_millis(hang_ms)).await;
-                    event!(trace_world.trace, "fault: the disk of {victim} hangs no more");
+                    event!(trace_world.trace, "fault: the disk of {victim} recovers");
                     member.pace.set(trace_world.plan.disk_ms.clone());
                 }));
             }
@@ -166,30 +166,30 @@ impl Faults {
             lost_permille: *rng.pick(&[0, 20, 100, 400]),
             twice_permille: *rng.pick(&[0, 50, 300]),
         };
-        event!(self.world.trace, "fault: the weather is {weather:?}");
+        event!(self.world.trace, "fault: network conditions are {weather:?}");
         self.world.net.set_weather(weather);
     }
 }
 
-/// The leader hands the lead over.
+/// Makes the leader transfer leadership.
 fn transfer(world: &Arc<World>, rng: &mut Rng) {
     let Some((life, node)) = world.leader().and_then(|leader| world.running(leader)) else { return };
-    // Whoever asked may have gone before it is done.
+    // The caller sometimes cancels the transfer.
     let patience_ms = if rng.chance(300) { rng.below(200) } else { u64::MAX };
-    event!(world.trace, "fault: {} hands the lead over", life.member);
+    event!(world.trace, "fault: {} transfers leadership", life.member);
     let world = world.clone();
     drop(tokio::spawn(async move { hand_over(&world, life.member, node, Duration::from_millis(patience_ms)).await }));
 }
 
 async fn hand_over(world: &World, member: u64, node: MetadataNode, patience: Duration) {
-    // Dropped half-way, it leaves the member as it was.
+    // A cancelled transfer leaves the member as it was.
     if let Ok(is_done) = tokio::time::timeout(patience, node.transfer_leadership()).await {
-        event!(world.trace, "{member} handed the lead over: {is_done}");
+        event!(world.trace, "{member} transferred leadership: {is_done}");
         node.resume_after_transfer();
     }
 }
 
-/// Everything works from now on.
+/// Ends all faults.
 pub fn calm(world: &World) {
     event!(world.trace, "calm");
     world.net.heal();

@@ -1,36 +1,36 @@
-//! A job of the group, as a sequential object: its name has a live epoch or none; to register ends the one before.
+//! The sequential model of a job: it has at most one live epoch, and registering ends the previous one.
 
 use super::Model;
 
-/// What a client asks of a job.
+/// A client's call on a job.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum JobCall {
-    /// Registers it: a new epoch.
+    /// Registers a new epoch.
     Register,
-    /// Ends an epoch that this or another client was shown.
+    /// Ends an epoch that a client has seen.
     Fence(u64),
-    /// Asks for ids under such an epoch.
+    /// Allocates ids under an epoch that a client has seen.
     Allocate(u64),
     /// Reads its live epoch.
     Read,
 }
 
-/// What it was told.
+/// The response to a call on a job.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum JobReturn {
     /// Registered, as this epoch.
     Epoch(u64),
-    /// The epoch is over now.
+    /// The epoch has ended.
     Ended,
-    /// Ids were given.
+    /// Ids were allocated.
     Given,
-    /// Ids were refused, because the epoch is over (EP-1).
+    /// The allocation was rejected, because the epoch has ended (EP-1).
     Refused,
     /// The live epoch.
     Live(Option<u64>),
 }
 
-/// The object.
+/// The model of a job.
 #[derive(Clone, Copy, Debug)]
 pub struct JobModel;
 
@@ -45,12 +45,12 @@ pub struct JobState {
 enum Live {
     None,
     Epoch(u64),
-    /// One that nobody was told yet, as the outcome of its registration is not known.
+    /// An epoch that no client has seen yet, because its registration had an unknown outcome.
     Untold,
 }
 
 impl JobState {
-    /// The job has an epoch of which the clients know now: they rise.
+    /// Returns the state after clients have seen this epoch, or `None` if it is not higher than all earlier ones.
     const fn told(self, epoch: u64) -> Option<Self> {
         if epoch > self.seen_max { Some(Self { live: Live::Epoch(epoch), seen_max: epoch }) } else { None }
     }
@@ -74,7 +74,7 @@ impl Model for JobModel {
                 Some(if is_live(*epoch) { JobState { live: Live::None, ..*state } } else { *state })
             }
             (JobCall::Allocate(epoch), Some(JobReturn::Given)) => is_live(*epoch).then_some(*state),
-            // An epoch that clients were shown is never one that nobody was told yet.
+            // An epoch that a client has seen cannot be the unseen one.
             (JobCall::Allocate(epoch), Some(JobReturn::Refused)) => (!is_live(*epoch)).then_some(*state),
             (JobCall::Allocate(_) | JobCall::Read, None) => Some(*state),
             (JobCall::Read, Some(JobReturn::Live(found))) => match (state.live, found) {

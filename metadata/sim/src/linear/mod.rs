@@ -1,8 +1,8 @@
-//! Whether a history of concurrent calls is linearizable: whether each call can be thought to have happened at one moment between its beginning and
-//! its end, so that a sequential object answers the same. The search is that of Wing and Gong (1993) with Lowe's memory of the configurations
-//! that were met (2017).
+//! A linearizability checker. A history is linearizable if each call can be placed at one instant between its start and end such that a
+//! sequential model gives the same responses. The search is that of Wing and Gong (1993), with Lowe's memoization of visited configurations
+//! (2017).
 //!
-//! What is deliberately not here: partition by object (callers check each object's history for itself, which is enough: Herlihy and Wing 1990).
+//! Callers check each object's history separately, which is sufficient (Herlihy and Wing 1990).
 
 mod job;
 mod setting;
@@ -17,49 +17,49 @@ use std::hash::Hash;
 pub trait Model {
     /// Its state.
     type State: Clone + Eq + Hash;
-    /// What it is asked.
+    /// A call on it.
     type Call;
-    /// What it answers.
+    /// Its response.
     type Return;
 
     /// The state before the first call.
     fn initial(&self) -> Self::State;
 
-    /// The state after a call that answered so, or whose answer is not known; `None` when the object cannot answer so.
+    /// Returns the state after a call with this response (`None` if unknown), or `None` if the model cannot give that response.
     fn apply(&self, state: &Self::State, call: &Self::Call, answer: Option<&Self::Return>) -> Option<Self::State>;
 
-    /// Whether two calls, neither of whose answers is known, do the same: then only one order of them need be tried.
+    /// Returns whether two calls with unknown outcomes are interchangeable, so that only one order needs to be tried.
     fn are_twins(&self, one: &Self::Call, other: &Self::Call) -> bool;
 }
 
-/// A call with the moments of its beginning and its end. All moments of a history differ.
+/// A call with its start and end times. All times in a history are distinct.
 #[derive(Clone, Debug)]
 pub struct Operation<C, R> {
-    /// Who asked.
+    /// The client.
     pub client: u64,
-    /// What was asked.
+    /// The call.
     pub call: C,
-    /// When.
+    /// The start time.
     pub invoked: u64,
-    /// The answer and its moment. `None`: it is not known whether the call happened, and it may happen at any later time.
+    /// The end time and response. `None` means that the outcome is unknown, and the call may take effect at any later time.
     pub answer: Option<(u64, R)>,
-    /// It never happened: checks are not asked about it.
+    /// The call had no effect and is excluded from the check.
     pub is_void: bool,
 }
 
-/// What a check found.
+/// The result of a check.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Verdict {
-    /// There is an order.
+    /// A valid order exists.
     Linearizable,
-    /// There is none. These calls (by their place in the history) are the most that could be ordered; one of `next` had to follow.
+    /// No valid order exists. Calls are identified by their index in the history.
     Violation {
-        /// In their order.
+        /// The longest valid prefix.
         ordered: Vec<usize>,
-        /// Calls that could come next by their times, none of which fits.
+        /// The calls that could follow by their times. None of them fits.
         next: Vec<usize>,
     },
-    /// The search was given up after so many steps.
+    /// The search hit the step limit.
     Undecided,
 }
 
@@ -74,7 +74,7 @@ where
 struct Search<'h, M: Model> {
     model: &'h M,
     history: &'h [Operation<M::Call, M::Return>],
-    /// Places in the history in the order in which they are tried: by their beginning, those without an answer last.
+    /// History indexes in the order in which they are tried: by start time, with unanswered calls last.
     order: Vec<usize>,
     /// Which of `order` were put into the sequence.
     is_done: Vec<u64>,
@@ -129,7 +129,7 @@ impl<'h, M: Model> Search<'h, M> {
         Verdict::Undecided
     }
 
-    /// Puts the next call that fits into the sequence, from a place on.
+    /// Appends the next fitting call to the sequence, searching from `from`.
     fn advance(&mut self, from: usize, state: &M::State) -> Option<(usize, M::State)> {
         let candidates: Vec<usize> = self.candidates(from).collect();
         for place in candidates {
@@ -145,7 +145,7 @@ impl<'h, M: Model> Search<'h, M> {
         None
     }
 
-    /// Calls that may come next by their times alone: those that began before each call that is left ended.
+    /// Returns the calls that may come next by time alone: those that started before every remaining call ended.
     fn candidates(&self, from: usize) -> impl Iterator<Item = usize> {
         let left = (0..self.order.len()).filter(|place| !self.is_done(*place));
         let first_end = left.filter_map(|place| self.operation(place).answer.as_ref().map(|(end, _)| *end)).min().unwrap_or(u64::MAX);
@@ -154,7 +154,7 @@ impl<'h, M: Model> Search<'h, M> {
         })
     }
 
-    /// Whether an earlier call that is left does all that this one could.
+    /// Returns whether an earlier remaining call is interchangeable with this one.
     fn is_twin(&self, earlier: usize, place: usize) -> bool {
         let (one, other) = (self.operation(earlier), self.operation(place));
         one.answer.is_none() && other.answer.is_none() && !self.is_done(earlier) && self.model.are_twins(&one.call, &other.call)

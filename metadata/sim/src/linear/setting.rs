@@ -2,23 +2,23 @@
 
 use super::Model;
 
-/// What a client asks of a setting. Values of different calls differ.
+/// A client's call on a setting. Each call writes a distinct value.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SettingCall {
-    /// Gives it a value, or removes it.
+    /// Sets or removes the value.
     Put(Option<String>),
     /// The same, if it has the expected value.
     Swap {
-        /// What it must have: `None` for no value.
+        /// The expected value, or `None` if it must be unset.
         expected: Option<String>,
-        /// What it gets.
+        /// The new value.
         value: Option<String>,
     },
     /// Reads it.
     Read,
 }
 
-/// What it was told.
+/// The response to a call on a setting.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SettingReturn {
     /// It has the new value.
@@ -29,7 +29,7 @@ pub enum SettingReturn {
     Value(Option<String>),
 }
 
-/// The object.
+/// The model of a setting.
 #[derive(Clone, Copy, Debug)]
 pub struct SettingModel;
 

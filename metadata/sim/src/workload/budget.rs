@@ -18,12 +18,12 @@ use tokio::time::{sleep, timeout};
 
 /// 22:00 in Berlin on 2026-01-31: a day and a month end within the run.
 const BEGIN_MS: i64 = 1_769_893_200_000;
-/// Wall clocks run so much faster than virtual time, so that blocks expire.
+/// Wall clocks run this many times faster than virtual time, so that blocks expire.
 const CLOCK_SPEED: i64 = 500;
 const INDEXERS: u64 = 3;
 /// A second costs 1.
 const PRICE: Money = Money(3_600_000_000);
-/// A run goes on until all of these have happened, so that none passes because nothing did.
+/// A run continues until all of these have happened, so that it cannot pass vacuously.
 const EVENTS: [&str; 7] = ["query", "uptime", "cap reached", "cap lowered below spending", "crash", "block expired", "clock jump"];
 
 #[derive(Default)]
@@ -32,7 +32,7 @@ struct Seen {
     events: BTreeSet<&'static str>,
 }
 
-/// Plays the case.
+/// Runs the case.
 pub async fn spend_budget(world: &Arc<World>) -> Result<(), Failure> {
     let seen = Arc::new(Mutex::new(Seen::default()));
     let spender = |number: u64| Spender { client: Client::new(world, 4_000 + number), seen: seen.clone(), clock_error_ms: 0 };
@@ -106,7 +106,7 @@ impl Spender {
             let (rng, day) = (&mut self.client.rng, schedule.day(now_ms));
             let (today, month) = (budget.ledger.of_day(Account::Queries, day).total(), budget.ledger.of_month(Account::Queries, day).total());
             if budget.policy.is_none() || rng.chance(400) {
-                // Around what is spent, so that either cap is reached soon, or is passed already.
+                // Set caps near the current spending, so that they are reached soon or already exceeded.
                 let [daily_cap, monthly_cap] = [today, month].map(|spent| spent + Money(rng.below(1_200_000_000)) - Money(200_000_000));
                 let policy = Policy { schedule: schedule.clone(), price_per_hour: PRICE, daily_cap, monthly_cap, hard_query_ms: 0 };
                 budget.policy = rng.chance(950).then_some(policy);
@@ -124,7 +124,7 @@ impl Spender {
         }
     }
 
-    /// After a pause: the budget as some member has it, which may be far behind, and what the own clock says.
+    /// Pauses, then returns one member's possibly stale view of the budget, and this spender's clock.
     async fn look(&mut self, pause_ms_max: u64) -> (Budget, CommitIndex, i64) {
         loop {
             sleep(Duration::from_millis(1 + self.client.rng.below(pause_ms_max))).await;
@@ -142,7 +142,7 @@ impl Spender {
         }
     }
 
-    /// Whether it is known to be written.
+    /// Returns whether the write is known to have succeeded.
     async fn write(&mut self, budget: &Budget, changed_at: CommitIndex) -> bool {
         let expected = (self.client.world.sabotage != Sabotage::BlindBudget).then_some(changed_at);
         let body = CommandBody::PutSetting { key: BUDGET_KEY.to_owned(), value: Some(budget.encode()), expected };

@@ -1,4 +1,4 @@
-//! Load that does not wait: commands come at a rate, whatever became of those before. So queues fill, as they never do where clients wait.
+//! Open-loop load: commands arrive at a fixed rate regardless of earlier ones. This fills queues, which closed-loop clients never do.
 
 use super::Client;
 use crate::event;
@@ -6,10 +6,10 @@ use crate::world::World;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Numbers of the clients of bursts begin here.
+/// The first client id for bursts.
 const FIRST_NUMBER: u64 = 1 << 32;
 
-/// Proposes so many commands to whoever leads, one every `gap_ms`, each by a client of its own. Returns how many were acknowledged.
+/// Proposes `count` commands to the leader, one every `gap_ms`, each from its own client. Returns how many were acknowledged.
 pub async fn burst(world: Arc<World>, count: u64, gap_ms: u64) -> usize {
     event!(world.trace, "{count} commands come, one every {gap_ms} ms");
     let mut calls = Vec::new();

@@ -1,4 +1,4 @@
-//! Holders of epochs, who renew their leases as services do (LE-1): a third of a lease apart, at whoever leads, and at once again after a failure.
+//! Epoch holders that renew leases as services do (LE-1): with the leader every third of a lease, and again soon after a failure.
 
 use super::{Client, Outcome};
 use crate::checks::Failure;
@@ -11,13 +11,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// After a failure it is tried again this soon.
+/// The retry delay after a failure.
 const SOON: Duration = Duration::from_millis(100);
 
-/// Numbers of the clients that holders are begin here.
+/// The first client id for holders.
 const FIRST_NUMBER: u64 = 3_000;
 
-/// Holds one epoch after the other.
+/// A client that holds one epoch at a time.
 pub struct Holder {
     client: Client,
     held: Option<Held>,
@@ -25,7 +25,7 @@ pub struct Holder {
 
 struct Held {
     epoch: Epoch,
-    /// When the newest renewal was sent that the group answered.
+    /// When the last successful renewal was sent.
     renewed: Instant,
 }
 
@@ -36,7 +36,7 @@ impl Holder {
         Self { client: Client::new(world, FIRST_NUMBER + number), held: None }
     }
 
-    /// Registers, renews, and registers anew when its epoch is over, until the run ends.
+    /// Registers and renews until the run ends, registering again whenever its epoch ends.
     pub async fn run(mut self) {
         let third = Duration::from_millis(self.client.world.plan.config(1).lease_ms) / 3;
         loop {
@@ -48,7 +48,7 @@ impl Holder {
         }
     }
 
-    /// Registers, and is never heard again: the group must end the epoch by itself.
+    /// Registers and never renews, so the group must end the epoch.
     pub async fn register_and_fall_silent(mut self) -> Epoch {
         loop {
             if self.register().await
@@ -62,7 +62,7 @@ impl Holder {
 
     async fn register(&mut self) -> bool {
         let sent = Instant::now();
-        // A name of its own each time: another registration under the same name would end the epoch, and nothing but silence may.
+        // Use a new name each time. Registering the same name would end the epoch, and only lease expiry may do that here.
         self.client.counter += 1;
         let name = format!("held-{}-{}", self.client.number, self.client.counter);
         let outcome = self.client.propose(CommandBody::RegisterJob { name }).await;
@@ -87,11 +87,11 @@ impl Holder {
             return true;
         }
         event!(world.trace, "holder {}: epoch {} is over", self.client.number, held.epoch);
-        // A leader that is cut off takes up to an election to notice, and its word on a lease is worth as much less.
+        // A partitioned leader takes up to an election timeout to notice, which shortens the lease that it can guarantee.
         let due = lease.saturating_sub(Duration::from_millis(world.plan.config(1).election_ms_max));
         let after = held.renewed.elapsed();
         if after < due {
-            let what = format!("epoch {} was renewed, and over {} ms later; a lease is {} ms", held.epoch, after.as_millis(), lease.as_millis());
+            let what = format!("epoch {} was renewed, but ended {} ms later; a lease is {} ms", held.epoch, after.as_millis(), lease.as_millis());
             world.fail(Failure::new("LE-1", what));
         }
         false

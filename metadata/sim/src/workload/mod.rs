@@ -1,4 +1,4 @@
-//! Clients: each asks one thing at a time, of the member that it takes for the leader, and notes what it asked and was told.
+//! Simulated clients. Each sends one call at a time to the presumed leader, and records the call and its response.
 
 mod budget;
 mod burst;
@@ -20,16 +20,16 @@ use siltstone_metadata_client::{ClientError, MetadataClient};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a client waits for an answer, as a rule.
+/// The normal call timeout.
 const PATIENCE: Duration = Duration::from_secs(4);
 
-/// So many calls of a thousand are dropped sooner: whoever asked has gone.
+/// Calls per thousand that the client cancels early.
 const IMPATIENT_PERMILLE: u64 = 30;
 
-/// When those are dropped, in milliseconds.
+/// The time after which those calls are cancelled, in milliseconds.
 const IMPATIENT_MS: std::ops::RangeInclusive<u64> = 0..=60;
 
-/// Ids that a client asks for at once.
+/// Ids per allocation.
 const IDS: u32 = 3;
 
 pub use budget::spend_budget;
@@ -41,20 +41,20 @@ pub struct Client {
     world: Arc<World>,
     number: u64,
     rng: Rng,
-    /// The member that it asks.
+    /// The member that it calls.
     target: u64,
-    /// Makes its values differ.
+    /// Makes its values unique.
     counter: u64,
-    /// Epochs of each job that it was shown, the newest last.
+    /// The epochs that it has seen for each job, newest last.
     epochs: Vec<Vec<u64>>,
-    /// Each setting as it saw it last.
+    /// Its last view of each setting.
     settings: Vec<SettingSeen>,
 }
 
-/// What came of a call.
+/// The outcome of a call.
 enum Outcome<T> {
     Answered(T),
-    /// It changed nothing and never will.
+    /// It had no effect and never will.
     Refused,
     Unknown,
 }
@@ -77,7 +77,7 @@ impl Client {
         }
     }
 
-    /// Asks, until the run ends.
+    /// Makes calls until the run ends.
     pub async fn run(mut self) {
         loop {
             let think_ms = self.rng.within(&self.world.plan.think_ms);
@@ -88,7 +88,7 @@ impl Client {
 
     async fn ask(&mut self) {
         let object = usize::try_from(self.rng.below(self.world.plan.objects)).expect("a few");
-        // Where leases run out, epochs end without anybody's call, which the history of jobs has no word for.
+        // With lease expiry, epochs end without a call, which the job model cannot represent.
         let first = if self.world.plan.has_leases { 9 } else { 0 };
         match first + self.rng.below(20 - first) {
             0..=2 => self.ask_job(object, JobCall::Register).await,
@@ -104,7 +104,7 @@ impl Client {
         }
     }
 
-    /// An epoch that it was shown: mostly the newest.
+    /// Picks an epoch that this client has seen, usually the newest.
     fn epoch(&mut self, object: usize) -> Option<u64> {
         let known = &self.epochs[object];
         if known.is_empty() {
@@ -123,7 +123,7 @@ impl Client {
         }
     }
 
-    /// Proposes something, wherever it can; whether it was acknowledged.
+    /// Proposes a command to any member, and returns whether it was acknowledged.
     pub async fn probe(&mut self) -> bool {
         self.counter += 1;
         let body = CommandBody::CreateNamespace { name: format!("probe-{}-{}", self.number, self.counter) };
@@ -156,7 +156,7 @@ impl Client {
         }
     }
 
-    /// What a reply means for a job; `None` when nothing happened.
+    /// Converts a reply to a job response, or `None` if the call had no effect.
     fn job_answer(&self, call: &JobCall, reply: &Reply) -> Option<JobReturn> {
         let world = &self.world;
         match (call, reply) {
@@ -198,13 +198,13 @@ impl Client {
         if let Outcome::Answered(Reply::Namespace { id, created }) = outcome {
             let world = &self.world;
             if !created {
-                world.fail(Failure::new("RA-1", format!("namespace {name} was there before it was created")));
+                world.fail(Failure::new("RA-1", format!("namespace {name} existed before it was created")));
             }
             world.require(world.acknowledged.lock().given("namespace", u64::from(id.0), 1));
         }
     }
 
-    /// Proposes a command to the member that it takes for the leader.
+    /// Proposes a command to the presumed leader.
     async fn propose(&mut self, body: CommandBody) -> Outcome<Reply> {
         let Some((life, node)) = self.world.running(self.target) else {
             self.look_elsewhere();
@@ -217,7 +217,7 @@ impl Client {
             biased;
             _ = life.over() => Err(ClientError::UnknownOutcome { reason: "the member crashed".to_owned() }),
             outcome = tokio::time::timeout(patience, node.propose(body)) => {
-                outcome.unwrap_or_else(|_| Err(ClientError::UnknownOutcome { reason: "no answer in time".to_owned() }))
+                outcome.unwrap_or_else(|_| Err(ClientError::UnknownOutcome { reason: "timed out".to_owned() }))
             }
         };
         event!(self.world.trace, "client {} hears {}", self.number, Heard(&outcome));
@@ -237,7 +237,7 @@ impl Client {
         }
     }
 
-    /// Reads from the manifest, at least at the position that covers all that was answered before.
+    /// Performs a linearizable read of the manifest.
     async fn read<T>(&mut self, look: impl FnOnce(&Manifest) -> T) -> Outcome<T> {
         let Some((life, node)) = self.world.running(self.target) else {
             self.look_elsewhere();
@@ -270,7 +270,7 @@ impl Client {
     }
 }
 
-/// The bytes that a command's body has at the end of its stored form, which begins with the proposer's time.
+/// Returns the encoded command body, which follows the proposer's timestamp in the encoding.
 fn mark(body: &CommandBody) -> Vec<u8> {
     let command = Command { proposed_at_ms: 0, body: body.clone() };
     // A time of 0 takes one byte.

@@ -1,4 +1,4 @@
-//! What clients ask of settings.
+//! The clients' calls on settings.
 
 use super::{Client, Outcome};
 use crate::checks::Failure;
@@ -6,7 +6,7 @@ use crate::linear::{SettingCall, SettingReturn};
 use siltstone_core::CommitIndex;
 use siltstone_format::command::{CommandBody, Rejection, Reply};
 
-/// A setting as a client saw it last: its value, and the position of its last change.
+/// A client's last view of a setting: its value, and the log index of its last change.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SettingSeen {
     value: Option<String>,
@@ -19,7 +19,7 @@ impl Client {
         self.change(object, SettingCall::Put(value.clone()), value, None).await;
     }
 
-    /// From what it saw last, which is often not what is there.
+    /// Swaps against the last seen value, which is often stale.
     pub(super) async fn swap_setting(&mut self, object: usize) {
         let value = self.new_value();
         let SettingSeen { value: expected, changed_at } = self.settings[object].clone();
@@ -37,7 +37,7 @@ impl Client {
         self.settings[object] = SettingSeen { value, changed_at: found.map_or(CommitIndex(0), |setting| setting.changed_at) };
     }
 
-    /// A value that no other call has; now and then none.
+    /// Returns a unique value, or occasionally `None`.
     fn new_value(&mut self) -> Option<String> {
         self.counter += 1;
         (!self.rng.chance(100)).then(|| format!("{}-{}", self.number, self.counter))

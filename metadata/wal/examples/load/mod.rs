@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 /// About one flush's command.
 const PAYLOAD_BYTES: usize = 1_024;
 
-/// What appends came to.
+/// The results of a load.
 #[derive(Default)]
 pub(crate) struct Load {
     time: Duration,
@@ -21,11 +21,11 @@ pub(crate) struct Load {
     recycled: u64,
 }
 
-/// A sync of a healthy disk takes no longer, 99 times in a hundred.
+/// The p99 sync latency of a healthy disk.
 const HEALTHY_MS: u64 = LATENCY_BUCKETS_MS[3];
 
 impl Load {
-    /// Lets appenders append for a while, and adds what that came to.
+    /// Runs appenders for `duration` and accumulates the results.
     pub(crate) fn run(&mut self, wal: &Wal, appenders: usize, duration: Duration) -> Result<(), WalError> {
         let before = wal.metrics().snapshot();
         let (turn, latencies) = (Mutex::new(()), Mutex::new(&mut self.latencies));
@@ -63,7 +63,7 @@ impl Load {
         Ok(())
     }
 
-    /// The latency below which so many of a hundred appends are.
+    /// Returns a percentile of the append latency.
     pub(crate) fn percentile(&mut self, percent: usize) -> Duration {
         self.latencies.sort_unstable();
         self.latencies.get(self.latencies.len() * percent / 100).copied().unwrap_or_default()
@@ -74,12 +74,12 @@ impl Load {
         self.latencies.iter().sum::<Duration>() / u32::try_from(self.latencies.len().max(1)).unwrap_or(u32::MAX)
     }
 
-    /// One line.
+    /// Prints the results on one line.
     pub(crate) fn print(&mut self, what: &str) {
         let syncs = self.syncs.max(1) as f64;
         let [p10, p50, p90, p99] = [10, 50, 90, 99].map(|percent| self.percentile(percent).as_secs_f64() * 1e3);
         println!(
-            "{what:<40} {:>7.0} appends/s, mean {:>6.2} ms, p10 {p10:>6.2}, p50 {p50:>6.2}, p90 {p90:>6.2}, p99 {p99:>6.2}; {:.1} appends a sync, {:.2} ms on average, {:.1} % over {HEALTHY_MS} ms; {} segments, {} recycled",
+            "{what:<40} {:>7.0} appends/s, mean {:>6.2} ms, p10 {p10:>6.2}, p50 {p50:>6.2}, p90 {p90:>6.2}, p99 {p99:>6.2}; {:.1} appends per sync, {:.2} ms on average, {:.1} % over {HEALTHY_MS} ms; {} segments, {} recycled",
             self.latencies.len() as f64 / self.time.as_secs_f64(),
             self.mean().as_secs_f64() * 1e3,
             self.latencies.len() as f64 / syncs,
@@ -91,7 +91,7 @@ impl Load {
     }
 }
 
-/// Gives up all entries, so that the files go or wait for their next life.
+/// Purges all entries, so that the files are removed or kept for recycling.
 pub(crate) fn purge_all(wal: &Wal) -> Result<(), WalError> {
     match wal.span().next.checked_sub(1) {
         Some(last) => Wal::blocking(|done| wal.purge_to(last, Bytes::new(), Some(done))),

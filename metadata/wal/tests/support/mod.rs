@@ -1,6 +1,6 @@
 //! A log's contents as plain data, a model of them, and shorthands.
 
-#![allow(unreachable_pub, reason = "a test program has no outside, so `pub` is the short form of `pub(crate)`")]
+#![allow(unreachable_pub, reason = "a test binary exports nothing, so `pub` is short for `pub(crate)`")]
 
 use bytes::Bytes;
 use siltstone_disk::{Disk, LossyDisk};
@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
 
-/// Small segments, so that a short test meets several, some of them preallocated in parts and some recycled.
+/// Small segments, so that a short test covers several, including partly preallocated and recycled ones.
 pub fn config() -> WalConfig {
     WalConfig { segment_bytes_max: 700, grow_bytes: 256, spare_segments_max: 2, ..WalConfig::default() }
 }
 
-/// How many rounds of a sweep are run: `normal`, or more in a soak.
+/// Returns the number of rounds for a sweep: `normal`, or more in a soak test.
 pub fn rounds(normal: u64) -> u64 {
     let text = std::env::var("SILTSTONE_WAL_ROUNDS").unwrap_or_default();
     if text.is_empty() { normal } else { normal.max(text.parse().expect("SILTSTONE_WAL_ROUNDS is a number of rounds")) }
@@ -32,7 +32,7 @@ pub fn open(disk: &LossyDisk) -> Wal {
     try_open(disk).unwrap().0
 }
 
-/// One record's worth of change.
+/// A change that produces one record.
 #[derive(Clone, Debug)]
 pub enum Step {
     Append(Vec<u8>),
@@ -44,7 +44,7 @@ pub enum Step {
     Purge(u64),
 }
 
-/// What a log says, with indexes.
+/// The contents of a log, with indexes.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Contents {
     pub first: u64,
@@ -69,7 +69,7 @@ impl Contents {
         }
     }
 
-    /// What is read of a log without opening it, which changes none of its files; nothing where there is none.
+    /// Reads a log without modifying its files. The contents are empty if there is no log.
     pub fn read(disk: &LossyDisk) -> Result<Self, WalError> {
         if disk.list_dir(dir()).is_err() {
             return Ok(Self::default());
@@ -91,7 +91,7 @@ impl Contents {
         self.first + self.entries.len() as u64
     }
 
-    /// The model: what a step does.
+    /// Applies a step to the model.
     pub fn apply(&mut self, step: &Step) {
         match step {
             Step::Append(payload) => self.entries.push(payload.clone()),
@@ -110,7 +110,7 @@ impl Contents {
     }
 }
 
-/// Submits a step; `done` is told when it is durable.
+/// Submits a step. `done` is called when it is durable.
 pub fn submit(wal: &Wal, step: &Step, done: siltstone_wal::Done) -> Result<(), WalError> {
     match step {
         Step::Append(payload) => wal.append(wal.span().next, vec![Bytes::copy_from_slice(payload)], done),
@@ -179,12 +179,12 @@ pub fn disk_with(files: &BTreeMap<PathBuf, Vec<u8>>) -> LossyDisk {
     disk
 }
 
-/// A script that meets every kind of record, several segments, truncations and purges.
+/// A script that covers every kind of record, several segments, truncations and purges.
 pub fn script(count: u64, seed: u64) -> Vec<Step> {
     script_from(Contents::default(), count, seed)
 }
 
-/// The same for a log that holds something already.
+/// The same for a log that already has contents.
 pub fn script_from(mut model: Contents, count: u64, seed: u64) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut random = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1;

@@ -1,6 +1,6 @@
 //! In-process members, each with its own gRPC server.
 
-#![allow(unreachable_pub, reason = "a test program has no outside, so `pub` is the short form of `pub(crate)`")]
+#![allow(unreachable_pub, reason = "a test binary exports nothing, so `pub` is short for `pub(crate)`")]
 
 use siltstone_core::{Incarnation, ManualClock};
 use siltstone_disk::LossyDisk;

@@ -1,6 +1,6 @@
-//! Members in one process that reach each other over gRPC, and authorities that make certificates.
+//! In-process members connected over gRPC, and test certificate authorities.
 
-#![allow(unreachable_pub, reason = "a test program has no outside, so `pub` is the short form of `pub(crate)`")]
+#![allow(unreachable_pub, reason = "a test binary exports nothing, so `pub` is short for `pub(crate)`")]
 
 #[path = "../../../../../crates/tls/tests/support/authority.rs"]
 #[allow(dead_code, reason = "it is for several tests")]
@@ -22,7 +22,7 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
 
 impl Authority {
-    /// A certificate for a host, valid now or long ago, and the authority's own. Files of that name are written anew.
+    /// Writes a valid or expired certificate for a host, and the CA certificate. Overwrites files with the same name.
     pub fn files(&self, name: &str, host: &str, is_expired: bool) -> TlsFiles {
         let mut params = CertificateParams::new(vec![host.to_owned()]).unwrap();
         if is_expired {
@@ -35,7 +35,7 @@ impl Authority {
     }
 }
 
-/// A member that is served.
+/// A member with a running server.
 pub struct Served {
     pub node: MetadataNode,
     pub address: String,
@@ -55,7 +55,7 @@ impl Served {
         Self::start_on(LossyDisk::new(), id, listener, members, tls, config).await
     }
 
-    /// The same, from what a disk holds.
+    /// The same, starting from an existing disk.
     pub async fn start_on(
         disk: LossyDisk,
         id: u64,
@@ -91,7 +91,7 @@ impl Served {
     }
 }
 
-/// Keeps a port while nobody listens there, so that no other test of this program is given it: bound, and not listening, it lets others listen.
+/// Reserves a port against other tests. The socket is bound but not listening, so a member can still listen on it.
 pub fn keep_port() -> TcpSocket {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_reuseaddr(true).unwrap();
@@ -99,7 +99,7 @@ pub fn keep_port() -> TcpSocket {
     socket
 }
 
-/// Listeners of a group to come.
+/// Creates the listeners for a new group.
 pub async fn listeners(ids: &[u64]) -> BTreeMap<u64, TcpListener> {
     let mut listeners = BTreeMap::new();
     for id in ids {

@@ -1,4 +1,4 @@
-//! A proxy that cuts connections, or loses what comes after so many bytes of one, silently: nobody is told, and nothing is closed.
+//! A proxy that closes connections, or silently drops all data after a number of bytes without closing the connection.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,7 +14,7 @@ pub struct Proxy {
 
 #[derive(Default)]
 struct State {
-    /// The next connection that carries so many bytes loses all that comes then. 0: none does.
+    /// The next connection to carry this many bytes drops all later data. 0 disables this.
     lose_after: AtomicU64,
     lost: AtomicU64,
     cuts: watch::Sender<u64>,
@@ -45,12 +45,12 @@ impl Proxy {
         proxy
     }
 
-    /// Loses the rest of the next connection that carries so many bytes in one direction.
+    /// Drops the rest of the next connection that carries this many bytes in one direction.
     pub fn lose_after(&self, bytes: u64) {
         self.state.lose_after.store(bytes, Ordering::SeqCst);
     }
 
-    /// Ends all connections that live: whoever wants one makes a new one.
+    /// Closes all open connections, so that clients must reconnect.
     pub fn cut(&self) {
         self.state.cuts.send_modify(|cuts| *cuts += 1);
     }
@@ -81,7 +81,7 @@ where
             break;
         }
     }
-    // One side has gone. The other is not told of it where all is lost.
+    // One side has closed. On a lost connection, the other side is not notified.
     if is_lost.load(Ordering::SeqCst) == 0 {
         let _ = to.shutdown().await;
     }
