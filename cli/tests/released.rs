@@ -1,84 +1,108 @@
-//! What a released commit could do works as it did: today's program on directories that released ones wrote, asked what they were asked.
+//! Backward compatibility tests: the current binary runs on data written by released binaries and replays the requests recorded with them.
 //!
-//! Each folder beside this file's modules is a release; `docs/releases.md` says what is promised and how the next one is recorded. What is
-//! deliberately not here: anything that reaches into the program. Files, command lines, gRPC and HTTP are all that others see of it.
+//! Each subdirectory is one release. `docs/releases.md` describes the compatibility promise and how to record a release. These tests only use
+//! external interfaces: files, command lines, gRPC and HTTP.
 
-#![allow(unreachable_pub, reason = "its modules are for each other")]
+#![allow(unreachable_pub, reason = "the submodules only use each other")]
 
+mod binary;
 mod calls;
+mod chart;
 mod checks;
 mod commands;
 mod data;
-mod folder;
+mod descriptors;
+mod fixtures;
 mod group;
 mod http;
-mod program;
 mod rebuild;
 mod record;
-mod steady;
+mod routes;
+mod stable;
 mod steps;
 mod surface;
-mod words;
 
-use checks::Way;
-use folder::releases;
-use program::Program;
+use binary::Binary;
+use checks::ReplayMode;
+use fixtures::{releases, releases_after_first};
 
 #[test]
-fn every_command_flag_message_and_method_is_still_there() {
+fn released_commands_flags_and_grpc_definitions_still_exist() {
     for release in releases() {
-        checks::surface(&Program::today(), &release);
+        checks::surface(&Binary::current(), &release);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_bytes_of_every_recorded_request_get_the_same_answer() {
+async fn recorded_requests_get_the_same_responses() {
     for release in releases() {
-        checks::requests(&Program::today(), &release, Way::Bytes).await;
-        checks::group_requests(&Program::today(), &release, Way::Bytes).await;
+        checks::requests(&Binary::current(), &release, ReplayMode::Bytes).await;
+        checks::group_requests(&Binary::current(), &release, ReplayMode::Bytes).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_recorded_command_line_prints_the_same() {
+async fn recorded_command_lines_print_the_same_output() {
     for release in releases() {
-        checks::requests(&Program::today(), &release, Way::Commands).await;
-        checks::group_requests(&Program::today(), &release, Way::Commands).await;
+        checks::requests(&Binary::current(), &release, ReplayMode::Commands).await;
+        checks::group_requests(&Binary::current(), &release, ReplayMode::Commands).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_data_directory_opens_with_all_its_entries_and_takes_more() {
-    for release in releases() {
-        checks::data_goes_on(&Program::today(), &release).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_data_directory_answers_like_a_fresh_import_whatever_analyzer_made_its_segments() {
-    for release in releases() {
-        rebuild::answers_like_a_fresh_import(&Program::today(), &release).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_of_a_metadata_group_start_on_what_they_wrote_and_serve_it() {
-    for release in releases() {
-        checks::group_goes_on(&Program::today(), &release, &[1]).await;
-        checks::group_goes_on(&Program::today(), &release, &[1, 2, 3]).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lost_metadata_group_lives_on_from_its_backup_or_a_member() {
-    for release in releases() {
-        checks::a_lost_group_lives_on(&Program::today(), &release).await;
+async fn released_http_routes_and_metrics_are_unchanged() {
+    for release in releases_after_first() {
+        checks::http_routes_and_metrics(&Binary::current(), &release).await;
+        checks::member_metrics(&Binary::current(), &release);
     }
 }
 
 #[test]
-fn files_that_a_release_imported_are_not_added_again() {
+fn crds_are_compatible_with_released_ones() {
+    for release in releases_after_first() {
+        chart::check_crds(&release);
+    }
+}
+
+#[test]
+fn helm_values_are_compatible_with_released_ones() {
+    for release in releases_after_first() {
+        chart::check_values(&release);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_data_directory_opens_with_all_entries_and_accepts_more() {
     for release in releases() {
-        checks::imports_are_known(&Program::today(), &release);
+        checks::data_directory_reopens(&Binary::current(), &release).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_data_directory_matches_a_fresh_import_with_any_analyzer_version() {
+    for release in releases() {
+        rebuild::matches_fresh_import(&Binary::current(), &release).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn metadata_members_restart_on_their_directories() {
+    for release in releases() {
+        checks::group_restarts(&Binary::current(), &release, &[1]).await;
+        checks::group_restarts(&Binary::current(), &release, &[1, 2, 3]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lost_metadata_group_is_recovered_from_a_backup_or_a_member() {
+    for release in releases() {
+        checks::lost_group_recovers(&Binary::current(), &release).await;
+    }
+}
+
+#[test]
+fn files_imported_by_a_release_are_not_imported_again() {
+    for release in releases() {
+        checks::imports_resume(&Binary::current(), &release);
     }
 }

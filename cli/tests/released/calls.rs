@@ -1,4 +1,4 @@
-//! gRPC calls as bytes: a proxy that writes down what passes, and the same bytes sent again.
+//! gRPC calls as raw bytes: a recording proxy, and a client that replays the recorded requests.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -12,23 +12,23 @@ use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Channel, Endpoint, Server};
 use tonic::{Request, Response, Status, Streaming};
 
-const ANSWER_BYTES_MAX: usize = 256 << 20;
+const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
-/// What has not come by then does not come.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+/// Upper bound for anything that the release tests wait for.
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A call and all that came of it.
+/// A request and all of its responses.
 #[derive(Clone, Debug, Default)]
 pub struct Call {
     /// `/package.Service/Method`
     pub method: String,
     pub request: Bytes,
     pub answers: Vec<Bytes>,
-    /// How it ended, unless well.
+    /// The error status, if the call failed.
     pub status: Option<Status>,
 }
 
-/// Messages as they are.
+/// A codec that passes messages through undecoded.
 #[derive(Clone, Copy, Default)]
 struct Raw;
 
@@ -71,14 +71,14 @@ pub async fn connect(address: &str) -> Channel {
     Endpoint::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap()
 }
 
-/// Sends a message. A unary call is one whose stream of answers has one.
+/// Sends a request. A unary call is treated as a stream with one response.
 async fn send(channel: &Channel, method: &str, request: Request<Bytes>) -> Result<Response<Streaming<Bytes>>, Status> {
-    let mut client = tonic::client::Grpc::new(channel.clone()).max_decoding_message_size(ANSWER_BYTES_MAX);
+    let mut client = tonic::client::Grpc::new(channel.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX);
     client.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
     client.server_streaming(request, PathAndQuery::try_from(method.to_owned()).unwrap(), Raw).await
 }
 
-/// Makes a call, and takes answers until they end or are enough.
+/// Makes a call and collects responses until the stream ends or `is_enough` returns true.
 pub async fn call(channel: &Channel, method: &str, request: Bytes, is_enough: impl Fn(&[Bytes]) -> bool) -> Call {
     let mut call = Call { method: method.to_owned(), request: request.clone(), ..Call::default() };
     let all = async {
@@ -90,12 +90,12 @@ pub async fn call(channel: &Channel, method: &str, request: Bytes, is_enough: im
         }
         Ok::<_, Status>(())
     };
-    let outcome = tokio::time::timeout(PATIENCE, all).await.unwrap_or_else(|_| panic!("{method} does not end"));
+    let outcome = tokio::time::timeout(TIMEOUT, all).await.unwrap_or_else(|_| panic!("{method} timed out"));
     call.status = outcome.err();
     call
 }
 
-/// Stands between commands and their server.
+/// Records the calls between a command and its server.
 pub struct Proxy {
     pub address: String,
     calls: Arc<Mutex<Vec<Call>>>,
@@ -111,7 +111,7 @@ impl Proxy {
         Self { address, calls }
     }
 
-    /// What passed since this was asked last.
+    /// Removes and returns the calls recorded so far.
     pub fn take(&self) -> Vec<Call> {
         std::mem::take(&mut self.calls.lock().unwrap())
     }
@@ -135,7 +135,7 @@ impl Service<http::Request<tonic::body::Body>> for Forward {
 
     fn call(&mut self, request: http::Request<tonic::body::Body>) -> Self::Future {
         let forward = Self { method: request.uri().path().to_owned(), ..self.clone() };
-        let mut server = tonic::server::Grpc::new(Raw).max_decoding_message_size(ANSWER_BYTES_MAX);
+        let mut server = tonic::server::Grpc::new(Raw).max_decoding_message_size(RESPONSE_BYTES_MAX);
         Box::pin(async move { Ok(server.server_streaming(forward, request).await) })
     }
 }
@@ -153,7 +153,7 @@ impl ServerStreamingService<Bytes> for Forward {
                 calls.push(Call { method: method.clone(), request: request.get_ref().clone(), ..Call::default() });
                 calls.len() - 1
             };
-            // A command that is over may have left a stream behind.
+            // A stream can outlive its command, in which case its call has already been taken.
             let note = move |calls: &Mutex<Vec<Call>>, answer: &Result<Bytes, Status>| {
                 if let Some(call) = calls.lock().unwrap().get_mut(at) {
                     match answer {

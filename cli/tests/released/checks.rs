@@ -1,90 +1,122 @@
-//! What must hold for a release, whatever program is asked: today's, and once, when it is recorded, the released one itself.
+//! The compatibility checks. They run against the current binary, and once against the released binary when it is recorded.
 
-use super::calls;
+use super::binary::{Binary, ServerProcess};
+use super::calls::{self, TIMEOUT};
 use super::data;
-use super::folder::unpack;
-use super::group::{Group, Turn, address};
-use super::program::{Program, Running};
-use super::steady::NEW;
-use super::steps::{self, Place, Step, differences};
+use super::descriptors::Descriptors;
+use super::fixtures::{read_text, unpack, write_json};
+use super::group::{Group, METRICS_ADDRESS, MachineLock, address};
+use super::stable::NEW;
+use super::steps::{self, Target, differences};
 use super::surface;
-use super::words::Words;
 use serde_json::Value;
 use siltstone_proto::v1::SettleRequest;
 use siltstone_proto::v1::admin_client::AdminClient;
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
-/// What entries have that a group took in after its backup.
+/// Matches the entries that the group ingested after its backup.
 const AFTER_BACKUP: &str = "\"namespace\":\"odd\"";
 
-/// The steps that were recorded.
-fn steps(release: &Path, name: &str) -> Vec<Step> {
-    serde_json::from_slice(&std::fs::read(release.join(format!("{name}.json"))).unwrap()).unwrap()
+/// Serializes blessing, because the two replay modes update the same files.
+static BLESS_LOCK: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
+fn descriptors(release: &Path) -> Descriptors {
+    Descriptors::read(&std::fs::read(release.join("messages.bin")).unwrap())
 }
 
-fn words(release: &Path) -> Words {
-    Words::read(&std::fs::read(release.join("messages.bin")).unwrap())
-}
-
-/// How recorded steps are done again.
+/// How recorded steps are replayed.
 #[derive(Clone, Copy, Debug)]
-pub enum Way {
-    /// The requests' bytes.
+pub enum ReplayMode {
+    /// Send the recorded request bytes.
     Bytes,
-    /// The command lines.
+    /// Run the recorded command lines.
     Commands,
 }
 
-async fn same_answers(release: &Path, name: &str, way: Way, place: &Place<'_>) {
-    let expected = steps(release, name);
+async fn replay(release: &Path, name: &str, mode: ReplayMode, target: &Target<'_>) {
+    let is_blessing = std::env::var_os("SILTSTONE_BLESS").is_some();
+    let _guard = if is_blessing { Some(BLESS_LOCK.lock().await) } else { None };
+    let expected = steps::read(release, name);
     let mut found = Vec::new();
     for step in &expected {
-        found.push(match way {
-            Way::Bytes => step.repeat(place).await,
-            Way::Commands => step.run(place).await,
+        found.push(match mode {
+            ReplayMode::Bytes => step.replay(target).await,
+            ReplayMode::Commands => step.run(target).await,
         });
     }
     let text = differences(&expected, &found);
-    if !text.is_empty() && std::env::var_os("SILTSTONE_BLESS").is_some() {
-        return steps::write(release, name, &steps::corrected(&expected, &found));
+    if !text.is_empty() && is_blessing {
+        return write_json(release, name, &steps::blessed(&expected, &found));
     }
-    assert!(text.is_empty(), "{}, {name}, by {way:?}:\n{text}", release.display());
+    assert!(text.is_empty(), "{}, {name}, replayed as {mode:?}:\n{text}", release.display());
 }
 
-/// Every step on a data directory gives the same answer.
-pub async fn requests(program: &Program, release: &Path, way: Way) {
-    let folder = unpack(release, "data");
-    let server = program.dev(folder.path(), &[]);
+/// Replays the steps recorded on the data directory.
+pub async fn requests(binary: &Binary, release: &Path, mode: ReplayMode) {
+    let dir = unpack(release, "data");
+    let server = binary.dev(dir.path(), &[]);
     let (grpc, http) = (server.address("grpc="), server.address("http="));
-    same_answers(release, "data", way, &Place { program, folder: folder.path(), grpc, http, words: &words(release) }).await;
+    replay(release, "data", mode, &Target { binary, dir: dir.path(), grpc, http, descriptors: &descriptors(release) }).await;
 }
 
-/// Every step on a group of one member gives the same answer.
-pub async fn group_requests(program: &Program, release: &Path, way: Way) {
-    let folder = unpack(release, "group-of-1");
-    let turn = Turn::wait();
-    let _group = Group::start(program, folder.path(), &[1], &[], &turn);
-    same_answers(release, "group-of-1", way, &Place { program, folder: folder.path(), grpc: &address(1), http: "", words: &words(release) }).await;
+/// Replays the steps recorded on the single-member group.
+pub async fn group_requests(binary: &Binary, release: &Path, mode: ReplayMode) {
+    let dir = unpack(release, "group-of-1");
+    let lock = MachineLock::group();
+    let _group = Group::start(binary, dir.path(), &[1], &[], &lock);
+    replay(release, "group-of-1", mode, &Target { binary, dir: dir.path(), grpc: &address(1), http: "", descriptors: &descriptors(release) }).await;
 }
 
-/// Every entry that a server holds, as JSON lines, the numbers of vectors included.
-pub fn entries(program: &Program, folder: &Path, server: &Running) -> String {
+/// Replays the recorded HTTP requests, then checks the indexer's metrics. Some series only exist after those requests.
+pub async fn http_routes_and_metrics(binary: &Binary, release: &Path) {
+    let dir = unpack(release, "data");
+    let server = binary.dev(dir.path(), &["--listen-metrics", "127.0.0.1:0"]);
+    let (grpc, http) = (server.address("grpc="), server.address("http="));
+    replay(release, "http", ReplayMode::Bytes, &Target { binary, dir: dir.path(), grpc, http, descriptors: &descriptors(release) }).await;
+    assert_metrics(&release.join("indexer-metrics.txt"), server.address("metrics="));
+}
+
+/// Checks the metrics of a metadata member.
+pub fn member_metrics(binary: &Binary, release: &Path) {
+    let dir = unpack(release, "group-of-1");
+    let lock = MachineLock::group();
+    let _group = Group::start(binary, dir.path(), &[1], &["--listen-metrics", METRICS_ADDRESS], &lock);
+    assert_metrics(&release.join("member-metrics.txt"), METRICS_ADDRESS);
+}
+
+/// Polls, because background work creates some series.
+fn assert_metrics(file: &Path, address: &str) {
+    let (released, begun) = (read_text(file), Instant::now());
+    loop {
+        let current = surface::metrics(address);
+        let missing: Vec<&str> = released.lines().filter(|line| !current.contains(*line)).collect();
+        if missing.is_empty() {
+            return;
+        }
+        assert!(begun.elapsed() < TIMEOUT, "{}: removed or changed: {missing:#?}", file.display());
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
+/// Exports all entries of a server as JSON lines, including their vectors.
+pub fn entries(binary: &Binary, dir: &Path, server: &ServerProcess) -> String {
     let grpc = server.address("grpc=");
-    let status: Value = serde_json::from_str(&program.ok(folder, grpc, &["status", "-o", "json"])).unwrap();
+    let status: Value = serde_json::from_str(&binary.ok(dir, grpc, &["status", "-o", "json"])).unwrap();
     let names = status["namespaces"].as_array().unwrap().iter().map(|namespace| namespace["name"].as_str().unwrap());
-    let all = |name| program.ok(folder, grpc, &["search", "-n", name, "*", "--order", "newest", "-l", "10000", "--with-vectors", "-o", "json"]);
+    let all = |name| binary.ok(dir, grpc, &["search", "-n", name, "*", "--order", "newest", "-l", "10000", "--with-vectors", "-o", "json"]);
     names.map(all).collect()
 }
 
-pub async fn settle(server: &Running) {
+pub async fn settle(server: &ServerProcess) {
     AdminClient::new(calls::connect(server.address("grpc=")).await).settle(SettleRequest {}).await.unwrap();
 }
 
-/// What was there is there, and nothing else but what is new.
-fn same_entries(program: &Program, folder: &Path, server: &Running, was_there: impl Fn(&str) -> bool) {
-    let expected = std::fs::read_to_string(folder.join("entries.ndjson")).unwrap();
-    let found = entries(program, folder, server);
+/// Asserts that the server has exactly the recorded entries selected by `was_there`, apart from newly imported ones.
+fn assert_entries(binary: &Binary, dir: &Path, server: &ServerProcess, was_there: impl Fn(&str) -> bool) {
+    let expected = std::fs::read_to_string(dir.join("entries.ndjson")).unwrap();
+    let found = entries(binary, dir, server);
     let mut old = found.lines().filter(|line| !line.contains(NEW));
     for line in expected.lines().filter(|line| was_there(line)) {
         assert_eq!(old.next(), Some(line));
@@ -92,79 +124,92 @@ fn same_entries(program: &Program, folder: &Path, server: &Running, was_there: i
     assert_eq!(old.next(), None);
 }
 
-/// Writes more.
-async fn import(program: &Program, folder: &Path, server: &Running) {
-    // What else is in that file is for the recorded steps.
-    let lines = std::fs::read_to_string(folder.join("later.ndjson")).unwrap();
-    std::fs::write(folder.join("new.ndjson"), lines.lines().filter(|line| line.contains(NEW)).collect::<Vec<_>>().join("\n")).unwrap();
-    program.ok(folder, server.address("grpc="), &["import", "new.ndjson"]);
+/// Imports two new entries.
+async fn import(binary: &Binary, dir: &Path, server: &ServerProcess) {
+    // The other lines of this file are only for the recorded steps.
+    let lines = std::fs::read_to_string(dir.join("later.ndjson")).unwrap();
+    std::fs::write(dir.join("new.ndjson"), lines.lines().filter(|line| line.contains(NEW)).collect::<Vec<_>>().join("\n")).unwrap();
+    binary.ok(dir, server.address("grpc="), &["import", "new.ndjson"]);
     settle(server).await;
 }
 
-fn new_entries(program: &Program, folder: &Path, server: &Running) -> usize {
-    entries(program, folder, server).lines().filter(|line| line.contains(NEW)).count()
+fn new_entries(binary: &Binary, dir: &Path, server: &ServerProcess) -> usize {
+    entries(binary, dir, server).lines().filter(|line| line.contains(NEW)).count()
 }
 
-/// A data directory holds all that it held, takes more, and holds both after a kill.
-pub async fn data_goes_on(program: &Program, release: &Path) {
-    let folder = unpack(release, "data");
-    let folder = folder.path();
-    let server = program.dev(folder, &[]);
-    same_entries(program, folder, &server, |_| true);
-    import(program, folder, &server).await;
-    same_entries(program, folder, &server, |_| true);
+/// A data directory keeps all of its entries, accepts new ones, and has both after a kill.
+pub async fn data_directory_reopens(binary: &Binary, release: &Path) {
+    let dir = unpack(release, "data");
+    let dir = dir.path();
+    let server = binary.dev(dir, &[]);
+    assert_entries(binary, dir, &server, |_| true);
+    import(binary, dir, &server).await;
+    assert_entries(binary, dir, &server, |_| true);
     server.kill();
-    let server = program.dev(folder, &[]);
-    same_entries(program, folder, &server, |_| true);
-    assert_eq!(new_entries(program, folder, &server), 2);
+    let server = binary.dev(dir, &[]);
+    assert_entries(binary, dir, &server, |_| true);
+    assert_eq!(new_entries(binary, dir, &server), 2);
 }
 
-/// The members of a group start on what they wrote, and serve what they served.
-pub async fn group_goes_on(program: &Program, release: &Path, ids: &[u64]) {
-    let folder = unpack(release, &format!("group-of-{}", ids.len()));
-    let folder = folder.path();
+/// The numbers, checksums and command names in a line of `metadata dump`, sorted so that the line can be reworded.
+fn dump_values(line: &str) -> Vec<&str> {
+    let words = line.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+    let mut values: Vec<&str> = words.filter(|word| word.contains(|letter: char| letter.is_ascii_digit() || letter == '_')).collect();
+    values.sort_unstable();
+    values
+}
+
+/// Members start on their released directories and serve the same entries.
+pub async fn group_restarts(binary: &Binary, release: &Path, ids: &[u64]) {
+    let dir = unpack(release, &format!("group-of-{}", ids.len()));
+    let dir = dir.path();
     for id in ids {
-        let dump = program.ok(folder, "", &["metadata", "dump", "--data", &format!("m{id}")]);
-        assert_eq!(dump, std::fs::read_to_string(folder.join(format!("dump-{id}.txt"))).unwrap(), "member {id} of {}", release.display());
+        let dump = binary.ok(dir, "", &["metadata", "dump", "--data", &format!("m{id}")]);
+        let released = read_text(&dir.join(format!("dump-{id}.txt")));
+        assert_eq!(dump.lines().count(), released.lines().count(), "member {id} of {}:\n{dump}", release.display());
+        for (found, expected) in dump.lines().zip(released.lines()) {
+            assert_eq!(dump_values(found), dump_values(expected), "member {id} of {}:\n{found}\n{expected}", release.display());
+        }
     }
-    let turn = Turn::wait();
-    let group = Group::start(program, folder, ids, &[], &turn);
+    let lock = MachineLock::group();
+    let group = Group::start(binary, dir, ids, &[], &lock);
     let server = group.dev();
-    same_entries(program, folder, &server, |_| true);
-    import(program, folder, &server).await;
+    assert_entries(binary, dir, &server, |_| true);
+    import(binary, dir, &server).await;
     server.kill();
     group.kill();
-    let group = Group::start(program, folder, ids, &[], &turn);
+    let group = Group::start(binary, dir, ids, &[], &lock);
     let server = group.dev();
-    same_entries(program, folder, &server, |_| true);
-    assert_eq!(new_entries(program, folder, &server), 2);
+    assert_entries(binary, dir, &server, |_| true);
+    assert_eq!(new_entries(binary, dir, &server), 2);
 }
 
-/// A group that is lost lives on from its backup, and from one member.
-pub async fn a_lost_group_lives_on(program: &Program, release: &Path) {
-    let folder = unpack(release, "group-of-3");
-    let folder = folder.path();
-    let turn = Turn::wait();
+/// A lost group can be recovered from one member and restored from its backup.
+pub async fn lost_group_recovers(binary: &Binary, release: &Path) {
+    let dir = unpack(release, "group-of-3");
+    let dir = dir.path();
+    let lock = MachineLock::group();
     for (command, id, is_newest) in [
         ("metadata recover --data m2 --id 4 --address 127.77.1.4:7401 --into m4 --store store --yes", 4, true),
         ("metadata restore --store store --backup first --id 5 --address 127.77.1.5:7401 --data m5 --yes", 5, false),
     ] {
-        program.ok(folder, "", &command.split(' ').collect::<Vec<_>>());
-        let group = Group::start(program, folder, &[id], &[], &turn);
+        binary.ok(dir, "", &command.split(' ').collect::<Vec<_>>());
+        let group = Group::start(binary, dir, &[id], &[], &lock);
         let server = group.dev();
-        same_entries(program, folder, &server, |line| is_newest || !line.contains(AFTER_BACKUP));
-        import(program, folder, &server).await;
-        assert_eq!(new_entries(program, folder, &server), 2);
+        assert_entries(binary, dir, &server, |line| is_newest || !line.contains(AFTER_BACKUP));
+        import(binary, dir, &server).await;
+        assert_eq!(new_entries(binary, dir, &server), 2);
     }
 }
 
-/// What the release imported is known again, although its imports left no positions. From then on such files are read on.
-pub fn imports_are_known(program: &Program, release: &Path) {
-    let (folder, files) = (unpack(release, "data"), tempfile::tempdir().unwrap());
-    data::write_all(files.path());
-    let server = program.dev(folder.path(), &[]);
+/// Files imported by the release are not imported twice, and a file that has grown is resumed. The first release recognized files by content; later
+/// ones store a read position for each path.
+pub fn imports_resume(binary: &Binary, release: &Path) {
+    let lock = MachineLock::imports();
+    let (dir, files) = (unpack(release, "data"), data::write_all_at_fixed_path(&lock));
+    let server = binary.dev(dir.path(), &[]);
     let accepted = |args: &[&str]| {
-        let printed = program.ok(files.path(), server.address("grpc="), &[&["import", "--json"], args].concat());
+        let printed = binary.ok(files.path(), server.address("grpc="), &[&["import", "--json"], args].concat());
         let summary: Value = serde_json::from_str(&printed).unwrap();
         assert_eq!(summary["remarks"], Value::Null, "{args:?}");
         summary["accepted"].as_u64().unwrap()
@@ -179,28 +224,31 @@ pub fn imports_are_known(program: &Program, release: &Path) {
     assert_eq!(accepted(&["logs-0.ndjson"]), 1);
 }
 
-/// Whatever was offered is.
-pub fn surface(program: &Program, release: &Path) {
-    let today = [siltstone_proto::FILE_DESCRIPTOR_SET, siltstone_proto::METADATA_FILE_DESCRIPTOR_SET];
-    let messages: BTreeSet<String> = today.into_iter().flat_map(|set| surface::messages(&Words::read(set).0)).collect();
-    let lost: Vec<String> = surface::messages(&words(release).0).difference(&messages).cloned().collect();
-    assert!(lost.is_empty(), "{}: gone, or another: {lost:#?}", release.display());
+/// All released commands, flags and gRPC definitions still exist.
+pub fn surface(binary: &Binary, release: &Path) {
+    let current = [siltstone_proto::FILE_DESCRIPTOR_SET, siltstone_proto::METADATA_FILE_DESCRIPTOR_SET];
+    let messages: BTreeSet<String> = current.into_iter().flat_map(|set| surface::messages(&Descriptors::read(set).0)).collect();
+    let lost: Vec<String> = surface::messages(&descriptors(release).0).difference(&messages).cloned().collect();
+    assert!(lost.is_empty(), "{}: removed or changed: {lost:#?}", release.display());
     let commands = std::fs::read_to_string(release.join("commands.txt")).unwrap();
-    let today = surface::commands(program);
-    // A description that was wrapped before the name of a flag reads like one: its name then ends with what follows it.
-    let lost: Vec<&str> = commands.lines().filter(|line| !line.ends_with(':') && !today.contains(*line)).collect();
-    assert!(lost.is_empty(), "{}: gone: {lost:#?}", release.display());
+    let current = surface::commands(binary);
+    // The first recording contains a wrapped description line that was mistaken for a flag. It ends with a colon.
+    let lost: Vec<&str> = commands.lines().filter(|line| !line.ends_with(':') && !current.contains(*line)).collect();
+    assert!(lost.is_empty(), "{}: removed: {lost:#?}", release.display());
 }
 
-/// All of it.
-pub async fn all(program: &Program, release: &Path) {
-    surface(program, release);
-    for way in [Way::Bytes, Way::Commands] {
-        requests(program, release, way).await;
-        group_requests(program, release, way).await;
+/// Runs the checks that apply to any binary.
+pub async fn all(binary: &Binary, release: &Path) {
+    surface(binary, release);
+    for mode in [ReplayMode::Bytes, ReplayMode::Commands] {
+        requests(binary, release, mode).await;
+        group_requests(binary, release, mode).await;
     }
-    data_goes_on(program, release).await;
-    group_goes_on(program, release, &[1]).await;
-    group_goes_on(program, release, &[1, 2, 3]).await;
-    a_lost_group_lives_on(program, release).await;
+    data_directory_reopens(binary, release).await;
+    group_restarts(binary, release, &[1]).await;
+    group_restarts(binary, release, &[1, 2, 3]).await;
+    lost_group_recovers(binary, release).await;
+    imports_resume(binary, release);
+    http_routes_and_metrics(binary, release).await;
+    member_metrics(binary, release);
 }

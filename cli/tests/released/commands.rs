@@ -1,23 +1,25 @@
-//! What is recorded: every command that talks to a server, with each of its options, and what goes wrong.
+//! The recorded command lines and gRPC calls: the commands that talk to a server, their flags, and their error cases.
 
-use super::data::MODEL;
+use super::data::{JOURNAL, JOURNAL_IMPORT, MODEL};
 use super::steps::Step;
 use siltstone_proto::v1::{Attribute, LogEntry, SettleRequest, Value, Vector, WriteRequest, value::Kind};
 use tonic_health::pb::HealthCheckRequest;
 
-/// What the commands name and only a server knows.
-pub struct Known {
-    /// A token of the last import.
+/// Values that the recorded steps refer to and that are only known once the data directory exists.
+pub struct RecordedIds {
+    /// The commit token of the last import.
     pub token: String,
     /// The address of an entry with a vector.
     pub address: String,
     /// The id of a pattern in `shop`.
     pub pattern: String,
-    /// The model that is built in, and the other one.
+    /// The built-in model and the added one.
     pub models: [String; 2],
+    /// The start and end of a period that contains the usage record.
+    pub usage_period: [String; 2],
 }
 
-/// Questions about `shop`, in words.
+/// Valid queries.
 const QUERIES: &[&str] = &[
     "",
     "error",
@@ -33,26 +35,30 @@ const QUERIES: &[&str] = &[
     "and order",
 ];
 
-/// Queries that are refused.
-const WRONG: &[&str] = &["severity>=loud", "\"open", "a OR near:\"x\"", "fo*o", "(a OR", "status!=500", "timout~1"];
+/// Invalid queries.
+const INVALID_QUERIES: &[&str] = &["severity>=loud", "\"open", "a OR near:\"x\"", "fo*o", "(a OR", "status!=500", "timout~1"];
 
-/// A step from a line as it is typed.
-fn line(text: &str) -> Step {
+pub fn non_empty_lines(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().map(str::trim).filter(|line| !line.is_empty())
+}
+
+/// Parses a command line.
+pub fn line(text: &str) -> Step {
     let mut args = Vec::new();
-    // Quotes keep words together, as in a shell.
+    // Single quotes group words, as in a shell.
     for (at, part) in text.split('\'').enumerate() {
         if at % 2 == 1 { args.push(part) } else { args.extend(part.split_whitespace()) }
     }
     Step::command(&args)
 }
 
-fn questions(known: &Known) -> Vec<Step> {
+fn queries(ids: &RecordedIds) -> Vec<Step> {
     let mut list = Vec::new();
-    for query in QUERIES.iter().chain(WRONG) {
+    for query in QUERIES.iter().chain(INVALID_QUERIES) {
         list.push(Step::command(&["search", "-n", "shop", "-n", "payments", query, "-l", "2", "-o", "json"]));
         list.push(Step::command(&["count", "-n", "shop", "-n", "payments", query, "-o", "json"]));
     }
-    let Known { token, address, pattern, models: [built_in, other] } = known;
+    let RecordedIds { token, address, pattern, models: [built_in, other], usage_period: [cost_since, cost_until] } = ids;
     let lines = format!(
         r#"
         search -n odd * -o json -l 100
@@ -117,18 +123,37 @@ fn questions(known: &Known) -> Vec<Step> {
         model remove {built_in}
         model add /nowhere/at/all
         model add relative
+        count -n shop,payments * -o json
+        count -n 'p*' -n 's*' severity>=warn -o json
+        count -n 'nothing-*' * -o json
+        count -n shop * --by deployment -l 3 -o json
+        count -n shop * --by severity -o raw
+        count -n odd * --by status -o json
+        count -n shop order --max-cost 1 -o json
+        count -n shop order --max-cost 0
+        search -n odd status:500 --fields status,latency_ms
+        search -n odd status:404 --raw
+        search -n odd status:404 --context 1 -o json
+        patterns -n changes --new-since 2026-01-05T01:00:00Z --since 2026-01-05T00:00:00Z --until 2026-01-05T02:00:00Z -o json
+        patterns -n changes --new-since nonsense
+        count -n expired * -o json
+        retention -o json
+        retention -n payments -o json
+        cost --since {cost_since} --until {cost_until} --by pool,kind,namespace,resource -o json
+        cost --since 2001-01-01 --until 2001-01-02 -o csv
+        cost --settings
         "#
     );
-    list.extend(lines.lines().map(str::trim).filter(|text| !text.is_empty()).map(line));
+    list.extend(non_empty_lines(&lines).map(line));
     for (args, lines_awaited) in [("tail -n shop 'order OR payment' --backlog 3 -o json", 3), ("tail -n odd * --backlog 1 -o raw", 1)] {
         list.push(Step { lines_awaited: Some(lines_awaited), ..line(args) });
     }
     list
 }
 
-/// What changes something, and what is seen of it.
-fn changes(known: &Known) -> Vec<Step> {
-    let [built_in, other] = &known.models;
+/// Steps that modify data, and queries that observe the result.
+fn changes(ids: &RecordedIds) -> Vec<Step> {
+    let [built_in, other] = &ids.models;
     let attribute = |name: &str, kind: Kind| Attribute { name: name.to_owned(), value: Some(Value { kind: Some(kind) }) };
     let entry = LogEntry {
         namespace: "shop".to_owned(),
@@ -164,9 +189,10 @@ fn changes(known: &Known) -> Vec<Step> {
     let post = "POST /v1/logs HTTP/1.1\ncontent-type: application/json";
     let text = "2026-01-03T00:00:00Z later: standard input\n2026-01-03T00:00:01Z later: has two lines\n";
     let from_input = "import - --format text -n odd --deployment d --pod p --container c --severity error --source-id one --json";
+    let appended = r#"{"timestamp_ms":1767657600002,"namespace":"journal","body":"later: appended"}"#;
     let mut list = vec![
         line("import later.ndjson --json"),
-        // Nothing is added twice.
+        // Repeating an import adds nothing.
         line("import later.ndjson --json"),
         line("import later.ndjson --json --strict --map body=message,body --in-flight 1 -n odd"),
         line("import shards-2.ndjson --vectors shards-2.npy --vector-field text --json"),
@@ -174,6 +200,10 @@ fn changes(known: &Known) -> Vec<Step> {
         line("import nowhere.txt"),
         Step { input: text.to_owned(), ..line(from_input) },
         Step { input: text.to_owned(), ..line(from_input) },
+        // These two resume from the read position and refusal count in the archive.
+        Step { input: JOURNAL.to_owned(), ..line(JOURNAL_IMPORT) },
+        Step { input: format!("{JOURNAL}{appended}\n"), ..line(JOURNAL_IMPORT) },
+        line("import shards table.ndjson -n references --json"),
         Step::call("/siltstone.v1.Ingest/Write", &write(1)),
         Step::call("/siltstone.v1.Ingest/Write", &write(1)),
         Step::call("/siltstone.v1.Ingest/Write", &write(2)),
@@ -185,7 +215,7 @@ fn changes(known: &Known) -> Vec<Step> {
         Step::http("GET /elsewhere HTTP/1.1", ""),
         Step::call("/grpc.health.v1.Health/Check", &HealthCheckRequest::default()),
         Step::call("/grpc.health.v1.Health/Check", &HealthCheckRequest { service: "siltstone.v1.Ingest".to_owned() }),
-        // From here on it does not matter when what was sealed.
+        // Flush and compact, so that the remaining steps do not depend on background timing.
         Step::call("/siltstone.v1.Admin/Settle", &SettleRequest {}),
     ];
     let lines = format!(
@@ -205,18 +235,25 @@ fn changes(known: &Known) -> Vec<Step> {
         model add {MODEL} --wait
         model use {other} --force
         model list -o json
+        search -n references shard.uri:* -o json
+        shard get table.ndjson
+        retention -n odd forever -o json
+        retention -n payments default -o json
+        retention 30m
+        retention -o json
+        cost --settings pods.json
         "#
     );
-    list.extend(lines.lines().map(str::trim).filter(|text| !text.is_empty()).map(line));
+    list.extend(non_empty_lines(&lines).map(line));
     list
 }
 
-/// All steps on a data directory, in order.
-pub fn on_data(known: &Known) -> Vec<Step> {
-    [questions(known), changes(known)].concat()
+/// The steps for the data directory, in order.
+pub fn on_data(ids: &RecordedIds) -> Vec<Step> {
+    [queries(ids), changes(ids)].concat()
 }
 
-/// All steps on a group of one member.
+/// The steps for the single-member group, in order.
 pub fn on_group() -> Vec<Step> {
     let lines = r"
         metadata status --json
@@ -237,6 +274,16 @@ pub fn on_group() -> Vec<Step> {
         metadata members remove --id 9
         metadata members move --id 9 --address 127.0.0.1:9
         metadata status --json
+        metadata gpu-pool show --json
     ";
-    lines.lines().map(str::trim).filter(|text| !text.is_empty()).map(line).collect()
+    // These requests contain the log index of the previous change, which differs between runs, so only the command lines can be replayed.
+    let budget_changes = r"
+        metadata gpu-pool set --peak 09:00-18:00 --time-zone UTC --price-per-hour 2 --daily-cap 30 --monthly-cap 500 --hard-query-ms 80
+        metadata gpu-pool show --json
+        metadata gpu-pool set --peak never --time-zone UTC --price-per-hour 2 --daily-cap 30 --monthly-cap 500
+        metadata gpu-pool off
+        metadata gpu-pool show --json
+    ";
+    let budget_changes = non_empty_lines(budget_changes).map(|text| Step { is_command_only: true, ..line(text) });
+    non_empty_lines(lines).map(line).chain(budget_changes).collect()
 }

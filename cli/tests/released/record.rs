@@ -1,155 +1,203 @@
-//! Writes the folder of a release: has its program make the directories, asks it everything, and checks that it answers the same once more.
+//! Records a release: creates the stored data with the released binary, runs all steps, and verifies that a replay gives the same results.
 
+use super::binary::{Binary, ServerProcess};
 use super::calls::{self, Proxy};
+use super::chart;
 use super::checks::{self, entries, settle};
-use super::commands::{self, Known};
+use super::commands::{self, RecordedIds};
 use super::data;
-use super::folder::{home, pack, unpack};
-use super::group::{Group, Turn, address};
-use super::program::{Program, Running};
-use super::steps::{Place, Step, write};
+use super::descriptors::{self, Descriptors};
+use super::fixtures::{pack, releases_dir, unpack, write_json};
+use super::group::{Group, METRICS_ADDRESS, MachineLock, address};
+use super::routes;
+use super::stable::RECORDED_POOL;
+use super::steps::{Step, Target};
 use super::surface;
-use super::words::{self, Words};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use siltstone_core::{Clock, SystemClock};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// Few enough that there is a snapshot, and a log behind it.
+/// Low enough that the recording contains both a snapshot and log entries after it.
 const SNAPSHOT: [&str; 2] = ["--snapshot-entries", "20"];
 
-fn import(program: &Program, folder: &Path, server: &Running, files: &[&str]) -> String {
+fn import(binary: &Binary, dir: &Path, server: &ServerProcess, files: &[&str]) -> String {
     let mut token = String::new();
     for file in files {
         let mut args = vec!["import".to_owned(), (*file).to_owned(), "--json".to_owned()];
         let vectors = file.replace(".ndjson", ".npy");
         match *file {
             "odd.txt" => args.extend(["-n", "odd"].map(str::to_owned)),
-            _ if folder.join(&vectors).exists() => args.extend(["--vector-field".to_owned(), "text".to_owned(), "--vectors".to_owned(), vectors]),
+            _ if dir.join(&vectors).exists() => args.extend(["--vector-field".to_owned(), "text".to_owned(), "--vectors".to_owned(), vectors]),
             _ => {}
         }
-        let printed = program.ok(folder, server.address("grpc="), &args.iter().map(String::as_str).collect::<Vec<_>>());
+        let printed = binary.ok(dir, server.address("grpc="), &args.iter().map(String::as_str).collect::<Vec<_>>());
         token = serde_json::from_str::<Value>(&printed).unwrap()["commit_token"].as_str().unwrap().to_owned();
     }
     token
 }
 
-/// What was imported before is not needed any more.
-fn tidy(folder: &Path) {
-    for entry in std::fs::read_dir(folder).unwrap() {
+/// Stores two retention settings and an expiry command. The retention of `payments` is long enough never to remove its entries.
+async fn apply_retention(binary: &Binary, dir: &Path, server: &ServerProcess) {
+    let ok = |args: &[&str]| binary.ok(dir, server.address("grpc="), args);
+    import(binary, dir, server, &["expired.ndjson"]);
+    settle(server).await;
+    ok(&["retention", "-n", "expired", "1y"]);
+    ok(&["retention", "-n", "payments", "100y"]);
+    settle(server).await;
+    assert_eq!(serde_json::from_str::<Value>(&ok(&["count", "-n", "expired", "*", "-o", "json"])).unwrap()["count"], 0);
+}
+
+/// The UTC date at an offset from today.
+fn date(days_from_now: i64) -> String {
+    let time = siltstone_render::time_text(SystemClock.now_ns() + days_from_now * 86_400_000_000_000, 0);
+    time[.."2026-01-01".len()].to_owned()
+}
+
+fn write_lines(release: &Path, name: &str, lines: BTreeSet<String>) {
+    std::fs::write(release.join(name), lines.into_iter().map(|line| line + "\n").collect::<String>()).unwrap();
+}
+
+/// Removes the input files that no recorded step needs.
+fn remove_inputs(dir: &Path) {
+    for entry in std::fs::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_str().unwrap();
-        if ["logs-", "shards-0", "shards-1", "odd.", "typed."].iter().any(|start| name.starts_with(start)) {
+        if ["logs-", "shards-0", "shards-1", "odd.", "typed.", "changes.", "expired.", "costs."].iter().any(|start| name.starts_with(start)) {
             std::fs::remove_file(path).unwrap();
         }
     }
 }
 
-/// A directory with namespaces that are sealed, merged and indexed, and others that are open.
-async fn make_data(program: &Program, release: &Path) -> Known {
-    let folder = TempDir::new().unwrap();
-    let folder = folder.path();
-    data::write_all(folder);
-    // What was merged is deleted at once.
-    let server = program.dev(folder, &[&SNAPSHOT[..], &["--gc-keep-ms", "0", "--gc-round-ms", "100"]].concat());
-    for files in [&["logs-0.ndjson", "typed.ndjson", "shards-0.ndjson"][..], &["logs-1.ndjson", "odd.txt"], &["logs-2.ndjson"]] {
-        import(program, folder, &server, files);
+/// Creates a data directory with sealed, merged, indexed and unsealed entries, settings, read positions and a usage record.
+async fn make_data(binary: &Binary, release: &Path) -> RecordedIds {
+    let lock = MachineLock::imports();
+    let dir = data::write_all_at_fixed_path(&lock);
+    let dir = dir.path();
+    let usage = ["--pool", RECORDED_POOL, "--usage-save-interval", "500ms"];
+    // Garbage collection removes merged objects immediately, which keeps the archive small.
+    let server = binary.dev(dir, &[&SNAPSHOT[..], &usage[..], &["--gc-keep-ms", "0", "--gc-round-ms", "100"][..]].concat());
+    let ok = |args: &[&str]| binary.ok(dir, server.address("grpc="), args);
+    ok(&["cost", "--settings", "costs.json"]);
+    for files in [&["logs-0.ndjson", "typed.ndjson", "shards-0.ndjson"][..], &["logs-1.ndjson", "odd.txt", "changes.ndjson"], &["logs-2.ndjson"]] {
+        import(binary, dir, &server, files);
         settle(&server).await;
     }
-    let ok = |args: &[&str]| program.ok(folder, server.address("grpc="), args);
+    apply_retention(binary, dir, &server).await;
+    let journal = binary.run(dir, server.address("grpc="), &commands::line(data::JOURNAL_IMPORT).command, data::JOURNAL, None);
+    assert_eq!(serde_json::from_slice::<Value>(&journal.stdout).unwrap()["refused"], 1);
     let add = || ok(&["model", "add", data::MODEL, "--wait"]).trim().to_owned();
     let built_in = serde_json::from_str::<Value>(&ok(&["model", "list", "-o", "json"])).unwrap()["id"].as_str().unwrap().to_owned();
-    // The vectors of the first time are dropped.
+    // Adding the model twice leaves a removal in the log.
     let other = add();
     ok(&["model", "remove", &other]);
     add();
     tokio::time::sleep(Duration::from_secs(2)).await;
-    let token = import(program, folder, &server, &["logs-3.ndjson", "shards-1.ndjson", "logs-4.ndjson"]);
+    let token = import(binary, dir, &server, &["logs-3.ndjson", "shards-1.ndjson", "logs-4.ndjson"]);
     let first = |args: &[&str]| serde_json::from_str::<Value>(ok(args).lines().next().unwrap()).unwrap();
     let text = |value: &Value| value.as_str().unwrap().to_owned();
-    let known = Known {
+    let ids = RecordedIds {
         token,
         address: text(&first(&["search", "-n", "shards", "row:33", "-o", "json"])["address"]),
         pattern: text(&first(&["patterns", "-n", "shop", "*", "-o", "json"])["id"]),
         models: [built_in, other],
+        usage_period: [date(-1), date(2)],
     };
-    for model in &known.models {
-        ok(&["search", "-n", "shop", "-n", "payments", "-n", "odd", "-n", "shards", "near:x", "--model", model, "--wait-vectors"]);
+    for model in &ids.models {
+        ok(&["search", "-n", "*", "near:x", "--model", model, "--wait-vectors"]);
     }
-    std::fs::write(folder.join("entries.ndjson"), entries(program, folder, &server)).unwrap();
+    std::fs::write(dir.join("entries.ndjson"), entries(binary, dir, &server)).unwrap();
     server.kill();
-    tidy(folder);
-    pack(folder, release, "data");
-    known
+    assert!(std::fs::read_dir(dir.join("data/objects/usage")).unwrap().next().is_some(), "no usage record was stored");
+    remove_inputs(dir);
+    pack(dir, release, "data");
+    ids
 }
 
-/// Members with namespaces, epochs, a backup, a snapshot and a log behind it.
-async fn make_group(program: &Program, release: &Path, ids: &[u64]) {
-    let folder = TempDir::new().unwrap();
-    let folder = folder.path();
-    data::write_all(folder);
+/// Creates member directories with namespaces, epochs, settings, a backup, a snapshot and log entries after it.
+async fn make_group(binary: &Binary, release: &Path, ids: &[u64]) {
+    let dir = TempDir::new().unwrap();
+    let dir = dir.path();
+    data::write_all(dir);
     let members = ids.iter().map(|id| format!("{id}={}", address(*id))).collect::<Vec<_>>().join(",");
-    let turn = Turn::wait();
-    let group = Group::start(program, folder, ids, &[&SNAPSHOT[..], &["--members", &members]].concat(), &turn);
+    let lock = MachineLock::group();
+    let group = Group::start(binary, dir, ids, &[&SNAPSHOT[..], &["--members", &members]].concat(), &lock);
     let server = group.dev();
-    import(program, folder, &server, &["logs-0.ndjson", "shards-0.ndjson"]);
+    import(binary, dir, &server, &["logs-0.ndjson", "shards-0.ndjson"]);
     settle(&server).await;
-    program.ok(folder, &group.addresses(), &["metadata", "backup", "--name", "first"]);
-    // These are not in the backup.
-    import(program, folder, &server, &["typed.ndjson"]);
-    std::fs::write(folder.join("entries.ndjson"), entries(program, folder, &server)).unwrap();
+    apply_retention(binary, dir, &server).await;
+    binary.ok(dir, &group.addresses(), &["metadata", "backup", "--name", "first"]);
+    // These entries are not in the backup.
+    import(binary, dir, &server, &["typed.ndjson"]);
+    std::fs::write(dir.join("entries.ndjson"), entries(binary, dir, &server)).unwrap();
     server.kill();
-    // Each of them could go on alone.
+    // Set after the indexer has stopped, so that it reserves nothing and the budget is the same at any time of day.
+    let budget =
+        "metadata gpu-pool set --peak 'Mon-Fri 09:00-18:00' --time-zone Europe/Berlin --price-per-hour 1.20 --daily-cap 25 --monthly-cap 450";
+    assert!(binary.run(dir, &group.addresses(), &commands::line(budget).command, "", None).status.success(), "{budget}");
+    // Every member must have the whole log, because a test recovers the group from one of them.
     group.wait();
     group.kill();
     for id in ids {
-        let dump = program.ok(folder, "", &["metadata", "dump", "--data", &format!("m{id}")]);
-        std::fs::write(folder.join(format!("dump-{id}.txt")), dump).unwrap();
+        let dump = binary.ok(dir, "", &["metadata", "dump", "--data", &format!("m{id}")]);
+        assert!(dump.contains("commit_expiry"), "the log of member {id} has no expiry command");
+        std::fs::write(dir.join(format!("dump-{id}.txt")), dump).unwrap();
     }
-    tidy(folder);
-    std::fs::remove_dir_all(folder.join("model")).unwrap();
-    pack(folder, release, &format!("group-of-{}", ids.len()));
+    remove_inputs(dir);
+    std::fs::remove_dir_all(dir.join("model")).unwrap();
+    pack(dir, release, &format!("group-of-{}", ids.len()));
 }
 
-async fn record(steps: &[Step], place: &Place<'_>, release: &Path, name: &str) {
-    let proxy = Proxy::start(place.grpc).await;
+async fn record(steps: &[Step], target: &Target<'_>, release: &Path, name: &str) {
+    let proxy = Proxy::start(target.grpc).await;
     let mut recorded = Vec::new();
     for step in steps {
-        recorded.push(step.record(place, &proxy).await);
+        recorded.push(step.record(target, &proxy).await);
     }
-    write(release, name, &recorded);
+    write_json(release, name, &recorded);
 }
 
-/// `docs/releases.md` says how it is run.
+/// See `docs/releases.md` for how to run this.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "writes the folder of a release"]
+#[ignore = "records a release; see docs/releases.md"]
 async fn a_release_is_recorded() {
     let variable = |name: &str| std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set: see docs/releases.md"));
-    let program = &Program(variable("SILTSTONE_RELEASED_PROGRAM").into());
-    let release = &home().join(variable("SILTSTONE_RELEASED_COMMIT"));
-    std::fs::create_dir(release).expect("a release is recorded once");
-    let commands: String = surface::commands(program).into_iter().map(|line| line + "\n").collect();
-    std::fs::write(release.join("commands.txt"), commands).unwrap();
-    let known = make_data(program, release).await;
-    make_group(program, release, &[1]).await;
-    make_group(program, release, &[1, 2, 3]).await;
+    let binary = &Binary(variable("SILTSTONE_RELEASED_PROGRAM").into());
+    let commit = variable("SILTSTONE_RELEASED_COMMIT");
+    let release = &releases_dir().join(&commit);
+    std::fs::create_dir(release).expect("failed to create the release directory; delete it to retry a failed recording");
+    write_lines(release, "commands.txt", surface::commands(binary));
+    chart::record(&commit, release);
+    let ids = make_data(binary, release).await;
+    make_group(binary, release, &[1]).await;
+    make_group(binary, release, &[1, 2, 3]).await;
 
-    let (folder, group_folder, turn) = (unpack(release, "data"), unpack(release, "group-of-1"), Turn::wait());
-    let server = program.dev(folder.path(), &[]);
-    let group = Group::start(program, group_folder.path(), &[1], &[], &turn);
+    let (dir, group_dir, lock) = (unpack(release, "data"), unpack(release, "group-of-1"), MachineLock::group());
+    let server = binary.dev(dir.path(), &[]);
+    let group = Group::start(binary, group_dir.path(), &[1], &["--listen-metrics", METRICS_ADDRESS], &lock);
+    write_lines(release, "member-metrics.txt", surface::metrics(METRICS_ADDRESS));
     let (grpc, http) = (server.address("grpc="), server.address("http="));
     let mut files = BTreeMap::new();
     for address in [grpc, &group.addresses()] {
-        words::ask(&calls::connect(address).await, &mut files).await;
+        descriptors::fetch(&calls::connect(address).await, &mut files).await;
     }
-    let messages = words::write(files);
+    let messages = descriptors::write(files);
     std::fs::write(release.join("messages.bin"), &messages).unwrap();
-    let words = &Words::read(&messages);
-    record(&commands::on_data(&known), &Place { program, folder: folder.path(), grpc, http, words }, release, "data").await;
-    let place = Place { program, folder: group_folder.path(), grpc: &address(1), http: "", words };
-    record(&commands::on_group(), &place, release, "group-of-1").await;
+    let descriptors = &Descriptors::read(&messages);
+    record(&commands::on_data(&ids), &Target { binary, dir: dir.path(), grpc, http, descriptors }, release, "data").await;
+    let target = Target { binary, dir: group_dir.path(), grpc: &address(1), http: "", descriptors };
+    record(&commands::on_group(), &target, release, "group-of-1").await;
     drop((server, group));
-    drop(turn);
-    checks::all(program, release).await;
+    drop(lock);
+
+    let dir = unpack(release, "data");
+    let server = binary.dev(dir.path(), &["--listen-metrics", "127.0.0.1:0"]);
+    let (grpc, http) = (server.address("grpc="), server.address("http="));
+    record(&routes::all(&ids), &Target { binary, dir: dir.path(), grpc, http, descriptors }, release, "http").await;
+    write_lines(release, "indexer-metrics.txt", surface::metrics(server.address("metrics=")));
+    drop(server);
+
+    checks::all(binary, release).await;
 }

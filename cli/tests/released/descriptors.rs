@@ -1,7 +1,7 @@
-//! Messages as JSON, in the words of the release: its own descriptors say what a message holds. So a field that came later is not seen, and one that
-//! has changed or is gone is.
+//! Decodes gRPC messages to JSON with the descriptors of a release. Fields added later are therefore ignored, while changed and removed fields cause
+//! a difference.
 
-use super::steady;
+use super::stable;
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::{FileDescriptorProto, FileDescriptorSet};
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, Value as Field};
@@ -11,10 +11,10 @@ use tonic::transport::Channel;
 use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
 use tonic_reflection::pb::v1::{ServerReflectionRequest, server_reflection_request::MessageRequest, server_reflection_response::MessageResponse};
 
-/// What the messages of a release are made of.
-pub struct Words(pub DescriptorPool);
+/// The protobuf descriptors of a release.
+pub struct Descriptors(pub DescriptorPool);
 
-impl Words {
+impl Descriptors {
     pub fn read(descriptors: &[u8]) -> Self {
         Self(DescriptorPool::decode(descriptors).unwrap())
     }
@@ -29,9 +29,9 @@ impl Words {
         json(self.message(method, true), bytes)
     }
 
-    /// Without what differs from run to run.
+    /// Decodes a response and removes its volatile fields.
     pub fn answer(&self, method: &str, bytes: &[u8]) -> Value {
-        steady::without(json(self.message(method, false), bytes))
+        stable::without_volatile(json(self.message(method, false), bytes))
     }
 }
 
@@ -58,7 +58,7 @@ fn json_of_field(field: &prost_reflect::FieldDescriptor, value: &Field) -> Value
         Field::I64(number) => json!(number),
         Field::U32(number) => json!(number),
         Field::U64(number) => json!(number),
-        // The shortest digits that are this number; JSON has no NaN and no infinities.
+        // Use the shortest decimal form. JSON has no NaN or infinity, so those become strings.
         Field::F32(number) if number.is_finite() => number.to_string().parse().unwrap(),
         Field::F32(number) => json!(number.to_string()),
         Field::F64(number) if number.is_finite() => json!(number),
@@ -67,7 +67,7 @@ fn json_of_field(field: &prost_reflect::FieldDescriptor, value: &Field) -> Value
             let name = field.kind().as_enum().and_then(|kind| kind.get_value(*number)).map(|value| value.name().to_owned());
             name.map_or_else(|| json!(number), Value::String)
         }
-        Field::Map(_) => panic!("no message has a map: {}", field.full_name()),
+        Field::Map(_) => panic!("map fields are not supported: {}", field.full_name()),
     }
 }
 
@@ -84,8 +84,8 @@ pub fn unhex(text: &str) -> Vec<u8> {
     (0..text.len()).step_by(2).map(|at| u8::from_str_radix(&text[at..at + 2], 16).unwrap()).collect()
 }
 
-/// Adds the descriptors of all services that a server says it has.
-pub async fn ask(channel: &Channel, files: &mut BTreeMap<String, FileDescriptorProto>) {
+/// Adds the descriptors of all services that a server lists through gRPC reflection.
+pub async fn fetch(channel: &Channel, files: &mut BTreeMap<String, FileDescriptorProto>) {
     let list = match one(channel, MessageRequest::ListServices(String::new())).await {
         Some(MessageResponse::ListServicesResponse(list)) => list.service,
         other => panic!("{other:?}"),
@@ -103,7 +103,7 @@ pub async fn ask(channel: &Channel, files: &mut BTreeMap<String, FileDescriptorP
     }
 }
 
-/// As [`Words::read`] takes them.
+/// Encodes descriptors in the form that [`Descriptors::read`] expects.
 pub fn write(files: BTreeMap<String, FileDescriptorProto>) -> Vec<u8> {
     FileDescriptorSet { file: files.into_values().collect() }.encode_to_vec()
 }
