@@ -1,9 +1,9 @@
-//! What tests read: lines that the project makes itself, the same ones in every run, and real ones where they lie beside the repository.
+//! Test data: deterministic generated lines, and real lines if a data set is available next to the repository.
 //!
-//! A test shows what it must on [`own_lines`], which every clone has. Where it can show more on real lines, a second one takes [`real_lines`] or
-//! [`shared_data`], and is skipped, by name, where there are none.
+//! A test must prove its point on [`own_lines`], which every clone has. If real lines add coverage, a second test uses [`real_lines`] or
+//! [`shared_data`], and is reported as skipped when they are missing.
 //!
-//! What is deliberately not here: Siltstone's own types. So the tests of every crate can use this one, those of `siltstone-core` too.
+//! This crate does not use Siltstone's own types, so the tests of every crate can depend on it, including those of `siltstone-core`.
 
 mod line;
 mod npy;

@@ -1,4 +1,4 @@
-//! Lines with their tags: made by the generator of logs, or read from the test material.
+//! Lines with their tags, either generated or read from the real data set.
 
 use crate::shared::{find_shared_data, shared_data};
 use flate2::read::MultiGzDecoder;
@@ -8,17 +8,17 @@ use std::fs::File;
 use std::io::Read;
 use std::path::PathBuf;
 
-/// 2026-03-01T00:00:00Z: the time after the last of our own lines.
+/// 2026-03-01T00:00:00Z: the end time of the generated lines.
 const END_MS: i64 = 1_772_323_200_000;
 
 /// A line and its tags.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Line {
-    /// Milliseconds since the Unix epoch. Our own lines all have a time, of the real ones 9 % have none.
+    /// Milliseconds since the Unix epoch. All generated lines have a timestamp; 9% of the real ones do not.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timestamp_ms: Option<i64>,
-    /// A logger's word.
+    /// The level as the logger wrote it.
     pub severity: String,
     /// The namespace.
     pub namespace: String,
@@ -32,7 +32,7 @@ pub struct Line {
     pub body: String,
 }
 
-/// A day of a cluster in so many lines, without their attributes: the same ones in every run.
+/// Generates `count` deterministic lines covering one day of a cluster, without attributes.
 #[must_use]
 pub fn own_lines(count: u64) -> Vec<Line> {
     let line = |entry: siltstone_loggen::LogEntry| Line {
@@ -47,54 +47,54 @@ pub fn own_lines(count: u64) -> Vec<Line> {
     Generator::new(&Config::day(1, count, END_MS)).map(line).collect()
 }
 
-/// Lines as a file of JSON objects, one a line.
+/// Serializes lines as NDJSON.
 #[must_use]
 pub fn write_ndjson(lines: &[Line]) -> Vec<u8> {
     let mut text = Vec::new();
     for line in lines {
-        serde_json::to_writer(&mut text, line).expect("a line is text and numbers");
+        serde_json::to_writer(&mut text, line).expect("serializing a line cannot fail");
         text.push(b'\n');
     }
     text
 }
 
-/// Lines of the test material.
+/// Lines from the real data set.
 #[derive(Clone, Debug)]
 pub struct RealLines {
-    /// Every `step`-th line of the file, from the first on.
+    /// Every `step`-th line of the file, starting with the first.
     pub lines: Vec<Line>,
-    /// 1 where these are all.
+    /// 1 if all lines are included.
     pub step: usize,
-    /// Where the file lies, and what else is known of its lines.
+    /// The directory that holds the file and its ground truth.
     pub folder: PathBuf,
 }
 
 impl RealLines {
-    /// Whether these are all lines of the file: only then what is known of the file holds for them.
+    /// Returns whether all lines of the file are included. Only then does the ground truth apply.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         self.step == 1
     }
 }
 
-/// All lines of a file of the test material, for who measures; `None` where there is none.
+/// Returns all lines of a data set file, for benchmarks, or `None` if the data set is not available.
 ///
 /// # Panics
-/// When the file is not there or not whole.
+/// If the file is missing or corrupt.
 #[must_use]
 pub fn all_real_lines(file: &str) -> Option<Vec<Line>> {
     find_shared_data().map(|folder| read(folder, file, usize::MAX).lines)
 }
 
-/// Lines of a file of the test material for the test of this name, which is skipped where there is no material: about `count`, evenly from the whole
-/// file, or as many as `SILTSTONE_REAL_LINES` says (`cargo xtask soak real`: all).
+/// Samples about `count` lines evenly from a data set file, or as many as `SILTSTONE_REAL_LINES` specifies (`cargo xtask soak real` uses all). If
+/// the data set is not available, reports the named test as skipped.
 ///
 /// # Panics
-/// When the file is not there or not whole.
+/// If the file is missing or corrupt.
 #[must_use]
 pub fn real_lines(test: &str, file: &str, count: usize) -> Option<RealLines> {
     let folder = shared_data(test)?;
-    let count = std::env::var("SILTSTONE_REAL_LINES").map_or(count, |count| count.parse().expect("SILTSTONE_REAL_LINES is a number"));
+    let count = std::env::var("SILTSTONE_REAL_LINES").map_or(count, |count| count.parse().expect("SILTSTONE_REAL_LINES must be a number"));
     Some(read(folder, file, count))
 }
 
@@ -102,7 +102,7 @@ fn read(folder: PathBuf, file: &str, count: usize) -> RealLines {
     let path = folder.join(file);
     let mut text = String::new();
     let opened = File::open(&path).and_then(|file| MultiGzDecoder::new(file).read_to_string(&mut text));
-    opened.unwrap_or_else(|error| panic!("read {}: {error}", path.display()));
+    opened.unwrap_or_else(|error| panic!("failed to read {}: {error}", path.display()));
     let step = text.lines().count().div_ceil(count.max(1)).max(1);
     let line = |line: &str| serde_json::from_str(line).unwrap_or_else(|error| panic!("{}: {error}: {line}", path.display()));
     RealLines { lines: text.lines().step_by(step).map(line).collect(), step, folder }

@@ -1,11 +1,11 @@
-//! NPY files of numbers, as the test material has them: version 1, little-endian, in C order. What else NumPy writes is not read.
+//! Reads the NPY files of the real data set. Only version 1, little-endian, C order is supported.
 
 use std::path::Path;
 
 /// The rows of a file of 16-bit floats.
 ///
 /// # Panics
-/// When there is no such file.
+/// If the file cannot be read.
 #[must_use]
 pub fn halves(path: &Path, dimension: usize) -> Vec<Vec<f32>> {
     let bytes = numbers(path);
@@ -16,15 +16,15 @@ pub fn halves(path: &Path, dimension: usize) -> Vec<Vec<f32>> {
 /// The numbers of a file of 32-bit floats.
 ///
 /// # Panics
-/// When there is no such file.
+/// If the file cannot be read.
 #[must_use]
 pub fn singles(path: &Path) -> Vec<f32> {
     numbers(path).chunks_exact(4).map(|bytes| f32::from_le_bytes([bytes[0], bytes[1], bytes[2], bytes[3]])).collect()
 }
 
-/// What stands behind the header.
+/// Returns the data after the header.
 fn numbers(path: &Path) -> Vec<u8> {
-    let mut bytes = std::fs::read(path).unwrap_or_else(|error| panic!("read {}: {error}", path.display()));
+    let mut bytes = std::fs::read(path).unwrap_or_else(|error| panic!("failed to read {}: {error}", path.display()));
     let start = 10 + usize::from(u16::from_le_bytes([bytes[8], bytes[9]]));
     bytes.drain(..start);
     bytes

@@ -1,10 +1,10 @@
-//! Text queries: made from the words of lines, or read from the test material with what is known of their answers.
+//! Text queries, either generated from the words of lines or read from the real data set with their expected results.
 
 use crate::referee::Referee;
 use serde::Deserialize;
 use std::path::Path;
 
-/// How the terms of a query belong together.
+/// How the terms of a query are combined.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum QueryKind {
@@ -16,27 +16,27 @@ pub enum QueryKind {
     Or,
     /// The first and none of the others.
     AndNot,
-    /// All of them, one behind the other.
+    /// All of them, consecutively.
     Phrase,
 }
 
-/// Terms that are searched.
+/// A text query.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 pub struct TextQuery {
-    /// How they belong together.
+    /// How the terms are combined.
     pub kind: QueryKind,
     /// Tokens, in lower case.
     pub terms: Vec<String>,
-    /// How many lines match, and the first of them: of the test material, by [`crate::ascii_tokens`].
+    /// The number of matching lines in the real data set, tokenized by [`crate::ascii_tokens`].
     #[serde(default)]
     pub count: usize,
-    /// Counted from 0.
+    /// The 0-based indexes of the first matching lines.
     #[serde(default)]
     pub first_rows: Vec<usize>,
 }
 
 impl TextQuery {
-    /// The query as somebody writes it.
+    /// Returns the query in query syntax.
     #[must_use]
     pub fn text(&self) -> String {
         match self.kind {
@@ -49,11 +49,11 @@ impl TextQuery {
     }
 }
 
-/// So many queries of every kind from the words of the lines, the same ones for the same lines. Most find something.
+/// Deterministically generates `count` queries of all kinds from the words of the lines. Most have matches.
 #[must_use]
 pub fn own_queries(lines: &Referee, count: usize) -> Vec<TextQuery> {
     let kinds = [QueryKind::Term, QueryKind::And, QueryKind::Or, QueryKind::AndNot, QueryKind::Phrase];
-    // Steps that meet no day's rhythm: lines and places in them differ from query to query.
+    // A prime stride avoids periodic patterns, so that lines and word positions vary between queries.
     let words = |number: usize| lines.words_of(number * 7_919 % lines.len());
     let make = |number: usize| {
         let (kind, here) = (kinds[number % kinds.len()], words(number));
@@ -74,14 +74,14 @@ pub fn own_queries(lines: &Referee, count: usize) -> Vec<TextQuery> {
     (0..count).map(make).filter(|query| !query.terms.is_empty()).collect()
 }
 
-/// The queries of the test material's `logs.jsonl.gz`, which lies in this folder.
+/// Reads the queries for the `logs.jsonl.gz` in this directory.
 ///
 /// # Panics
-/// When their file is not there or not whole.
+/// If the query file is missing or corrupt.
 #[must_use]
 pub fn real_queries(folder: &Path) -> Vec<TextQuery> {
     let path = folder.join("text_queries.jsonl");
-    let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("read {}: {error}", path.display()));
+    let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("failed to read {}: {error}", path.display()));
     text.lines().map(|line| serde_json::from_str(line).unwrap_or_else(|error| panic!("{}: {error}: {line}", path.display()))).collect()
 }
 

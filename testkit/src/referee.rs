@@ -1,34 +1,34 @@
-//! A referee for text queries: it knows the tokens of every line and looks at each line that may match.
+//! A reference implementation of text queries. It stores the tokens of every line and checks each candidate line.
 
 use crate::queries::{QueryKind, TextQuery};
 use crate::words;
 use std::collections::HashMap;
 
-/// Calls for each token of a body.
+/// A tokenizer that invokes a callback for each token of a body.
 pub type Tokenize = fn(&str, &mut dyn FnMut(&str));
 
-/// The tokens that search promises: [`words()`].
+/// The tokenization that search guarantees: [`words()`].
 pub fn tokens(body: &str, each: &mut dyn FnMut(&str)) {
     words(body.as_bytes()).iter().for_each(|word| each(word));
 }
 
-/// The tokens that the counts of the test material are about: runs of ASCII letters and digits, in lower case.
+/// The tokenization behind the real data set's expected counts: lowercased runs of ASCII letters and digits.
 pub fn ascii_tokens(body: &str, each: &mut dyn FnMut(&str)) {
     body.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|run| !run.is_empty()).for_each(|run| each(&run.to_ascii_lowercase()));
 }
 
-/// The tokens of lines, numbered.
+/// The tokens of all lines, as token numbers.
 #[derive(Clone, Debug, Default)]
 pub struct Referee {
     lines: Vec<Vec<u32>>,
     numbers: HashMap<String, u32>,
     words: Vec<String>,
-    /// By token: the lines that have it. It saves looking at all lines for each query; what matches is decided line by line.
+    /// The lines that contain each token. Used only to narrow the candidates; matches are decided line by line.
     lines_with: Vec<Vec<usize>>,
 }
 
 impl Referee {
-    /// Reads all lines.
+    /// Tokenizes all lines.
     pub fn new<'b>(bodies: impl IntoIterator<Item = &'b str>, tokenize: Tokenize) -> Self {
         let mut referee = Self::default();
         for (line, body) in bodies.into_iter().enumerate() {
@@ -56,13 +56,13 @@ impl Referee {
         next
     }
 
-    /// How many lines there are.
+    /// Returns the number of lines.
     #[must_use]
     pub fn len(&self) -> usize {
         self.lines.len()
     }
 
-    /// Whether there is no line.
+    /// Returns whether there are no lines.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.lines.is_empty()
@@ -73,7 +73,7 @@ impl Referee {
         self.lines[line].iter().map(|token| self.words[*token as usize].as_str()).collect()
     }
 
-    /// The lines that match, rising.
+    /// Returns the matching lines in ascending order.
     #[must_use]
     pub fn matching(&self, query: &TextQuery) -> Vec<usize> {
         let terms: Vec<u32> = query.terms.iter().map(|term| self.numbers.get(term).copied().unwrap_or(u32::MAX)).collect();

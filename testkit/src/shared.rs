@@ -1,31 +1,31 @@
-//! The folder of real lines, which no clone brings along, and what becomes of a test that wants it.
+//! Locates the real data set, which is not part of the repository, and skips tests that need it when it is missing.
 
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-/// The repository, seen from this crate.
+/// The repository root.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
-/// The folder `data` of the test material: in the folder that `SILTSTONE_SHARED` names, or in `shared` beside the repository.
+/// Returns the `data` directory under `SILTSTONE_SHARED`, or else under `shared` next to the repository.
 #[must_use]
 pub fn find_shared_data() -> Option<PathBuf> {
     let shared = std::env::var_os("SILTSTONE_SHARED").map_or_else(|| Path::new(ROOT).join("../shared"), PathBuf::from);
-    // Somebody else's folder may have the same name.
+    // An unrelated directory may have the same name.
     Some(shared.join("data")).filter(|data| data.join("logs.jsonl.gz").is_file())
 }
 
-/// As [`find_shared_data`], for the test of this name: without the folder it is skipped.
+/// Like [`find_shared_data`], but reports the named test as skipped if the directory is missing.
 #[must_use]
 pub fn shared_data(test: &str) -> Option<PathBuf> {
     let found = find_shared_data();
     if found.is_none() {
-        skip(test, "no real lines lie beside the repository, and SILTSTONE_SHARED names none");
+        skip(test, "the real data set was not found next to the repository or in SILTSTONE_SHARED");
     }
     found
 }
 
-/// Tells that a test is not run, and why: as a line, and as the test's name in the file that `SILTSTONE_SKIPPED` names.
+/// Prints that a test is skipped and why, and appends its name to the file specified by `SILTSTONE_SKIPPED`.
 pub fn skip(test: &str, reason: &str) {
     println!("skipped: {test}: {reason}");
     if let Some(list) = std::env::var_os("SILTSTONE_SKIPPED")
@@ -35,7 +35,7 @@ pub fn skip(test: &str, reason: &str) {
     }
 }
 
-/// Many tests may do so at once: each line is one write at the end of the file.
+/// Appends a line in a single write, because many tests may do so concurrently.
 fn add_line(path: &Path, line: &str) -> std::io::Result<()> {
     OpenOptions::new().create(true).append(true).open(path)?.write_all(format!("{line}\n").as_bytes())
 }

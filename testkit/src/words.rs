@@ -1,5 +1,5 @@
-//! The words of a text by the rules that stand at `siltstone_core::analyze`, plainly: from left to right over the whole text, with no pattern and no
-//! variable. What indexes and scans is compared with this.
+//! A straightforward reference implementation of the rules documented at `siltstone_core::analyze`. It scans the whole text from left to right,
+//! without patterns or variables. Indexing and scanning are tested against it.
 
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
@@ -19,21 +19,21 @@ pub fn words(text: &[u8]) -> Vec<String> {
     cut(&plain)
 }
 
-/// Characters to words.
+/// Splits characters into words.
 fn cut(text: &[u8]) -> Vec<String> {
     let mut words: Vec<String> = Vec::new();
-    // Whether the last word takes letters, and whether it takes marks.
+    // Whether the last word accepts more letters, and whether it accepts combining marks.
     let (mut is_open, mut has_letter) = (false, false);
     for chunk in text.utf8_chunks() {
         for character in chunk.valid().chars() {
             let is_box = matches!(character, '\u{20dd}'..='\u{20e4}' | '\u{fe00}'..='\u{fe0f}' | '\u{e0100}'..='\u{e01ef}');
             if has_letter && is_combining_mark(character) && !is_box {
-                words.last_mut().expect("it has a letter").push(character);
+                words.last_mut().expect("the last word has a letter").push(character);
             } else if character.is_alphanumeric() && !is_combining_mark(character) {
                 if !is_open || has_no_spaces(character) {
                     words.push(String::new());
                 }
-                words.last_mut().expect("one was made").extend(character.to_lowercase());
+                words.last_mut().expect("a word was just pushed").extend(character.to_lowercase());
                 (is_open, has_letter) = (!has_no_spaces(character), true);
             } else {
                 (is_open, has_letter) = (false, false);
@@ -67,7 +67,7 @@ fn has_no_spaces(character: char) -> bool {
     blocks.iter().any(|(first, last)| (*first..=*last).contains(&u32::from(character)))
 }
 
-/// The letters, digits and high bytes that a text begins with.
+/// Returns the leading run of letters, digits and non-ASCII bytes.
 fn run_of(text: &[u8]) -> &[u8] {
     let is_of_run = |byte: &&u8| byte.is_ascii_alphanumeric() || **byte >= 0x80;
     &text[..text.iter().take_while(is_of_run).count()]
@@ -77,7 +77,7 @@ fn has_digit(run: &[u8]) -> bool {
     run.iter().any(u8::is_ascii_digit)
 }
 
-/// Whether the backslashes of a text between quotation marks are those of Windows paths.
+/// Returns whether the backslashes in a quoted stretch belong to Windows paths.
 fn has_path(text: &[u8]) -> bool {
     let starts = (0..text.len()).filter(|at| text[*at] == b'\\' && (*at == 0 || text[at - 1] != b'\\'));
     starts.into_iter().any(|start| {
@@ -105,7 +105,7 @@ fn is_host(text: &[u8]) -> bool {
     name > 0 && text.get(name) == Some(&b'\\') && text.get(name + 1) != Some(&b'\\')
 }
 
-/// The escape that a run begins with: its length and its character, or a space.
+/// Parses the escape at the start of a run. Returns its length and its character, or a space.
 fn escape(run: &[u8]) -> Option<(usize, char)> {
     let number = |digits: Option<&[u8]>, radix: u32| {
         let digits = str::from_utf8(digits?).ok().filter(|digits| digits.chars().all(|digit| digit.is_digit(radix)))?;
@@ -126,7 +126,7 @@ struct Stretch<'a> {
     text: &'a [u8],
     at: usize,
     has_escapes: bool,
-    /// What is left of it.
+    /// The output, with escapes and control sequences resolved.
     plain: &'a mut Vec<u8>,
 }
 
@@ -148,7 +148,7 @@ impl Stretch<'_> {
                     self.skip(2);
                     self.sequence();
                 }
-                // The end of a link.
+                // The end of a terminal hyperlink.
                 [ESC, b'\\', next, ..] if *next != b'\\' => self.skip(2),
                 [b'^', b'[', b'[', behind @ ..] if has_digit(run_of(behind)) => {
                     self.skip(3);
@@ -173,7 +173,7 @@ impl Stretch<'_> {
         self.at += bytes;
     }
 
-    /// Numbers with `;` or `:` between them, and a letter.
+    /// Skips numbers separated by `;` or `:`, and a final letter.
     fn sequence(&mut self) {
         loop {
             self.skip(self.rest().iter().take_while(|byte| byte.is_ascii_digit()).count());
@@ -188,7 +188,7 @@ impl Stretch<'_> {
         }
     }
 
-    /// `[` and a number, behind a written `ESC`.
+    /// Skips `[` and a number after an escaped `ESC`.
     fn written_sequence(&mut self) {
         if matches!(self.rest(), [b'[', b'0'..=b'9', ..]) {
             self.skip(1);

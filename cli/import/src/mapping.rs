@@ -302,9 +302,9 @@ mod tests {
         ];
         assert_eq!(keys, wanted);
         let refused = mapping.assign("body=x").unwrap_err().to_string();
-        assert!(refused.contains("none of uri, bytes, start, end, namespace"), "{refused}");
+        assert!(refused.contains("expected one of uri, bytes, start, end, namespace"), "{refused}");
         let refused = Mapping::default().assign("uri=x").unwrap_err().to_string();
-        assert!(refused.ends_with("none of timestamp, severity, namespace, deployment, pod, container, body"), "{refused}");
+        assert!(refused.ends_with("expected one of timestamp, severity, namespace, deployment, pod, container, body"), "{refused}");
     }
 
     #[test]

@@ -48,18 +48,18 @@ fn rows_of_all_three_widths_are_read() {
 fn what_is_no_array_of_rows_is_said() {
     let data = floats(&[1.0, 2.0, 3.0, 4.0]);
     for (bytes, part) in [
-        (b"PAR1 and so on".to_vec(), "no NPY file"),
-        (file("<i4", "False", "(2, 2)", &data), "its numbers are <i4"),
+        (b"PAR1 and so on".to_vec(), "not an NPY file"),
+        (file("<i4", "False", "(2, 2)", &data), "unsupported data type <i4"),
         (file(">f4", "False", "(2, 2)", &data), "little-endian"),
         (file("<f4", "True", "(2, 2)", &data), "Fortran"),
-        (file("<f4", "False", "(4,)", &data), "two are read"),
+        (file("<f4", "False", "(4,)", &data), "one dimension; expected two"),
         (file("<f4", "False", "(2, 2, 1)", &data), "two dimensions"),
         (file("<f4", "False", "(4, 0)", &[]), "1 to 4096"),
-        (file("<f4", "False", "(3, 2)", &data), "another length"),
-        (file("<f4", "False", "(2, 2)", &data[..15]), "another length"),
-        (file("<f4", "False", "(9223372036854775807, 4096)", &data), "another length"),
+        (file("<f4", "False", "(3, 2)", &data), "file size does not match"),
+        (file("<f4", "False", "(2, 2)", &data[..15]), "file size does not match"),
+        (file("<f4", "False", "(9223372036854775807, 4096)", &data), "file size does not match"),
         (b"\x93NUMPY\x09\x00".to_vec(), "version 9"),
-        (b"\x93NUMPY\x01\x00\xff\xff{".to_vec(), "cut off"),
+        (b"\x93NUMPY\x01\x00\xff\xff{".to_vec(), "header is truncated, too long"),
     ] {
         let error = rows(&bytes).unwrap_err();
         assert!(error.contains(part), "{error}");
@@ -92,7 +92,7 @@ fn each_record_gets_its_row_and_a_vector_stands_in_for_a_body() {
     let refused = &source.summary().refused;
     let reasons: Vec<_> = refused.samples().iter().map(|refusal| (refusal.line, refusal.reason)).collect();
     assert_eq!(reasons, [(3, RefusalReason::InvalidJson), (5, RefusalReason::InvalidVector)]);
-    assert!(refused.samples()[1].detail.contains("no direction"), "{}", refused.samples()[1]);
+    assert!(refused.samples()[1].detail.contains("zero vector"), "{}", refused.samples()[1]);
 }
 
 #[test]
@@ -119,9 +119,9 @@ fn one_vector_is_read_from_an_array_or_a_list() {
     }
     for (bytes, part) in [
         (file("<f4", "False", "(2, 1)", &data), "2 rows"),
-        (file("<f4", "False", "(3,)", &data), "another length"),
-        (b"[1, null]".to_vec(), "no JSON list"),
-        (b"1 2 3".to_vec(), "neither"),
+        (file("<f4", "False", "(3,)", &data), "file size does not match"),
+        (b"[1, null]".to_vec(), "not a JSON list"),
+        (b"1 2 3".to_vec(), "expected an NPY file or a JSON list"),
     ] {
         let error = read_vector(&bytes).unwrap_err();
         assert!(error.contains(part), "{error}");

@@ -336,7 +336,7 @@ fn what_cannot_be_opened_says_why() {
     let error = open_file(folder.path(), &in_namespace()).err().unwrap();
     assert!(matches!(error, ImportError::IsDirectory { .. }) && error.to_string().contains("directory"));
     let error = open_bytes("a.log", b"PK\x03\x04", &in_namespace()).err().unwrap();
-    assert_eq!(error.to_string(), "read a.log: it looks like a zip archive, which is not read; unpack it and import what is in it");
+    assert_eq!(error.to_string(), "failed to read a.log: it looks like a zip archive, which is not supported; unpack it and import the contents");
     let error = open_bytes("a", &gzip(&gzip(b"x")), &in_namespace()).err().unwrap();
     assert!(matches!(error, ImportError::Unsupported { .. }));
 }

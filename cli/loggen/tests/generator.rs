@@ -1,4 +1,4 @@
-//! What a run promises: the same bytes, in order, with incidents that can be found.
+//! The generator's guarantees: deterministic output, time order, and incidents that can be found.
 
 use siltstone_loggen::{AttributeValue, Config, Generator, LogEntry};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -59,7 +59,7 @@ fn every_line_is_one_object_with_distinct_names() {
     for line in str::from_utf8(&bytes).expect("UTF-8").lines() {
         let value: serde_json::Value = serde_json::from_str(line).expect(line);
         let object = value.as_object().expect("an object");
-        // The parser keeps one of two equal names: the text has as many as it.
+        // The parser keeps only one of two equal names, so this counts distinct names.
         assert!(object.len() >= 7, "{line}");
         names_seen.extend(object.keys().cloned());
         for name in ["severity", "namespace", "deployment", "pod", "container", "body"] {

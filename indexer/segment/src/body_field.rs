@@ -1,27 +1,27 @@
-//! Where the patterns of a segment have a field of the body. Each pattern is read once for a name, and what was found is kept: a query asks for a
-//! name again and again, for its rows, their number and their histogram.
+//! Locates a body field in the patterns of a segment. Each pattern is parsed once per field name and the result is cached, because a query
+//! requests the same name repeatedly: for its rows, their count and their histogram.
 
 use rustc_hash::FxHashMap;
 use siltstone_core::Value;
 use siltstone_line::{FieldTemplate, PatternField};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Bytes that the fields of a segment may take. The last one asked for is kept in any case.
+/// The size limit of a segment's field cache. The most recently used field is always kept.
 const KEPT_BYTES_MAX: usize = 8 << 20;
 
-/// What the patterns of a segment have of one field.
+/// The occurrences of one field in the patterns of a segment.
 #[derive(Debug)]
 pub(crate) struct BodyField {
     pub(crate) name: Arc<str>,
-    /// What its columns are kept under.
+    /// The cache key for its columns.
     pub(crate) key: Arc<str>,
-    /// Values that every line of a pattern has.
+    /// Values that are constant across all lines of a pattern.
     pub(crate) values: Vec<Value>,
-    /// Patterns, ascending, and which of `values` their lines have.
+    /// Pairs of pattern (ascending) and index into `values`.
     pub(crate) constants: Vec<(u32, u32)>,
-    /// Places in variables; most patterns share one with others.
+    /// Locations of the field in variables. Most are shared by several patterns.
     pub(crate) templates: Vec<FieldTemplate>,
-    /// Patterns, ascending, and which of `templates` is theirs.
+    /// Pairs of pattern (ascending) and index into `templates`.
     pub(crate) varying: Vec<(u32, u32)>,
 }
 
@@ -29,12 +29,12 @@ impl BodyField {
     fn memory_bytes(&self) -> usize {
         let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
         let values = self.values.iter().map(|value| size_of::<Value>() + text(value)).sum::<usize>();
-        // A template has a few small parts of its own.
+        // A template owns a few small allocations.
         values + (self.constants.len() + self.varying.len()) * 8 + self.templates.len() * 150
     }
 }
 
-/// Collects what patterns have, pattern by pattern, ascending.
+/// Collects a field's occurrences, in ascending pattern order.
 pub(crate) struct BodyFieldBuilder {
     field: BodyField,
     values: FxHashMap<String, u32>,
@@ -59,7 +59,7 @@ impl BodyFieldBuilder {
         match found {
             PatternField::Absent => {}
             PatternField::Constant(value) => {
-                // Text and truth values alone have no digits. (Two truth values are no reason for another table.)
+                // Only text and booleans have no digits. (Two booleans do not justify another table.)
                 let next = field.values.len() as u32;
                 let number = match &value {
                     Value::Str(text) => *self.values.entry(text.clone()).or_insert(next),
@@ -86,10 +86,10 @@ impl BodyFieldBuilder {
     }
 }
 
-/// The fields that were asked for last.
+/// An LRU cache of body fields.
 #[derive(Debug, Default)]
 pub(crate) struct BodyFields {
-    /// The latest at the end.
+    /// Most recently used last.
     kept: Mutex<Vec<Arc<BodyField>>>,
 }
 

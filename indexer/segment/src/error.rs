@@ -1,89 +1,89 @@
-//! What goes wrong when a segment is built, opened or asked.
+//! Errors from building, opening and querying segments.
 
 use siltstone_core::{ChunkId, ErrorKind};
 
-/// An error of this crate.
+/// A segment error.
 #[derive(Debug, thiserror::Error)]
 pub enum SegmentError {
-    /// The bytes are not what a builder wrote.
-    #[error("read segment block {block:?}: {reason}")]
+    /// The segment data is corrupt.
+    #[error("segment block {block:?} is corrupt: {reason}")]
     Corrupt {
-        /// The block that is damaged.
+        /// The corrupt block.
         block: &'static str,
-        /// What about it cannot be.
+        /// The inconsistency that was found.
         reason: &'static str,
     },
-    /// The segment was written by a later version.
-    #[error("read segment of version {version}: this program reads up to {known}")]
+    /// The segment has a newer format version.
+    #[error("unsupported segment version {version}: this binary supports versions up to {known}")]
     Version {
-        /// The version that the segment states.
+        /// The segment's version.
         version: u32,
-        /// The newest version that this program reads.
+        /// The newest version that this binary supports.
         known: u32,
     },
-    /// Rows or timestamps of a chunk could not be had.
-    #[error("fetch {what} of chunk {chunk}")]
+    /// The rows or timestamps of a chunk could not be fetched.
+    #[error("failed to fetch {what} of chunk {chunk}")]
     Fetch {
         /// Rows or timestamps.
         what: &'static str,
         /// The chunk.
         chunk: ChunkId,
-        /// Why.
+        /// The underlying error.
         source: FetchError,
     },
-    /// Segments that are opened only when they are asked, here or in another process, gave no answer.
+    /// A query failed on segments that are opened lazily, in this or another process.
     #[error(transparent)]
     Unanswered(FetchError),
-    /// The fetcher gave something else than the segment was built from (RA-1).
-    #[error("read {what} of chunk {chunk}: they are not those of the segment")]
+    /// The fetcher returned different data than the segment was built from (RA-1).
+    #[error("the {what} of chunk {chunk} do not match the segment")]
     Mismatch {
         /// The chunk.
         chunk: ChunkId,
         /// Rows or timestamps.
         what: &'static str,
     },
-    /// A chunk was given to a builder or a merge in a way that cannot be.
-    #[error("add chunk {chunk}: {reason}")]
+    /// An invalid chunk was passed to a builder or a merge.
+    #[error("failed to add chunk {chunk}: {reason}")]
     Input {
         /// The chunk.
         chunk: ChunkId,
-        /// What about it cannot be.
+        /// Why it is invalid.
         reason: &'static str,
     },
-    /// The expression has a part that an engine never sees.
-    #[error("evaluate {part}: it must be folded away before")]
+    /// The expression contains a node that must not reach the engine.
+    #[error("cannot evaluate {part}: it must be folded before evaluation")]
     Unfolded {
-        /// The part.
+        /// The node.
         part: &'static str,
     },
-    /// Not built yet.
-    #[error("answer {what}: not built yet")]
+    /// The operation is not implemented.
+    #[error("not implemented: {what}")]
     Unsupported {
-        /// What was asked.
+        /// The requested operation.
         what: &'static str,
     },
-    /// The segment would be larger than its numbers can say.
-    #[error("build segment: {what} passes {limit}")]
+    /// The segment would exceed a limit of the format.
+    #[error("failed to build segment: {what} exceeds the limit of {limit}")]
     TooLarge {
-        /// What there is too much of.
+        /// The quantity that is too large.
         what: &'static str,
-        /// The bound.
+        /// The limit.
         limit: u64,
     },
 }
 
-/// Why a fetcher failed: its own error and its kind, which is handed on as it is.
+/// A fetcher's error and its category, which is passed on unchanged.
 #[derive(Debug, thiserror::Error)]
 #[error("{source}")]
 pub struct FetchError {
-    /// What the caller should do about it.
+    /// The error category.
     pub kind: ErrorKind,
     /// The fetcher's error.
     pub source: Box<dyn std::error::Error + Send + Sync>,
 }
 
 impl SegmentError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {

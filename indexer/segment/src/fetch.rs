@@ -1,4 +1,4 @@
-//! What a segment does not hold and asks for when a query needs it: timestamps and variables of rows, from their packs.
+//! Fetches data that a segment does not store: the timestamps and variables of rows, which are read from their packs when a query needs them.
 
 use crate::error::FetchError;
 use crate::field_column::{ChunkField, FieldColumn};
@@ -11,32 +11,23 @@ use std::sync::Arc;
 pub struct ChunkRows {
     /// The columns.
     pub rows: Arc<Rows>,
-    /// The offset of each row within the chunk, strictly ascending, as many as there are rows.
+    /// The offset of each row within the chunk, strictly ascending.
     pub offsets: Arc<[u16]>,
 }
 
-/// Gives columns of chunks. Called from query threads, many at a time; an implementation may block, and should cache.
+/// Provides the columns of chunks. Called concurrently from query threads; an implementation may block and should cache.
 ///
-/// To ensure correctness:
-/// - the rows of a chunk are exactly those that the segment was built from (RA-1): as many, at the same offsets, in the same order;
-/// - the same call gives the same answer as long as the view lives.
+/// Implementations must guarantee that:
+/// - the rows of a chunk are exactly those that the segment was built from (RA-1), with the same count, offsets and order;
+/// - the same call returns the same result for the lifetime of the view.
 pub trait ChunkFetcher: Send + Sync {
-    /// The timestamps of a chunk's rows in the order of their offsets, in nanoseconds since the Unix epoch.
-    ///
-    /// # Errors
-    /// [`FetchError`] when they cannot be had.
+    /// Returns the timestamps of a chunk's rows in offset order, in nanoseconds since the Unix epoch.
     fn timestamps(&self, chunk: ChunkId) -> Result<Arc<[i64]>, FetchError>;
 
-    /// All of a chunk's rows.
-    ///
-    /// # Errors
-    /// [`FetchError`] when they cannot be had.
+    /// Returns all rows of a chunk.
     fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, FetchError>;
 
-    /// A field of the body in a chunk's rows: [`ChunkField::column`] of their variables. Whoever can read single slots has no need of whole rows.
-    ///
-    /// # Errors
-    /// [`FetchError`] when it cannot be had.
+    /// Returns a body field for a chunk's rows, as computed by [`ChunkField::column`]. Fetchers that can read single slots need not load whole rows.
     fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, FetchError> {
         Ok(Arc::new(field.column(&*self.rows(chunk)?.rows)))
     }

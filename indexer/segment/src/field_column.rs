@@ -1,7 +1,7 @@
-//! The values that a field of the body has in the rows of one chunk, where they stand in variables.
+//! The values of a body field in the rows of one chunk, where they are stored in variables.
 //!
-//! A chunk's column is made of the few slots that have the field, without the rest of the rows, and is small enough to be kept. What is not here:
-//! where patterns have the field (`body_field`), and values that all lines of a pattern share, which need no column.
+//! A chunk's column is built from only the few slots that hold the field, and is small enough to cache. Not handled here: locating the field in
+//! patterns (`body_field`), and values shared by all lines of a pattern, which need no column.
 
 use crate::parsed_column::{ColumnParser, ParsedColumn};
 use crate::predicate::is_matching;
@@ -16,7 +16,7 @@ use siltstone_query::Predicate;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// A field of the body, and where the patterns of one chunk have it: what a [`ChunkFetcher`](crate::ChunkFetcher) makes the column from.
+/// A body field and its locations in one chunk's patterns. A [`ChunkFetcher`](crate::ChunkFetcher) builds the column from it.
 #[derive(Clone, Debug)]
 pub struct ChunkField<'a> {
     pub(crate) name: &'a Arc<str>,
@@ -25,21 +25,21 @@ pub struct ChunkField<'a> {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Places<'a> {
-    /// A row of each pattern whose lines have the field in variables.
+    /// One row for each pattern that has the field in variables.
     Field(Vec<(usize, &'a FieldTemplate)>),
-    /// For what parsers of LogQL make of bodies: a row of each pattern, with the pattern.
+    /// For labels extracted by LogQL parsers: one row for each pattern, with the pattern.
     Parsed(&'a ColumnParser, Vec<(usize, &'a [u8])>),
 }
 
-/// Variables of a chunk's rows: those of whole rows, or of single slots.
+/// Access to the variables of a chunk's rows, backed by whole rows or by single slots.
 pub trait Variables {
-    /// Per row: a number of its pattern.
+    /// Returns the pattern id of each row.
     fn pattern_ids(&self) -> &[u32];
 
     /// The pattern of a row.
     fn pattern_bytes(&self, row: usize) -> &[u8];
 
-    /// The variable in a slot of a row; empty where there is none.
+    /// Returns the variable in a slot of a row, or an empty slice if there is none.
     fn variable(&self, row: usize, slot: u32) -> &[u8];
 }
 
@@ -72,13 +72,13 @@ impl Variables for Bodies {
 }
 
 impl ChunkField<'_> {
-    /// A name for the column. The same name has the same column in the same chunk, whoever asks.
+    /// Returns the cache key. For a given chunk, the same name always yields the same column.
     #[must_use]
     pub fn name(&self) -> &Arc<str> {
         self.name
     }
 
-    /// The slots that are needed, each with a row that has their pattern.
+    /// Returns the required slots, each group with a row that has their pattern.
     #[must_use]
     pub fn slots(&self) -> Vec<(usize, Vec<u32>)> {
         match &self.places {
@@ -87,7 +87,7 @@ impl ChunkField<'_> {
         }
     }
 
-    /// The column, from the chunk's variables.
+    /// Builds the column from the chunk's variables.
     #[must_use]
     pub fn column<V>(&self, variables: &V) -> FieldColumn
     where
@@ -118,19 +118,19 @@ impl ChunkField<'_> {
     }
 }
 
-/// The values of a field in rows of one chunk. Rows are numbered as the chunk has them, without gaps.
+/// The values of a field in the rows of one chunk. Rows are numbered by their index in the chunk, without gaps.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct FieldColumn {
-    /// How many rows the chunk has.
+    /// The number of rows in the chunk.
     pub(crate) chunk_rows: usize,
-    /// Whole numbers of JSON.
+    /// JSON integers.
     numbers: Numbers,
-    /// Texts that are a whole number as it is mostly written, such as `502` in quotes or behind an `=`.
+    /// Strings that are integers in canonical form, such as `502` in quotes or after an `=`.
     number_texts: Numbers,
-    /// All others: which of `values` a row has.
+    /// All other values, as pairs of row and index into `values`.
     others: Vec<(u16, u16)>,
     values: Vec<Value>,
-    /// In place of those values, where parsed labels were asked for.
+    /// Used instead of the values above when parsed labels were requested.
     pub(crate) parsed: ParsedColumn,
 }
 
@@ -140,16 +140,16 @@ struct Numbers {
     values: Vec<i64>,
 }
 
-/// Which whole numbers match.
+/// The integers that match a predicate.
 enum Wanted<'p> {
     None,
-    /// Both included.
+    /// An inclusive range.
     Between(i64, i64),
     Prefix(&'p str),
 }
 
 impl FieldColumn {
-    /// Calls `each` with the rows whose value matches, in no order.
+    /// Calls `each` for every row whose value matches, in unspecified order.
     pub(crate) fn for_each_match<F>(&self, predicate: &Predicate, mut each: F)
     where
         F: FnMut(u16),
@@ -160,7 +160,7 @@ impl FieldColumn {
         self.others.iter().filter(|(_, value)| is_wanted[usize::from(*value)]).for_each(|(row, _)| each(*row));
     }
 
-    /// Calls `each` with the rows that have a value, and the value as text, in no order.
+    /// Calls `each` with every row that has a value, and the value as text, in unspecified order.
     pub(crate) fn for_each_value<F>(&self, mut each: F)
     where
         F: FnMut(u16, &str),
@@ -172,7 +172,7 @@ impl FieldColumn {
         self.others.iter().for_each(|(row, value)| each(*row, &texts[usize::from(*value)]));
     }
 
-    /// Bytes in memory.
+    /// Returns the memory usage in bytes.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
         let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
@@ -219,7 +219,7 @@ fn wanted_texts(predicate: &Predicate) -> Wanted<'_> {
     }
 }
 
-/// The number that a text is, if it is written as numbers print themselves: so either gives the other.
+/// Parses an integer in canonical form only, so that the text and the number round-trip.
 fn whole_number(text: &[u8]) -> Option<i64> {
     let digits = text.strip_prefix(b"-").unwrap_or(text);
     let is_plain = match digits {
@@ -230,11 +230,11 @@ fn whole_number(text: &[u8]) -> Option<i64> {
     if is_plain { str::from_utf8(text).ok()?.parse().ok() } else { None }
 }
 
-/// Makes a column row by row.
+/// Builds a column row by row.
 #[derive(Default)]
 struct ColumnWriter {
     column: FieldColumn,
-    /// The values so far, by how they are written; `None` for null.
+    /// The values seen so far, keyed by their source form; `None` for null.
     seen: FxHashMap<(Form, Vec<u8>), Option<u16>>,
 }
 

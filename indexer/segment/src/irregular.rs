@@ -1,7 +1,7 @@
-//! Rows of which some variable is not exactly one token with an ASCII digit: their length differs from their pattern's, or their slots do not tell
-//! what a phrase needs to know.
+//! Irregular rows: rows with a variable that is not exactly one token containing an ASCII digit. Their length differs from their pattern's, or
+//! their slots are not sufficient for phrase matching.
 //!
-//! Colours, escapes and scripts without spaces make such variables, so logs have none of these rows or many.
+//! Color codes, escapes and scripts without spaces produce such variables, so a log has either none of these rows or many.
 
 use crate::error::SegmentError;
 use crate::wire::{Cursor, compress, decompress, put_varint, unzigzag, zigzag};
@@ -9,7 +9,7 @@ use siltstone_core::bitmap::RowSet;
 
 const BLOCK: &str = "irregular rows";
 
-/// Rows (chunk ordinal << 11 | offset, ascending), each with how many tokens it has more than its pattern says.
+/// Rows (chunk ordinal << 11 | offset, ascending), each with the difference between its token count and its pattern's.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct IrregularRows {
     pub(crate) rows: Vec<u32>,
@@ -28,10 +28,10 @@ impl IrregularRows {
 
     /// The rows as a set.
     pub(crate) fn to_set(&self) -> Result<RowSet, SegmentError> {
-        RowSet::from_sorted(self.rows.iter().map(|row| u64::from(*row))).map_err(|_| SegmentError::corrupt(BLOCK, "rows do not ascend"))
+        RowSet::from_sorted(self.rows.iter().map(|row| u64::from(*row))).map_err(|_| SegmentError::corrupt(BLOCK, "rows are not in ascending order"))
     }
 
-    /// Number of rows; per row the distance from the row after the one before, and the extra tokens. Compressed as one.
+    /// Layout: the row count; then per row the gap since the previous row and the extra tokens, compressed as one block.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut raw = Vec::new();
         let mut next = 0;
@@ -49,16 +49,16 @@ impl IrregularRows {
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, SegmentError> {
         let mut cursor = Cursor::new(BLOCK, bytes);
-        let count = cursor.bounded(u64::from(u32::MAX), "there are too many rows")? as usize;
+        let count = cursor.bounded(u64::from(u32::MAX), "too many rows")? as usize;
         let raw_bytes = cursor.varint()?;
         let raw = decompress(BLOCK, cursor.rest(), raw_bytes)?;
         let mut cursor = Cursor::new(BLOCK, &raw);
         let mut irregular = Self::default();
         let mut next = 0_u64;
         for _ in 0..count {
-            let row = next + cursor.bounded(u64::from(u32::MAX), "a row does not exist")?;
-            let extra = i32::try_from(unzigzag(cursor.varint()?)).map_err(|_| cursor.corrupt("a number does not fit"))?;
-            irregular.push(u32::try_from(row).map_err(|_| cursor.corrupt("a row does not exist"))?, extra);
+            let row = next + cursor.bounded(u64::from(u32::MAX), "row out of range")?;
+            let extra = i32::try_from(unzigzag(cursor.varint()?)).map_err(|_| cursor.corrupt("integer overflow"))?;
+            irregular.push(u32::try_from(row).map_err(|_| cursor.corrupt("row out of range"))?, extra);
             next = row + 1;
         }
         cursor.finish()?;

@@ -1,31 +1,31 @@
-//! Keys of the dictionary: a kind byte, then what orders keys of the kind.
+//! Dictionary keys: a kind byte, followed by the sort key for that kind.
 //!
 //! - words and variable tokens: `T`, the token;
-//! - fields: `F`, the field, a type byte, the value in a form whose byte order is the order of values;
+//! - fields: `F`, the field, a type byte, the value in an order-preserving encoding;
 //! - severities: `S`, the number;
 //! - words within attributes: `P`, the word, a zero byte, the attribute's name.
 
 use siltstone_core::Value;
 use siltstone_query::Field;
 
-/// Kind of fields.
+/// The kind byte for fields.
 pub(crate) const FIELD: u8 = b'F';
-/// Kind of words within attributes.
+/// The kind byte for words within attributes.
 pub(crate) const PROSE: u8 = b'P';
-/// Kind of severities.
+/// The kind byte for severities.
 pub(crate) const SEVERITY: u8 = b'S';
-/// Kind of words and variable tokens.
+/// The kind byte for words and variable tokens.
 pub(crate) const TEXT: u8 = b'T';
 
-/// Type of the posting of all rows that have a field.
+/// The type byte for the posting of all rows that have a field.
 pub(crate) const EXISTS: u8 = 0;
-/// Type of text values.
+/// The type byte for strings.
 pub(crate) const STR: u8 = 1;
-/// Type of whole numbers.
+/// The type byte for integers.
 pub(crate) const INT: u8 = 2;
-/// Type of floating-point numbers.
+/// The type byte for floats.
 pub(crate) const FLOAT: u8 = 3;
-/// Type of truth values.
+/// The type byte for booleans.
 pub(crate) const BOOL: u8 = 4;
 
 /// The key of a token.
@@ -36,12 +36,12 @@ pub(crate) fn text(token: &str) -> Vec<u8> {
     key
 }
 
-/// What the keys of a word within attributes begin with: behind it stands an attribute's name.
+/// Returns the key prefix for a word within attributes. The attribute name follows it.
 pub(crate) fn prose(word: &str) -> Vec<u8> {
     let mut key = Vec::with_capacity(word.len() + 2);
     key.push(PROSE);
     key.extend_from_slice(word.as_bytes());
-    // No word has it, so that no word's keys lie among another's.
+    // Words contain no zero byte, so the keys of different words never interleave.
     key.push(0);
     key
 }
@@ -51,7 +51,7 @@ pub(crate) const fn severity(number: u8) -> [u8; 2] {
     [SEVERITY, number]
 }
 
-/// What all keys of a field begin with. An attribute's name comes after its length, so that no name is a prefix of another's keys.
+/// Returns the key prefix of a field. Attribute names are length-prefixed, so that no name is a prefix of another's keys.
 pub(crate) fn field(field: &Field) -> Vec<u8> {
     match field {
         Field::Deployment => vec![FIELD, b'D'],
@@ -61,16 +61,16 @@ pub(crate) fn field(field: &Field) -> Vec<u8> {
     }
 }
 
-/// What all keys of attributes begin with.
+/// The prefix of all attribute keys.
 pub(crate) const ATTRIBUTES: &[u8] = b"FA";
 
-/// The attribute that a key is of; `None` for other keys.
+/// Returns the attribute name in a key, or `None` for other keys.
 pub(crate) fn attribute_name(key: &[u8]) -> Option<&str> {
     let (length, rest) = key.strip_prefix(ATTRIBUTES)?.split_first_chunk()?;
     str::from_utf8(rest.get(..u32::from_be_bytes(*length) as usize)?).ok()
 }
 
-/// What all keys of an attribute begin with.
+/// Returns the key prefix of an attribute.
 pub(crate) fn attribute(name: &str) -> Vec<u8> {
     let mut key = ATTRIBUTES.to_vec();
     key.extend_from_slice(&(name.len() as u32).to_be_bytes());
@@ -93,7 +93,7 @@ pub(crate) fn push_value(key: &mut Vec<u8>, value: &Value) -> bool {
     true
 }
 
-/// The value that stands behind a field's prefix: what [`push_value`] appended. `None` for what is no value.
+/// Decodes the value that [`push_value`] appended after a field's prefix. Returns `None` if the bytes are not a value.
 pub(crate) fn value(bytes: &[u8]) -> Option<Value> {
     let (kind, rest) = bytes.split_first()?;
     let number = || <[u8; 8]>::try_from(rest).ok().map(u64::from_be_bytes);
@@ -115,13 +115,13 @@ pub(crate) fn push_str(key: &mut Vec<u8>, text: &str) {
     key.extend_from_slice(text.as_bytes());
 }
 
-/// Appends a whole number: big-endian, the sign flipped.
+/// Appends an integer: big-endian, with the sign bit flipped.
 pub(crate) fn push_int(key: &mut Vec<u8>, number: i64) {
     key.push(INT);
     key.extend_from_slice(&((number as u64) ^ 1 << 63).to_be_bytes());
 }
 
-/// Appends a floating-point number that is not NaN: negative ones with all bits flipped, others with the sign flipped. Both zeros are one.
+/// Appends a non-NaN float: negative values with all bits flipped, others with the sign bit flipped. Both zeros have the same key.
 pub(crate) fn push_float(key: &mut Vec<u8>, number: f64) {
     let bits = if number == 0.0 { 0 } else { number.to_bits() };
     let ordered = if bits >> 63 == 1 { !bits } else { bits ^ 1 << 63 };
@@ -129,7 +129,7 @@ pub(crate) fn push_float(key: &mut Vec<u8>, number: f64) {
     key.extend_from_slice(&ordered.to_be_bytes());
 }
 
-/// The least key that does not begin with `prefix`; `None` if there is none.
+/// Returns the smallest key after all keys that start with `prefix`, or `None` if there is none.
 pub(crate) fn after_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
     let last = prefix.iter().rposition(|byte| *byte < u8::MAX)?;
     let mut after = prefix[..=last].to_vec();

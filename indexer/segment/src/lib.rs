@@ -1,8 +1,8 @@
-//! An index's read-only structures over chunks of one namespace (NS-1): built from rows, merged, opened, asked; and the same questions answered
-//! by looking at live rows.
+//! Segments: an index's read-only structures over chunks of one namespace (NS-1). This crate builds, merges, opens and queries them, and
+//! evaluates the same queries by scanning live rows.
 //!
-//! Synchronous and pure: bytes and rows in, bytes and answers out. What is deliberately not here: object stores, async, the manifest, and the
-//! columns of rows (packs), which a [`ChunkFetcher`] gives where an answer needs them.
+//! The code is synchronous and pure: bytes and rows in, bytes and results out. Not handled here: object stores, async, the manifest, and row
+//! columns (packs), which a [`ChunkFetcher`] provides when a query needs them.
 
 mod body_field;
 mod build;

@@ -1,14 +1,14 @@
-//! Finds a text in bodies, and knows which parts of it may stand in variables.
+//! Substring search in bodies, and analysis of which parts of a needle may be stored in variables.
 
 use memchr::memmem;
 use siltstone_core::pattern::ESCAPE_BYTE;
 use siltstone_query::Needle;
 
-/// Looks for a text in others; keeps its buffer.
+/// A substring searcher with a reusable buffer.
 pub(crate) struct Finder {
     finder: memmem::Finder<'static>,
     ignores_case: bool,
-    /// The text at hand in small letters.
+    /// The case-folded haystack.
     folded: Vec<u8>,
 }
 
@@ -35,7 +35,7 @@ impl Finder {
     }
 }
 
-/// Small letters in place of capital ones, and of what Unicode takes for the same: `ſ` and the sign of Kelvin.
+/// Folds ASCII letters to lowercase, along with the two Unicode characters that fold to them: `ſ` and the Kelvin sign.
 fn fold(text: &[u8], out: &mut Vec<u8>) {
     out.clear();
     if text.is_ascii() {
@@ -62,28 +62,28 @@ fn fold(text: &[u8], out: &mut Vec<u8>) {
     }
 }
 
-/// Whether a text has bytes that patterns write otherwise: then they do not tell whether it is there.
+/// Returns whether a needle contains bytes that patterns escape. If so, patterns cannot decide whether it matches.
 pub(crate) fn has_special(needle: &Needle) -> bool {
     needle.text.bytes().any(|byte| byte & 0xfe == ESCAPE_BYTE)
 }
 
-/// A run of letters and digits of a text that may stand in a variable.
+/// A run of letters and digits in a needle that may be stored in a variable.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Part {
-    /// In small letters.
+    /// Lowercased.
     pub(crate) text: String,
-    /// Whether the variable begins with it: something stands before it in the text.
+    /// Whether the variable must start with it, because a separator precedes it in the needle.
     pub(crate) is_first: bool,
-    /// Whether the variable ends with it.
+    /// Whether the variable must end with it.
     pub(crate) is_last: bool,
 }
 
-/// What of a text stands in variables, where it stands not in a pattern's words alone.
+/// The parts of a needle that are in variables when the match is not entirely within a pattern's words.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Parts {
-    /// All of these: they have digits, as variables have and words have not.
+    /// All of these, because they contain digits, which only variables do.
     All(Vec<Part>),
-    /// At least one of these. The pattern split cuts the runs in the middle off from any digit.
+    /// At least one of these. Runs in the middle are excluded, because the splitter separates them from any digit.
     Any(Vec<Part>),
 }
 
@@ -91,7 +91,7 @@ impl Parts {
     pub(crate) fn of(needle: &Needle) -> Self {
         let text = needle.text.as_str();
         let (mut parts, mut start) = (Vec::new(), 0);
-        // What cuts runs is one byte long.
+        // Run separators are one byte long.
         for run in text.split(|letter: char| letter.is_ascii() && !letter.is_ascii_alphanumeric()) {
             let end = start + run.len();
             if !run.is_empty() {
@@ -110,17 +110,17 @@ impl Parts {
 }
 
 impl Part {
-    /// Whether the variable is just this.
+    /// Returns whether this part must be the entire variable.
     pub(crate) const fn is_whole(&self) -> bool {
         self.is_first && self.is_last
     }
 
-    /// What says whether variables may have it, whatever else they are.
+    /// Returns a case-insensitive searcher that checks whether arbitrary variables may contain this part.
     pub(crate) fn finder(&self) -> Finder {
         Finder::of(self.text.as_bytes(), true)
     }
 
-    /// Whether a variable may have it, by the variable's token.
+    /// Returns whether a variable with this token may contain this part.
     pub(crate) fn is_in(&self, token: &[u8], finder: &memmem::Finder<'_>) -> bool {
         let text = self.text.as_bytes();
         match (self.is_first, self.is_last) {

@@ -1,4 +1,5 @@
-//! The labels that parsers of LogQL make of the rows of one chunk. It is made of the slots that they lie in, and kept as a field's column is.
+//! The labels that LogQL parsers extract from the rows of one chunk. The column is built from the slots that hold them, and cached like a field
+//! column.
 
 use crate::error::SegmentError;
 use crate::field_column::Variables;
@@ -6,13 +7,13 @@ use rustc_hash::FxHashMap;
 use siltstone_logql::{RecordId, Records, SlotParser, SlotTemplate, WantedLabels};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Templates that are held at once: where each line has a pattern of its own, none is needed twice.
+/// The maximum number of cached templates. If every line has its own pattern, no template is reused.
 const TEMPLATES_MAX: usize = 1 << 15;
 
 /// Parsed labels of a chunk's rows, which are numbered without gaps.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct ParsedColumn {
-    /// `None` for a row whose slots do not tell.
+    /// `None` for a row whose labels cannot be determined from its slots.
     pub(crate) of_rows: Vec<Option<RecordId>>,
     pub(crate) records: Records,
 }
@@ -23,10 +24,10 @@ impl ParsedColumn {
     }
 }
 
-/// Makes such columns. It parses a pattern when a chunk that has it is not kept, and once for all of them.
+/// Builds parsed columns. A pattern is parsed on the first cache miss of a chunk that has it, and reused for all chunks.
 #[derive(Debug)]
 pub(crate) struct ColumnParser {
-    /// What its columns are kept under.
+    /// The cache key for its columns.
     pub(crate) key: Arc<str>,
     parser: SlotParser,
     templates: Mutex<FxHashMap<Box<[u8]>, Arc<SlotTemplate>>>,
@@ -34,11 +35,11 @@ pub(crate) struct ColumnParser {
 
 impl ColumnParser {
     pub(crate) fn new(wanted: &WantedLabels) -> Result<Self, SegmentError> {
-        let parser = SlotParser::new(wanted).ok_or(SegmentError::corrupt("a selection", "its parsers are not known"))?;
+        let parser = SlotParser::new(wanted).ok_or(SegmentError::corrupt("selection", "unknown parsers"))?;
         Ok(Self { key: format!("labels {:?}{}", wanted.names, wanted.parsers).into(), parser, templates: Mutex::default() })
     }
 
-    /// How many cells a record has: none where nothing is parsed.
+    /// Returns the number of cells per record; zero if nothing is parsed.
     pub(crate) const fn width(&self) -> usize {
         self.parser.width()
     }
@@ -56,7 +57,7 @@ impl ColumnParser {
         template
     }
 
-    /// The column, in which those rows alone have a record that are named.
+    /// Builds the column, with records only for the given rows.
     pub(crate) fn column<V>(&self, variables: &V, rows: impl Iterator<Item = usize>) -> ParsedColumn
     where
         V: Variables,

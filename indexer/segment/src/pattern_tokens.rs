@@ -1,4 +1,4 @@
-//! The tokens of patterns as short numbers, kept between queries: a phrase is compared with many patterns, and cutting a pattern into words again
+//! Caches the tokens of patterns as compact integers across queries. A phrase is compared with many patterns, and tokenizing a pattern again
 //! takes a hundred times as long.
 
 use crate::error::SegmentError;
@@ -10,12 +10,12 @@ use std::hash::Hasher;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Bytes that a segment's patterns may take here. Patterns beyond it are cut again each time: text that does not repeat must not be kept twice.
+/// The cache size limit per segment. Further patterns are tokenized on each use, so that non-repetitive text is not stored twice.
 const KEPT_BYTES_MAX: usize = 8 << 20;
 
 const SLOT: u32 = 1 << 31;
 
-/// Whether a token stands in slots, of rows that are regular: the splitter makes a variable of every run that has an ASCII digit.
+/// Returns whether a token is stored in slots in regular rows. The splitter turns every run with an ASCII digit into a variable.
 pub(crate) fn is_slot_token(token: &str) -> bool {
     token.bytes().any(|byte| byte.is_ascii_digit())
 }
@@ -46,7 +46,7 @@ impl Token {
     }
 }
 
-/// The tokens of the patterns that were asked for.
+/// The cached tokens of the patterns requested so far.
 #[derive(Debug)]
 pub(crate) struct PatternTokens {
     kept: Vec<OnceLock<Box<[Token]>>>,

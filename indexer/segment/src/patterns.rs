@@ -1,4 +1,4 @@
-//! The pattern table: the patterns of a segment in the order of their bytes, which numbers them.
+//! The pattern table: the patterns of a segment, numbered in byte order.
 
 use crate::error::SegmentError;
 use crate::wire::{Cursor, Pages, PagesWriter, compress, decompress, put_varint, unzigzag, zigzag};
@@ -8,14 +8,14 @@ use siltstone_core::pattern::PatternHash;
 const META: &str = "pattern meta";
 const BLOCK: &str = "patterns";
 
-/// What is known of a pattern without its bytes.
+/// The metadata of a pattern.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct PatternMeta {
-    /// Words and slots: the length of a row in tokens, if each of its variables has just one.
+    /// The number of words and slots. This is a row's length in tokens if each of its variables is one token.
     pub(crate) tokens: u32,
     pub(crate) first_ns: i64,
     pub(crate) last_ns: i64,
-    /// The identity, where it is not the hash of the bytes under the present splitter's version.
+    /// The pattern's identity, if it differs from the hash of its bytes under the current splitter version.
     pub(crate) foreign_hash: Option<PatternHash>,
 }
 
@@ -28,24 +28,23 @@ pub(crate) struct PatternTableWriter {
 }
 
 impl PatternTableWriter {
-    /// Adds the next pattern, greater than all before by its bytes (or the same with another hash).
+    /// Adds the next pattern. It must sort after all previous ones by bytes, or have equal bytes and a different hash.
     pub(crate) fn push(&mut self, bytes: &[u8], meta: PatternMeta) {
         self.bytes.append(bytes);
         self.lengths.push(bytes.len() as u64);
         self.metas.push(meta);
     }
 
-    /// The blocks of the bytes and of the rest.
+    /// Returns the bytes block and the metadata block.
     pub(crate) fn finish(self) -> (Vec<u8>, Vec<u8>) {
         (self.bytes.finish(), encode_meta(&self.lengths, &self.metas))
     }
 }
 
-/// Columns, compressed as one: lengths, tokens, first timestamps (distance from the one before, in units), lengths of time (in units), foreign
-/// hashes.
+/// Layout, as columns compressed together: lengths, token counts, first timestamps (deltas, in units), durations (in units), foreign hashes.
 fn encode_meta(lengths: &[u64], metas: &[PatternMeta]) -> Vec<u8> {
-    // Sources write milli- or microseconds: the unit is what all times are multiples of.
-    // Distances from the earliest are not negative, so a divisor of all divides what lies between any two.
+    // Sources often have millisecond or microsecond precision, so the unit is the GCD of all times. Offsets from the earliest time are
+    // non-negative, so their common divisor also divides the difference between any two.
     let base = metas.iter().map(|meta| meta.first_ns).min().unwrap_or(0);
     let distance = |time: i64| time.wrapping_sub(base) as u64;
     let unit = metas.iter().fold(0, |unit, meta| gcd(gcd(unit, distance(meta.first_ns)), distance(meta.last_ns))).max(1);
@@ -81,12 +80,12 @@ const fn gcd(mut left: u64, mut right: u64) -> u64 {
     left
 }
 
-/// The table, opened. Bytes are unpacked when first needed.
+/// An opened pattern table. Pattern bytes are decompressed on first use.
 #[derive(Debug)]
 pub(crate) struct PatternTable {
-    /// Where each pattern's bytes begin; the last element is the end.
+    /// The start offset of each pattern's bytes, followed by the end offset.
     starts: Vec<u64>,
-    /// In a column of their own, as scores look at little else.
+    /// Stored as a separate column, because scoring reads little else.
     tokens: Vec<u32>,
     metas: Vec<PatternMeta>,
     bytes: Pages,
@@ -95,19 +94,19 @@ pub(crate) struct PatternTable {
 impl PatternTable {
     pub(crate) fn open(bytes: &Bytes, meta: &Bytes) -> Result<Self, SegmentError> {
         let mut cursor = Cursor::new(META, meta);
-        let count = cursor.bounded(u64::from(u32::MAX), "there are too many patterns")? as usize;
+        let count = cursor.bounded(u64::from(u32::MAX), "too many patterns")? as usize;
         let raw_bytes = cursor.varint()?;
         let raw = decompress(META, cursor.rest(), raw_bytes)?;
         let mut cursor = Cursor::new(META, &raw);
         let base = unzigzag(cursor.varint()?);
         let unit = cursor.varint()?;
-        // Each pattern takes four bytes or more.
+        // Each pattern takes at least four bytes.
         if count > cursor.rest().len() / 4 {
-            return Err(cursor.corrupt("a count is larger than its bytes"));
+            return Err(cursor.corrupt("count exceeds the available bytes"));
         }
         let mut starts = vec![0_u64];
         for index in 0..count {
-            let end = starts[index].checked_add(cursor.varint()?).ok_or(cursor.corrupt("a number does not fit"))?;
+            let end = starts[index].checked_add(cursor.varint()?).ok_or(cursor.corrupt("integer overflow"))?;
             starts.push(end);
         }
         let mut metas = Vec::with_capacity(count);
@@ -127,7 +126,7 @@ impl PatternTable {
             let mut hash = [0; 16];
             hash.copy_from_slice(cursor.take(16)?);
             let meta =
-                usize::try_from(index).ok().and_then(|index| metas.get_mut(index)).ok_or(SegmentError::corrupt(META, "a pattern does not exist"))?;
+                usize::try_from(index).ok().and_then(|index| metas.get_mut(index)).ok_or(SegmentError::corrupt(META, "pattern out of range"))?;
             meta.foreign_hash = Some(PatternHash(u128::from_le_bytes(hash)));
         }
         cursor.finish()?;
@@ -142,7 +141,7 @@ impl PatternTable {
         &self.metas[pattern as usize]
     }
 
-    /// Words and slots of a pattern.
+    /// Returns the number of words and slots in a pattern.
     pub(crate) fn tokens(&self, pattern: u32) -> u32 {
         self.tokens[pattern as usize]
     }

@@ -1,11 +1,11 @@
-//! Whether one value is what a predicate asks for; the meanings stand at [`siltstone_query::Predicate`].
+//! Evaluates a predicate on a single value. See [`siltstone_query::Predicate`] for the semantics.
 
 use siltstone_core::Value;
 use siltstone_query::{Literal, Number, Predicate};
 use std::cmp::Ordering;
 use std::ops::Bound;
 
-/// For tags: text that is never a number.
+/// Matches a tag, which is never treated as a number.
 pub(crate) fn is_tag_matching(text: &str, predicate: &Predicate) -> bool {
     match predicate {
         Predicate::Exists => true,
@@ -15,7 +15,7 @@ pub(crate) fn is_tag_matching(text: &str, predicate: &Predicate) -> bool {
     }
 }
 
-/// For texts of attributes and of fields of the body, which may be numbers.
+/// Matches a string attribute or body field, which may contain a number.
 pub(crate) fn is_text_matching(text: &str, predicate: &Predicate) -> bool {
     match predicate {
         Predicate::Range(low, high) => Number::from_text(text).is_some_and(|number| is_between(number, *low, *high)),
@@ -23,7 +23,7 @@ pub(crate) fn is_text_matching(text: &str, predicate: &Predicate) -> bool {
     }
 }
 
-/// For attributes and fields of the body.
+/// Matches an attribute or body field.
 pub(crate) fn is_matching(value: &Value, predicate: &Predicate) -> bool {
     match (value, predicate) {
         (Value::Str(text), _) => is_text_matching(text, predicate),

@@ -1,19 +1,19 @@
-//! Which rows of a segment have a text in their bodies. To find out, all patterns and often all tokens are looked at, and a dashboard asks for the
-//! same text again and again: so what was found is kept.
+//! Caches the rows of a segment whose bodies contain a substring. Finding them scans all patterns and often all tokens, and dashboards request
+//! the same substring repeatedly.
 
 use crate::query::Found;
 use siltstone_query::Needle;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Bytes that the texts of a segment may take. The last one asked for is kept in any case.
+/// The size limit of a segment's cache. The most recently used result is always kept.
 const KEPT_BYTES_MAX: usize = 8 << 20;
 
-/// The rows that have a text.
+/// The rows that contain a needle.
 #[derive(Debug)]
 pub(crate) struct FoundText {
     pub(crate) needle: Needle,
     pub(crate) found: Found,
-    /// How many rows there are.
+    /// The number of matching rows.
     pub(crate) rows: u64,
 }
 
@@ -23,10 +23,10 @@ impl FoundText {
     }
 }
 
-/// The texts that were asked for last.
+/// An LRU cache of needle results.
 #[derive(Debug, Default)]
 pub(crate) struct FoundTexts {
-    /// The latest at the end.
+    /// Most recently used last.
     kept: Mutex<Vec<Arc<FoundText>>>,
 }
 

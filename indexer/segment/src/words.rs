@@ -1,12 +1,12 @@
-//! The patterns that have a word, and how often.
+//! Word postings: the patterns that contain a word, with its frequency.
 
 use crate::error::SegmentError;
 use crate::wire::{Cursor, put_varint};
 
 const BLOCK: &str = "words";
 
-/// How many rows the patterns have together; number of patterns; per pattern the distance from the one after the one before, and whether the word
-/// occurs more than once, then how often.
+/// Layout: the total row count of the patterns; the number of patterns; then per pattern the gap since the previous one with a flag for repeated
+/// words, followed by the frequency if the flag is set.
 pub(crate) fn encode(patterns: &[(u32, u32)], rows: u64, out: &mut Vec<u8>) {
     put_varint(out, rows);
     put_varint(out, patterns.len() as u64);
@@ -20,12 +20,12 @@ pub(crate) fn encode(patterns: &[(u32, u32)], rows: u64, out: &mut Vec<u8>) {
     }
 }
 
-/// How many rows the patterns have together.
+/// Returns the total row count of the patterns.
 pub(crate) fn decode_rows(bytes: &[u8]) -> Result<u64, SegmentError> {
     Cursor::new(BLOCK, bytes).varint()
 }
 
-/// The patterns, ascending, with how often each has the word.
+/// Returns the patterns in ascending order, each with the word's frequency.
 pub(crate) fn decode(bytes: &[u8], patterns: usize) -> Result<Vec<(u32, u32)>, SegmentError> {
     let mut cursor = Cursor::new(BLOCK, bytes);
     cursor.varint()?;
@@ -36,7 +36,7 @@ pub(crate) fn decode(bytes: &[u8], patterns: usize) -> Result<Vec<(u32, u32)>, S
         let head = cursor.varint()?;
         let pattern = next.saturating_add(head >> 1);
         if pattern >= patterns as u64 {
-            return Err(cursor.corrupt("a pattern does not exist"));
+            return Err(cursor.corrupt("pattern out of range"));
         }
         let times = if head & 1 == 1 { cursor.u32()? } else { 1 };
         out.push((pattern as u32, times));

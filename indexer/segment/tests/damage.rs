@@ -1,4 +1,4 @@
-//! Damage of every kind: what was changed is detected, and what passes the checksums still never panics.
+//! Corruption tests: every modification is detected, and corruption that passes the checksums never causes a panic.
 
 use crate::common::generate::{Case, case};
 use crate::common::{Memory, NAMESPACE};
@@ -11,7 +11,7 @@ use siltstone_segment::{Column, GroupCounts, ScoringTerms, SegmentReader, Source
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// Bytes of the header, of a directory entry and of the trailer: `docs/formats/segment.md`.
+/// The sizes of the header, a directory entry and the trailer: `docs/formats/segment.md`.
 const HEADER_BYTES: usize = 16;
 const ENTRY_BYTES: usize = 16;
 const TRAILER_BYTES: usize = 24;
@@ -38,7 +38,7 @@ fn u32_at(bytes: &[u8], at: usize) -> usize {
     u32::from_le_bytes(bytes[at..at + 4].try_into().expect("four bytes")) as usize
 }
 
-/// Computes all checksums again.
+/// Recomputes all checksums.
 fn reseal(bytes: &mut [u8]) {
     let trailer = bytes.len() - TRAILER_BYTES;
     let directory = trailer - BLOCKS * ENTRY_BYTES;
@@ -81,7 +81,7 @@ fn expressions() -> Vec<Expr> {
     ]
 }
 
-/// Asks everything; errors are fine.
+/// Runs every kind of query; errors are acceptable.
 fn ask_all(memory: &Memory, reader: SegmentReader) {
     let other = memory.reader(memory.build(|_| true));
     let _ = merge(&[&reader]);
@@ -140,7 +140,7 @@ fn a_block_that_is_damaged_is_named() {
     let mut damaged = segment.to_vec();
     damaged[HEADER_BYTES] ^= 1;
     let error = SegmentReader::open(damaged.into()).expect_err("damage is detected");
-    assert_eq!(error.to_string(), "read segment block \"meta\": its checksum differs");
+    assert_eq!(error.to_string(), "segment block \"meta\" is corrupt: checksum mismatch");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Generated rows and expressions: segment, merged segments, scan and a referee that reads whole entries give the same answers.
+//! Differential tests on generated rows and expressions: a segment, merged segments, a scan and an oracle that reads whole entries must agree.
 
 use crate::common::generate::{Case, ChunkOfEntries, case};
 use crate::common::referee;
@@ -7,7 +7,7 @@ use proptest::strategy::ValueTree;
 use siltstone_segment::{OutdatedSegment, PatternCount, Position, ScoredRow, ScoringTerms, Source, TextStatistics, TimeBuckets, TimeOrder};
 use std::sync::Arc;
 
-/// Ways to hold the same rows.
+/// Returns different source layouts of the same rows.
 pub(crate) fn arrangements(case: &Case) -> Vec<(&'static str, Vec<Box<dyn Source>>)> {
     let memory = case.memory();
     let segment = |keep: &dyn Fn(usize) -> bool| -> Box<dyn Source> {

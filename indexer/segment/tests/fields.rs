@@ -1,4 +1,4 @@
-//! Fields of bodies, which nobody extracted: by example, and read from packs slot by slot.
+//! Queries on body fields that were not extracted at ingest: examples, and reading them from packs slot by slot.
 
 use crate::common::generate::{Case, ChunkOfEntries, Row, case};
 use crate::common::{Memory, NAMESPACE};
@@ -84,11 +84,11 @@ fn the_names_of_all_fields_are_known() {
 fn explain_tells_how_bodies_answer() {
     let [(_, segment), _] = sources();
     let explain = |query: &str| segment.explain(&parse(query, &ParseOptions { now_ns: 0 }).expect("a query").expr).expect("a plan").to_string();
-    assert!(explain("level:error").contains("in bodies: 2 patterns as a whole"), "{}", explain("level:error"));
-    assert!(explain("trace_id:4bf92f35").contains("by tokens in slots"), "{}", explain("trace_id:4bf92f35"));
+    assert!(explain("level:error").contains("in bodies: 2 whole patterns"), "{}", explain("level:error"));
+    assert!(explain("trace_id:4bf92f35").contains("by slot tokens"), "{}", explain("trace_id:4bf92f35"));
 }
 
-/// Chunks of a pack, of which fields are read as a server reads them.
+/// Chunks of a pack, whose fields are read the way a server reads them.
 struct Packed {
     memory: Memory,
     bytes: Vec<u8>,

@@ -1,4 +1,4 @@
-//! A segment of each version, kept: later programs read it and give the same answers.
+//! Golden segments of each format version. Later binaries must read them and return the same results.
 
 use crate::common::Memory;
 use crate::common::generate::{Case, ChunkOfEntries, Row};
@@ -49,7 +49,7 @@ fn phrase(words: &[&str]) -> Expr {
     Expr::Text(Text::Phrase(words.iter().map(|word| (*word).to_owned()).collect()))
 }
 
-/// What the rows of version 1 answer, in a segment of any version.
+/// Checks the expected results for the version 1 rows, in a segment of any version.
 fn check(source: &dyn Source) {
     let latency = |low| Expr::Field(Field::Attribute("latency_ms".to_owned()), Predicate::Range(Bound::Included(Number::Int(low)), Bound::Unbounded));
     for (expr, count) in [

@@ -1,4 +1,4 @@
-//! Counts by what rows have and by time: every arrangement of the same rows gives those of a referee that reads whole entries.
+//! Grouped counts by value and time: every layout of the same rows must match an oracle that reads whole entries.
 
 use crate::common::generate::{Case, Row, case};
 use crate::common::referee::{self, Match};
@@ -11,7 +11,7 @@ use siltstone_segment::{Column, GroupCounts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Groups with their rows in each part of time.
+/// Groups with their row count in each time interval.
 type Groups = BTreeMap<Vec<Option<String>>, Vec<u64>>;
 
 const SECOND: i64 = 1_000_000_000;

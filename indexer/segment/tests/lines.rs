@@ -1,5 +1,5 @@
-//! Logs as they are: every text query gives its count and its rows, from one segment, from merged ones and by scan. The referee reads every body
-//! token by token.
+//! Realistic logs: every text query returns the right count and rows from one segment, from merged segments and by scan. The oracle reads every
+//! body token by token.
 
 use crate::common::Memory;
 use bytes::Bytes;
@@ -37,7 +37,7 @@ fn check(source: &dyn Source, truth: &[(Expr, Vec<RowAddress>)]) {
     }
 }
 
-/// Asks everything of every arrangement of the lines; the bytes of one segment.
+/// Runs all queries on every layout of the lines. Returns the size of the single segment.
 fn check_lines(lines: &[Line], referee: &Referee, queries: &[TextQuery]) -> usize {
     let memory = Memory::of_lines(lines, FIRST_CHUNK);
     let address = |line: usize| RowAddress::new(siltstone_core::ChunkId(FIRST_CHUNK + line as u64 / 2048), line % 2048);
@@ -46,7 +46,7 @@ fn check_lines(lines: &[Line], referee: &Referee, queries: &[TextQuery]) -> usiz
     let segment = memory.build(|_| true);
     println!("{} lines, {} bytes: {:?}", lines.len(), segment.len(), memory.reader(segment.clone()).block_bytes());
     check(&memory.source(segment.clone()), &truth);
-    // A scan looks at every row: a part of the queries is enough here, as generated rows compare scan and index too.
+    // A scan reads every row, so a sample of the queries suffices; the generated-row tests also compare scan and index.
     check(&memory.scan(), &truth.iter().step_by(19).cloned().collect::<Vec<_>>());
     // Pieces as a writer would seal them, in interleaved series, merged in two steps.
     let piece = |index: u64| memory.reader(memory.build(|chunk| chunk.0 % 9 == index));

@@ -1,4 +1,4 @@
-//! Patterns are counted without a look at rows wherever whole chunks match.
+//! Patterns are counted without reading rows wherever whole chunks match.
 
 use crate::common::Memory;
 use crate::common::generate::{Case, ChunkOfEntries, Row};
@@ -8,7 +8,7 @@ use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, PatternCount, Segme
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-/// Chunks in memory, and which of them were looked at.
+/// Chunks in memory, with a record of which were fetched.
 struct Watched {
     memory: Memory,
     looked_at: Mutex<BTreeSet<u64>>,
@@ -26,7 +26,7 @@ impl ChunkFetcher for Watched {
     }
 }
 
-/// Four chunks of ten rows: row `n` is of nanosecond `n`, and each chunk has a severity of its own.
+/// Four chunks of ten rows. Row `n` has timestamp `n` ns, and each chunk has its own severity.
 fn sample() -> (SegmentSource, Arc<Watched>) {
     let chunk = |id: u64| {
         let row = |offset: u16| {
@@ -47,7 +47,7 @@ fn times(start_ns: i64, end_ns: i64) -> Expr {
     Expr::Time(TimeRange { start_ns, end_ns })
 }
 
-/// The most frequent pattern, and the chunks that were looked at for counts and for what else is known of it.
+/// Returns the most frequent pattern, and the chunks fetched for the counts and for its details.
 fn most_frequent(expr: &Expr) -> (PatternCount, Vec<u64>, Vec<u64>) {
     let (source, watched) = sample();
     let looked_at = || watched.looked_at.lock().unwrap().iter().copied().collect::<Vec<_>>();
@@ -78,7 +78,7 @@ fn of_a_part_of_the_chunks_the_ends_alone_are_looked_at() {
         assert!(for_counts.is_empty(), "{expr}: {for_counts:?}");
         assert_eq!(for_all, [1, 3], "{expr}");
     }
-    // Where the range cuts a chunk, its rows decide.
+    // Where the range partially overlaps a chunk, its rows are checked.
     let (pattern, for_counts, _) = most_frequent(&times(15, 30));
     assert_eq!((pattern.count, pattern.first_ns, pattern.last_ns), (14, 15, 29));
     assert_eq!(pattern.example, RowAddress::new(ChunkId(2), 9));

@@ -1,5 +1,5 @@
 // For tests: the part of the CUDA driver that the backend calls, with the kernel's own source running on the CPU. It is compiled against NVIDIA's
-// header, so its symbols and signatures are those of the real driver. It says nothing about speed, nor about what a GPU makes of the PTX.
+// header, so its symbols and signatures are those of the real driver. It tests neither speed nor how a GPU executes the PTX.
 
 #include <cuda.h>
 
@@ -27,7 +27,7 @@ static unsigned atomicAdd(unsigned* sum, unsigned more) { return std::exchange(*
 
 #include "scan.cu"
 
-// Each thread has a device of its own, so small that a test can fill it.
+// Each thread has its own device, small enough for a test to fill.
 constexpr size_t MEMORY_BYTES = 24 << 20;
 static thread_local std::map<CUdeviceptr, size_t> allocations;
 static thread_local CUcontext current;
@@ -96,7 +96,7 @@ CUresult cuLaunchKernel(CUfunction, unsigned blocks, unsigned, unsigned, unsigne
                         void**) {
     if (blocks == 0 || threads == 0 || threads > 1024) return CUDA_ERROR_INVALID_VALUE;
     blockDim.x = threads;
-    // Backwards, since a GPU promises no order.
+    // Run backwards, because a GPU guarantees no order.
     for (blockIdx.x = blocks; blockIdx.x-- > 0;) {
         for (threadIdx.x = 0; threadIdx.x < threads; threadIdx.x++) call(scan, arguments, std::make_index_sequence<13>());
     }

@@ -1,6 +1,6 @@
-//! Queries a second of a backend by the size of the batch: `batches cuda 1000000 10` searches ten indexes of a million vectors each.
+//! Measures a backend's queries per second by batch size. `batches cuda 1000000 10` searches ten indexes of a million vectors each.
 //!
-//! The indexes are copies of one, which a GPU holds apart. The last batch of each size is compared with the CPU backend's.
+//! The indexes are identical, but a GPU stores each separately. The last batch of each size is checked against the CPU backend.
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -33,7 +33,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
         let rate = passes / begun.elapsed().as_secs_f64();
         if found != search(&mut CpuBackend, 0, &set, queries)? {
-            return Err("the CPU backend finds other rows".into());
+            return Err("the results differ from those of the CPU backend".into());
         }
         println!("{batch:>5}  {:>9.1}  {:>13.2}", rate * f64::from(batch), rate * (rows * indexes) as f64 * DIMENSION as f64 / 1e9);
     }

@@ -1,33 +1,33 @@
-//! Codes: each vector as signed bytes with a scale of its own, and how far the true key can be from the one that codes give.
+//! Int8 quantization: each vector is stored as signed bytes (codes) with its own scale, and a bound on the error of keys estimated from them.
 //!
-//! A vector is divided by its largest element's magnitude over 127 and rounded; for cosine it is brought to unit length first. No code is −128.
-//! A scale per vector (and not one for all: the largest of 384 elements of a unit vector is some 0.2) keeps four bits more.
+//! A vector is scaled so that its largest magnitude becomes 127, then rounded; for cosine it is normalized first. No code is −128. A per-vector
+//! scale preserves four more bits than a global one, because the largest of 384 elements of a unit vector is only about 0.2.
 
 use crate::kernels::{CODE_LANES, Kernels, LANES, Lanes};
 use crate::space::{Metric, VectorSpace};
 
-/// Bytes of the stored numbers of a row.
+/// The stored size of a row's scale, length and error.
 pub(crate) const TERM_BYTES: usize = 12;
 
-/// What rounding of a key can come to, relative to the product of lengths, twice over: a step for each product of a lane of a sum, then for each
-/// fold of the lanes and each factor.
+/// Returns twice the worst-case rounding error of a key, relative to the product of the lengths: one step for each product in a lane of a sum,
+/// plus one for each lane fold and each factor.
 fn rounding(dimension: usize) -> f32 {
     (dimension.div_ceil(LANES) + 16) as f32 * f32::EPSILON
 }
 
-/// Registers of a row of codes: the last is padded with zeros.
+/// Returns the number of registers in a row of codes. The last is zero-padded.
 pub(crate) const fn lanes(dimension: usize) -> usize {
     dimension.div_ceil(CODE_LANES)
 }
 
-/// What a row has beside its codes.
+/// The quantization parameters of a row.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub(crate) struct Term {
-    /// A code times this is an element.
+    /// Multiplying a code by this gives the element.
     pub(crate) scale: f32,
-    /// The vector's length, as it was given.
+    /// The length of the original vector.
     pub(crate) length: f32,
-    /// The length of what coding lost.
+    /// The length of the quantization error.
     pub(crate) error: f32,
 }
 
@@ -40,7 +40,7 @@ impl Term {
         bytes
     }
 
-    /// `None` for numbers that no writer wrote.
+    /// Returns `None` for invalid values.
     pub(crate) fn from_bytes(bytes: &[u8; TERM_BYTES], metric: Metric) -> Option<Self> {
         let at = |index: usize| f32::from_le_bytes(bytes.as_chunks::<4>().0[index]);
         let term = Self { scale: at(0), length: at(1), error: at(2) };
@@ -49,14 +49,14 @@ impl Term {
     }
 }
 
-/// Codes one vector of this length into `codes`, which has [`lanes`] elements.
+/// Quantizes a vector of this length into `codes`, which has [`lanes`] elements.
 pub(crate) fn encode(metric: Metric, vector: &[f32], length: f32, codes: &mut [Lanes]) -> Term {
     let unit = if metric == Metric::Cosine { 1.0 / f64::from(length) } else { 1.0 };
     let largest = vector.iter().fold(0.0_f32, |largest, element| largest.max(element.abs()));
     codes.fill(Lanes::ZERO);
     let scale = (f64::from(largest) * unit / 127.0) as f32;
     if scale == 0.0 {
-        // The zero vector, or one whose elements are too small to be coded: the error says so.
+        // The zero vector, or one whose elements are too small to quantize: the error is the whole length.
         return Term { scale, length, error: length };
     }
     let mut lost = 0.0_f64;
@@ -65,15 +65,15 @@ pub(crate) fn encode(metric: Metric, vector: &[f32], length: f32, codes: &mut [L
         *code = (element / f64::from(scale)).round().clamp(-127.0, 127.0) as i8;
         lost += (element - f64::from(*code) * f64::from(scale)).powi(2);
     }
-    // Rounded up: it is a bound.
+    // Round up, because it is a bound.
     Term { scale, length, error: lost.sqrt() as f32 * (1.0 + f32::EPSILON) }
 }
 
-/// A query's vector as codes, and as it was given.
+/// A query vector, both quantized and at full precision.
 #[derive(Clone, Debug)]
 pub(crate) struct CodedQuery {
     pub(crate) metric: Metric,
-    /// As given, or of unit length for cosine.
+    /// The original vector, normalized for cosine.
     pub(crate) vector: Vec<f32>,
     pub(crate) codes: Vec<Lanes>,
     pub(crate) term: Term,
@@ -94,7 +94,7 @@ impl CodedQuery {
         Self { metric, vector, codes, term, length, rounding }
     }
 
-    /// The key that codes give.
+    /// Estimates the key from the dot product of the codes.
     #[inline]
     pub(crate) fn estimate(&self, dot: i32, row: &Term) -> f32 {
         let dot = dot as f32 * self.term.scale * row.scale;
@@ -104,7 +104,7 @@ impl CodedQuery {
         }
     }
 
-    /// How far the true key is from the estimate at most: ⟨q, v⟩ − ⟨q̂, v̂⟩ = ⟨q, v − v̂⟩ + ⟨q − q̂, v̂⟩, each at most the product of lengths.
+    /// Bounds the error of the estimate: ⟨q, v⟩ − ⟨q̂, v̂⟩ = ⟨q, v − v̂⟩ + ⟨q − q̂, v̂⟩, where each term is at most the product of the lengths.
     #[inline]
     pub(crate) fn slack(&self, row: &Term) -> f32 {
         let length = if self.metric == Metric::Cosine { 1.0 } else { row.length };
@@ -138,14 +138,14 @@ impl Codes {
         self.terms.len()
     }
 
-    /// Codes a vector as the next row.
+    /// Quantizes a vector and appends it as the next row.
     pub(crate) fn push(&mut self, metric: Metric, vector: &[f32], length: f32) {
         let start = self.codes.len();
         self.codes.resize(start + self.lanes, Lanes::ZERO);
         self.terms.push(encode(metric, vector, length, &mut self.codes[start..]));
     }
 
-    /// Takes the next row as it was stored.
+    /// Appends a row in its stored form.
     pub(crate) fn push_stored(&mut self, codes: &[u8], term: Term) {
         self.codes.extend(codes.as_chunks::<CODE_LANES>().0.iter().map(|bytes| Lanes(bytes.map(u8::cast_signed))));
         self.terms.push(term);
@@ -166,13 +166,13 @@ impl Codes {
         &self.terms[row as usize]
     }
 
-    /// The key of `row` for a query.
+    /// Estimates the key of `row` for a query.
     #[inline]
     pub(crate) fn estimate(&self, kernels: &Kernels, query: &CodedQuery, row: u32) -> f32 {
         query.estimate(kernels.dot_codes(&query.codes, self.row(row)), self.term(row))
     }
 
-    /// The key of two rows.
+    /// Estimates the key between two rows.
     #[inline]
     pub(crate) fn between(&self, kernels: &Kernels, metric: Metric, a: u32, b: u32) -> f32 {
         let (left, right) = (self.term(a), self.term(b));

@@ -1,109 +1,109 @@
-//! What goes wrong when vectors are taken, stored, opened or searched.
+//! Errors from adding, storing, opening and searching vectors.
 
 use siltstone_core::ErrorKind;
 
-/// An error of this crate.
+/// A vector index error.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum VectorError {
-    /// A vector cannot be taken: mend the input.
-    #[error("take vector {row}: {reason}")]
+    /// An input vector is invalid.
+    #[error("invalid vector {row}: {reason}")]
     Input {
-        /// Its place in the input, from 0.
+        /// Its 0-based index in the input.
         row: u64,
-        /// What about it cannot be.
+        /// Why it is invalid.
         reason: InputReason,
     },
-    /// A query's vector cannot be searched for.
-    #[error("search for a vector: {reason}")]
+    /// The query vector is invalid.
+    #[error("invalid query vector: {reason}")]
     Query {
-        /// What about it cannot be.
+        /// Why it is invalid.
         reason: InputReason,
     },
-    /// A vector space cannot be.
-    #[error("describe a vector space: {reason}")]
+    /// The vector space is invalid.
+    #[error("invalid vector space: {reason}")]
     Space {
-        /// What about it cannot be.
+        /// Why it is invalid.
         reason: &'static str,
     },
-    /// Vectors of two spaces, say of two models, never meet.
-    #[error("merge vectors of {left} with vectors of {right}: they are of two spaces")]
+    /// Vectors from different spaces, such as two models, must not be mixed.
+    #[error("cannot merge vectors of {left} with vectors of {right}: they belong to different vector spaces")]
     Spaces {
         /// The first input's space.
         left: String,
-        /// The other's.
+        /// The other input's space.
         right: String,
     },
-    /// More vectors than a local row can number.
-    #[error("take vector {row}: an index has at most {limit} vectors")]
+    /// There are more vectors than local row numbers.
+    #[error("failed to add vector {row}: an index holds at most {limit} vectors")]
     TooMany {
-        /// The vector that is one too many.
+        /// The first vector over the limit.
         row: u64,
-        /// The bound.
+        /// The limit.
         limit: u64,
     },
-    /// The bytes are not what a writer wrote.
-    #[error("read vectors, block {block}: {reason}")]
+    /// The index data is corrupt.
+    #[error("vector index block {block} is corrupt: {reason}")]
     Corrupt {
-        /// The block that is damaged.
+        /// The corrupt block.
         block: String,
-        /// What about it cannot be.
+        /// The inconsistency that was found.
         reason: &'static str,
     },
-    /// The index was written by a later version.
-    #[error("read vectors of version {version}: this program reads up to {known}")]
+    /// The index has a newer format version.
+    #[error("unsupported vector index version {version}: this binary supports versions up to {known}")]
     Version {
-        /// The version that the file states.
+        /// The file's version.
         version: u32,
-        /// The newest version that this program reads.
+        /// The newest version that this binary supports.
         known: u32,
     },
-    /// The caller of a staged search brought something else than was named.
-    #[error("go on with fetched bytes: {reason}")]
+    /// The caller of a staged search supplied different bytes than were requested.
+    #[error("invalid fetched bytes: {reason}")]
     Fetched {
-        /// What about them cannot be.
+        /// Why they are invalid.
         reason: &'static str,
     },
-    /// The request cannot be answered by this index.
-    #[error("search vectors: {reason}")]
+    /// This index cannot serve the request.
+    #[error("failed to search vectors: {reason}")]
     Request {
-        /// Why.
+        /// The reason.
         reason: &'static str,
     },
-    /// This CPU lacks the instructions.
-    #[error("choose kernels {level}: this CPU lacks the instructions")]
+    /// The CPU does not support the kernel level.
+    #[error("cannot use the {level} kernels: this CPU lacks the required instructions")]
     LevelMissing {
-        /// The level that was asked for.
+        /// The requested level.
         level: &'static str,
     },
 }
 
-/// Why a vector cannot be taken.
+/// Why a vector is invalid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum InputReason {
-    /// Another number of elements.
-    #[error("it has {got} elements, and the index's vectors have {expected}")]
+    /// The dimension is wrong.
+    #[error("it has {got} elements, but the index's vectors have {expected}")]
     Dimension {
-        /// How many it has.
+        /// The actual dimension.
         got: usize,
-        /// How many it must have.
+        /// The expected dimension.
         expected: usize,
     },
     /// NaN or an infinity.
     #[error("element {element} is not a finite number")]
     NotFinite {
-        /// The first such element, from 0.
+        /// The 0-based index of the first such element.
         element: usize,
     },
-    /// All elements are zero: it has no direction.
-    #[error("it is zero, which has no direction, and cosine compares directions")]
+    /// All elements are zero, so it has no direction.
+    #[error("it is a zero vector, for which cosine distance is undefined")]
     Zero,
     /// Its length is too large or too small for f32.
-    #[error("its length, squared, is outside what f32 can hold")]
+    #[error("its squared length is out of range for f32")]
     Length,
 }
 
 impl VectorError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {

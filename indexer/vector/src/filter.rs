@@ -1,12 +1,12 @@
-//! Which rows a search may return.
+//! Row filters for searches.
 
 use siltstone_core::bitmap::RowSet;
 use std::ops::Range;
 
-/// Offsets of an ordinal of a [`RowSet`].
+/// The number of offset bits per ordinal in a [`RowSet`].
 const OFFSET_BITS: u32 = 11;
 
-/// Which rows a search may return. Rows that the index does not have are passed over.
+/// The rows that a search may return. Rows that are not in the index are ignored.
 #[derive(Clone, Copy, Debug, Default)]
 pub enum Filter<'a> {
     /// Every row.
@@ -14,11 +14,11 @@ pub enum Filter<'a> {
     All,
     /// The rows of a set, where local row `r` is offset `r % 2048` of ordinal `r / 2048`.
     Set(&'a RowSet),
-    /// These rows, ascending; repeats count once.
+    /// These rows, in ascending order. Duplicates count once.
     Rows(&'a [u32]),
 }
 
-/// A filter as an index uses it: owned, counted, within the index's rows.
+/// A filter in the form that an index uses: owned, counted, and limited to the index's rows.
 #[derive(Clone, Debug)]
 pub(crate) enum Selection {
     All { rows: u32 },
@@ -32,12 +32,12 @@ impl Selection {
             Filter::All => Self::All { rows },
             Filter::Rows(list) => {
                 let mut list: Vec<u32> = list.iter().copied().filter(|row| *row < rows).collect();
-                // Linear where they ascend, as they should.
+                // Linear time if they are already sorted, as they should be.
                 list.sort_unstable();
                 list.dedup();
                 Self::List(list).best(rows)
             }
-            // A list costs 32 bits a row, a bit per row of the index one.
+            // A list costs 32 bits per selected row; a bitmap costs one bit per row of the index.
             Filter::Set(set) if set.count() < u64::from(rows) / 32 => {
                 Self::List(set.rows().map_while(|row| u32::try_from(row).ok().filter(|row| *row < rows)).collect())
             }
@@ -75,7 +75,7 @@ impl Selection {
         }
     }
 
-    /// The same rows as bits, where they are a list.
+    /// Converts a list to a bitmap.
     pub(crate) fn to_bits(&self, rows: u32) -> Self {
         let Self::List(list) = self else { return self.clone() };
         let mut words = vec![0_u64; (rows as usize).div_ceil(64)];
@@ -85,7 +85,7 @@ impl Selection {
         Self::Bits { words, count: list.len() as u64 }
     }
 
-    /// How many rows.
+    /// Returns the number of rows.
     pub(crate) fn count(&self) -> u64 {
         match self {
             Self::All { rows } => u64::from(*rows),

@@ -1,4 +1,4 @@
-//! Full vectors as little-endian bytes, row after row: what scores are computed from.
+//! Full-precision vectors, stored row by row as little-endian bytes. Final scores are computed from them.
 
 use crate::codes::CodedQuery;
 use crate::kernels::{Kernels, half_of, single_of};
@@ -8,7 +8,7 @@ use crate::space::Metric;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[repr(u8)]
 pub enum Precision {
-    /// 16-bit floating point: where every element of every vector is one, so that nothing is lost.
+    /// 16-bit floating point. Used only if every element of every vector is exactly representable.
     Half = 1,
     /// 32-bit floating point.
     Single = 2,
@@ -23,7 +23,7 @@ impl Precision {
         }
     }
 
-    /// Bytes of an element.
+    /// Returns the size of an element in bytes.
     #[must_use]
     pub const fn bytes(self) -> usize {
         match self {
@@ -32,7 +32,7 @@ impl Precision {
         }
     }
 
-    /// Its name in output.
+    /// Returns the display name.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -42,14 +42,14 @@ impl Precision {
     }
 }
 
-/// Bytes of a row: its elements and its length as f32, so that a score needs nothing else.
+/// Returns the size of a row: its elements plus its length as f32, so that scoring needs nothing else.
 pub(crate) const fn row_bytes(precision: Precision, dimension: usize) -> usize {
     dimension * precision.bytes() + LENGTH_BYTES
 }
 
 const LENGTH_BYTES: usize = 4;
 
-/// The key of a query and a row's stored bytes, which have [`row_bytes`].
+/// Computes the key of a query and a stored row of [`row_bytes`] bytes.
 #[inline]
 pub(crate) fn key(kernels: &Kernels, precision: Precision, query: &CodedQuery, row: &[u8]) -> f32 {
     let Some((row, length)) = row.split_last_chunk::<LENGTH_BYTES>() else { return f32::INFINITY };
@@ -63,7 +63,7 @@ pub(crate) fn key(kernels: &Kernels, precision: Precision, query: &CodedQuery, r
         (Metric::L2, Precision::Half) => kernels.l2_f16(&query.vector, row),
         (Metric::L2, Precision::Single) => kernels.l2_f32(&query.vector, row),
     };
-    // Only bytes that no writer wrote come to NaN.
+    // Only corrupt data produces NaN.
     if key.is_nan() { f32::INFINITY } else { key }
 }
 
@@ -77,7 +77,7 @@ pub(crate) fn decode(precision: Precision, row: &[u8], vector: &mut Vec<f32>) {
     }
 }
 
-/// Full vectors being gathered: halves as long as each element is one, singles from then on.
+/// A growing set of full vectors, stored as f16 while that is lossless and as f32 from then on.
 #[derive(Clone, Debug)]
 pub(crate) struct FullVectors {
     dimension: usize,

@@ -1,29 +1,29 @@
-//! Hybrid ranking: one score of what a candidate's words, its vector and its outcome say.
+//! Hybrid ranking: combines a candidate's text score, vector similarity and outcome into one score.
 //!
 //! ```text
 //! score = (similarity + weight · words / bound) / (1 + weight) − penalty, if the outcomes are opposed
 //! ```
 //!
-//! `words` is the candidate's BM25 score, and `bound` what BM25 could give at most for this query: the sum of its words' weights, those that occur
-//! nowhere included. So `words / bound` is the part of what was asked, by rarity, that the candidate has word for word: from 0 to 1, and small for
-//! everything where the rare words of a question do not occur.
+//! `words` is the candidate's BM25 score. `bound` is the maximum BM25 score for the query: the sum of its term weights, including terms that
+//! occur nowhere. `words / bound` is thus the rarity-weighted fraction of the query that the candidate matches literally. It ranges from 0 to 1,
+//! and is small for all candidates if the rare words of a question do not occur.
 //!
-//! Models are good at topics and poor at outcomes: "backup failed" is nearest to "Backup completed successfully". So plain words of failure and of
-//! success are read from both texts, and a candidate that tells of the opposite loses.
+//! Embedding models are good at topics but poor at outcomes: "backup failed" is nearest to "Backup completed successfully". Both texts are
+//! therefore scanned for common words of failure and success, and a candidate with the opposite outcome is penalized.
 //!
-//! A score needs the candidate and the query's statistics alone, never the other candidates: it does not depend on how many there are, on merges or
-//! on placement (RK-1). How the form and the numbers were chosen: `docs/decisions/0008-search-by-meaning-fusion.md`.
+//! A score depends only on the candidate and the query's statistics, never on other candidates, their number, merges or placement (RK-1). For how
+//! the formula and constants were chosen, see `docs/decisions/0008-search-by-meaning-fusion.md`.
 //!
-//! Not here: where the candidates come from (the best of the vectors and the best of the words, joined), BM25, and similarities.
+//! Not handled here: candidate generation (the union of the best vector and text matches), BM25, and similarity.
 
-/// How much words weigh beside a cosine of 1: chosen for the transformer and the built-in model together.
+/// The weight of the text score relative to a cosine of 1, tuned for both the transformer and the built-in model.
 pub const WORDS_WEIGHT: f32 = 0.5;
 
-/// What the opposite outcome costs. Anything from 0.1 to 0.3 ranks the judged questions alike; this puts the candidates of a pair that differ in
-/// little but their outcome in order.
+/// The penalty for the opposite outcome. Values from 0.1 to 0.3 rank the judged questions equally well; this one correctly orders pairs of
+/// candidates that differ mainly in their outcome.
 pub const OPPOSED_PENALTY: f32 = 0.2;
 
-/// Words that tell that something went wrong: any of them makes a text one of failure, whatever else it says ("not ready").
+/// Words that indicate failure. Any of them marks a text as a failure, regardless of its other words ("not ready").
 const FAILURE: [&str; 52] = [
     "abort",
     "aborted",
@@ -79,7 +79,7 @@ const FAILURE: [&str; 52] = [
     "wouldn",
 ];
 
-/// Words that tell that something went well.
+/// Words that indicate success.
 const SUCCESS: [&str; 22] = [
     "accepted",
     "authorized",
@@ -105,7 +105,7 @@ const SUCCESS: [&str; 22] = [
     "successfully",
 ];
 
-/// Whether a listed word has these first two letters and this length. A query asks it of every word of every pattern, and nearly all fail here.
+/// Returns whether a listed word has the same first two letters and length. Called for every word of every pattern, and rules out nearly all.
 fn may_be_listed(word: &[u8]) -> bool {
     const fn place(word: &[u8]) -> usize {
         (word[0] as usize & 31) << 5 | (word[1] as usize & 31)
@@ -118,20 +118,20 @@ fn may_be_listed(word: &[u8]) -> bool {
     (2..32).contains(&word.len()) && LENGTHS[place(word)] >> word.len() & 1 == 1
 }
 
-/// How what a text tells of went.
+/// Whether a text describes a success or a failure.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Outcome {
-    /// Nothing is said of it.
+    /// The text indicates neither.
     #[default]
     Open,
-    /// It went well.
+    /// The text describes a success.
     Success,
-    /// It went wrong.
+    /// The text describes a failure.
     Failure,
 }
 
 impl Outcome {
-    /// Reads the outcome from a text's words: runs of letters, in any case. Words of other languages say nothing.
+    /// Detects the outcome from a text's words (runs of letters, case-insensitive). Only English words are recognized.
     #[must_use]
     pub fn of(text: &str) -> Self {
         let mut outcome = Self::Open;
@@ -147,31 +147,31 @@ impl Outcome {
         outcome
     }
 
-    /// Whether one went well and the other wrong.
+    /// Returns whether one is a success and the other a failure.
     #[must_use]
     pub fn is_opposed(self, other: Self) -> bool {
         matches!((self, other), (Self::Success, Self::Failure) | (Self::Failure, Self::Success))
     }
 }
 
-/// A query's side of the ranking.
+/// The per-query parameters of the ranking.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Fusion {
     weight: f32,
-    /// `weight / bound`, or 0 where the query has no word that counts.
+    /// `weight / bound`, or 0 if the query has no scoring terms.
     words_scale: f32,
     outcome: Outcome,
 }
 
 impl Fusion {
-    /// For a query whose BM25 score cannot pass `words_bound`, the sum of its distinct words' weights (inverse document frequency times k1 + 1; a
-    /// word that occurs nowhere has the greatest).
+    /// Creates the ranking for a query whose BM25 score is at most `words_bound`, the sum of its distinct term weights (inverse document
+    /// frequency times k1 + 1; a term that occurs nowhere has the highest weight).
     #[must_use]
     pub fn new(words_bound: f32) -> Self {
         Self::with_weight(words_bound, WORDS_WEIGHT)
     }
 
-    /// As [`Fusion::new`], with another weight than [`WORDS_WEIGHT`]. With a weight or bound that is not a positive number words do not count.
+    /// Like [`Fusion::new`], with a weight other than [`WORDS_WEIGHT`]. If the weight or bound is not a positive number, the text score is ignored.
     #[must_use]
     pub fn with_weight(words_bound: f32, weight: f32) -> Self {
         let sound = |number: f32| number.is_finite() && number > 0.0;
@@ -180,28 +180,28 @@ impl Fusion {
         Self { weight, words_scale, outcome: Outcome::Open }
     }
 
-    /// The query asks for this outcome: [`Outcome::of`] its text.
+    /// Sets the query's outcome, which is [`Outcome::of`] its text.
     #[must_use]
     pub fn asking_for(self, outcome: Outcome) -> Self {
         Self { outcome, ..self }
     }
 
-    /// The score of a candidate whose outcome is open, at most 1: `similarity` is its cosine to the query, 0 where it has no vector yet; `words`
-    /// its BM25 score, 0 where it has none of the query's words. A `NaN` counts as 0.
+    /// Returns the score, at most 1, of a candidate with no outcome. `similarity` is its cosine to the query, or 0 if it has no vector yet.
+    /// `words` is its BM25 score, or 0 if it has none of the query's words. `NaN` counts as 0.
     #[must_use]
     pub fn score(&self, similarity: f32, words: f32) -> f32 {
         let similarity = if similarity.is_nan() { 0.0 } else { similarity };
         (similarity + self.words_part(words)) / (1.0 + self.weight)
     }
 
-    /// The score of a candidate whose text has this outcome: [`Fusion::score`], less [`OPPOSED_PENALTY`] where the query asks for the opposite.
+    /// Returns [`Fusion::score`], minus [`OPPOSED_PENALTY`] if the candidate's outcome is the opposite of the query's.
     #[must_use]
     pub fn score_with(&self, similarity: f32, words: f32, outcome: Outcome) -> f32 {
         let penalty = if self.outcome.is_opposed(outcome) { OPPOSED_PENALTY } else { 0.0 };
         self.score(similarity, words) - penalty
     }
 
-    /// What the words of a candidate add to its similarity before both are scaled: from 0 to the weight.
+    /// Returns the text score's contribution before normalization, from 0 to the weight.
     #[must_use]
     pub fn words_part(&self, words: f32) -> f32 {
         // `max` and `min` drop a NaN.
@@ -215,7 +215,7 @@ mod tests {
 
     #[test]
     fn words_and_outcomes_overrule_a_near_vector_of_the_opposite_meaning() {
-        // Cosines of all-MiniLM-L6-v2, and BM25 as parts of the bound.
+        // Cosines from all-MiniLM-L6-v2, and BM25 scores as fractions of the bound.
         for (asked, opposite, cosine, words, wanted, wanted_cosine, wanted_words) in [
             ("backup failed", "Backup completed successfully", 0.806, 0.38, "Backup failed: no space left on device", 0.745, 0.68),
             ("user login failed", "user login succeeded", 0.899, 0.43, "Auth event: login_failed", 0.661, 0.55),

@@ -1,13 +1,13 @@
 //! Vector indexes over rows: exact scan and HNSW behind one staged trait.
 //!
-//! - [`Vectors`]: vectors in memory, checked; searched exactly as they are, written as an index, or merged from several.
-//! - [`write()`]: a set as the bytes of an index ([`write_exact`], [`write_hnsw`]); [`Open`] and [`open_bytes`] open them.
-//! - [`VectorIndex`]: begins a [`Search`], which names byte ranges until it is [done](Step::Done); the caller fetches.
-//! - [`plan`](plan::plan): which way to search, and why.
-//! - [`merge`]: one set from several indexes.
+//! - [`Vectors`]: validated vectors in memory. They can be searched exactly, written as an index, or merged from several indexes.
+//! - [`write()`]: serializes a set as an index ([`write_exact`], [`write_hnsw`]); [`Open`] and [`open_bytes`] open one.
+//! - [`VectorIndex`]: starts a [`Search`], which requests byte ranges until it is [done](Step::Done); the caller fetches them.
+//! - [`plan`](plan::plan): chooses a search strategy and gives the reason.
+//! - [`merge`]: combines several indexes into one set.
 //!
-//! Rows are local: `u32` from 0, which the caller maps to row addresses. Not here: texts and models (`siltstone-embedder`), which rows a filter
-//! leaves (`siltstone-segment`), I/O and async, deletes (a filter leaves out what is dead; a merge drops it).
+//! Rows are local `u32` numbers from 0, which the caller maps to row addresses. Not handled here: texts and models (`siltstone-embedder`), filter
+//! evaluation (`siltstone-segment`), I/O and async, and deletes (a filter excludes deleted rows; a merge drops them).
 
 mod codes;
 mod error;

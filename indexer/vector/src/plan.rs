@@ -1,24 +1,24 @@
-//! How to search: cardinality first, then what the measured costs say. Pure: numbers in, a strategy and its reason out.
+//! Chooses a search strategy from the filter's cardinality and a measured cost model. Pure: numbers in, a strategy and its reason out.
 
 use std::fmt;
 
-/// Ways to search.
+/// A search strategy.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Strategy {
     /// No row can match: no work.
     Empty,
     /// Every row is compared.
     ExactAll,
-    /// Just the rows of the filter are compared.
+    /// Only the rows of the filter are compared.
     ExactOnRows,
-    /// The graph is walked; rows outside of the filter lead on, but are not kept.
+    /// The graph is traversed; rows outside the filter are followed but not returned.
     GraphUnderBitmap,
-    /// The graph is walked as if there were no filter; what it finds is checked.
+    /// The graph is traversed without the filter, and the results are filtered afterwards.
     GraphThenCheck,
 }
 
 impl Strategy {
-    /// Its name in output.
+    /// Returns the display name.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -30,7 +30,7 @@ impl Strategy {
         }
     }
 
-    /// Whether the answer has every row that it should, for certain.
+    /// Returns whether the result is guaranteed to be complete.
     #[must_use]
     pub const fn is_exact(self) -> bool {
         matches!(self, Self::Empty | Self::ExactAll | Self::ExactOnRows)
@@ -43,18 +43,18 @@ impl fmt::Display for Strategy {
     }
 }
 
-/// What the choice depends on.
+/// The inputs of the planner.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PlanInput {
-    /// Rows of the index.
+    /// The number of rows in the index.
     pub rows: u64,
-    /// Rows that the filter leaves.
+    /// The number of rows that pass the filter.
     pub selected: u64,
-    /// Elements of a vector.
+    /// The vector dimension.
     pub dimension: usize,
-    /// Rows that are returned at most.
+    /// The maximum number of rows to return.
     pub limit: usize,
-    /// Rows that a search of the graph keeps.
+    /// The beam width of a graph search.
     pub effort: usize,
     /// Whether there is a graph.
     pub has_graph: bool,
@@ -62,74 +62,74 @@ pub struct PlanInput {
     pub count: bool,
 }
 
-/// A choice.
+/// A search plan.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Plan {
-    /// How to search.
+    /// The chosen strategy.
     pub strategy: Strategy,
-    /// Why, for people.
+    /// A human-readable reason.
     pub reason: String,
-    /// What the strategy is thought to take, on one thread.
+    /// The estimated single-threaded run time.
     pub estimate_us: u64,
 }
 
-// Measured on 44,268 and 221,340 real and made vectors of 384 elements, AVX-512 with VNNI, by the bench `vector`: what matters is their ratio.
+// Measured by the `vector` benchmark on 44,268 and 221,340 real and synthetic 384-dimensional vectors, with AVX-512 VNNI. Only the ratios matter.
 
-/// Nanoseconds to compare a row's codes, apart from its bytes.
+/// The fixed cost of comparing a row's codes, in nanoseconds.
 const SCAN_ROW_NS: f64 = 8.0;
-/// Nanoseconds a byte of codes when rows are read one after another.
+/// Nanoseconds per byte of codes for sequential reads.
 const SCAN_BYTE_NS: f64 = 0.05;
-/// Nanoseconds to find and compare a row of the graph, apart from its bytes.
+/// The fixed cost of visiting a row in the graph, in nanoseconds.
 const VISIT_ROW_NS: f64 = 60.0;
-/// Nanoseconds a byte of codes when rows are read here and there.
+/// Nanoseconds per byte of codes for random reads.
 const VISIT_BYTE_NS: f64 = 0.25;
-/// A search that keeps `e` rows compares some `VISITS · e ^ VISITS_EXPONENT` of them.
+/// A search with beam width `e` visits about `VISITS · e ^ VISITS_EXPONENT` rows.
 const VISITS: f64 = 57.0;
 const VISITS_EXPONENT: f64 = 0.6;
-/// Where this part of the rows or more is left, what the graph finds is checked afterwards: testing a bit for each row that is compared, and
-/// two heaps for one list, cost more than the few rows that fall out.
+/// If at least this fraction of rows passes the filter, graph results are filtered afterwards. Testing a bit per visited row, and using two heaps
+/// instead of one list, costs more than the few discarded results.
 const NEARLY_ALL: f64 = 0.9;
 
-/// Rows that a search of the graph keeps: what reached a recall@10 of 0.98 on 44,268 real vectors (192) and on 221,340 real and made ones (384),
-/// and some more. Beyond these numbers of rows the root is a guess.
+/// Returns the default beam width: somewhat more than what reached a recall@10 of 0.98 on 44,268 real vectors (192) and on 221,340 real and
+/// synthetic ones (384). For more rows, the square root is an extrapolation.
 #[must_use]
 pub fn effort(limit: usize, rows: u64) -> usize {
     const EFFORT_MIN: usize = 256;
     EFFORT_MIN.max(rows.isqrt() as usize).max(limit.saturating_mul(2))
 }
 
-/// Rows that [`Strategy::GraphThenCheck`] must find for `effort` of them to be left.
+/// Returns how many rows [`Strategy::GraphThenCheck`] must find so that `effort` of them pass the filter.
 ///
-/// A strategy for filters that leave nearly all rows: where it was asked for under a narrow one it makes so much more effort and no more, and then
-/// the graph is walked under the filter.
+/// The strategy is meant for filters that pass nearly all rows. If it is forced with a selective filter, the extra effort is capped, and the
+/// search then falls back to traversing the graph under the filter.
 pub(crate) fn effort_before_check(input: &PlanInput) -> usize {
     const TIMES_MAX: f64 = 8.0;
     (input.effort as f64 * (input.rows as f64 / input.selected.max(1) as f64).min(TIMES_MAX)).ceil() as usize
 }
 
-/// What one thread is thought to take to compare the codes of so many rows.
+/// Estimates the single-threaded time to compare the codes of this many rows.
 #[must_use]
 pub fn scan_ns(rows: u64, dimension: usize) -> f64 {
     rows as f64 * (SCAN_ROW_NS + SCAN_BYTE_NS * dimension as f64)
 }
 
 fn graph_ns(input: &PlanInput) -> f64 {
-    // Under a filter as many rows are compared as for the number that must be kept for the filter to leave the effort.
+    // A filtered search visits as many rows as an unfiltered one whose beam is wide enough for `effort` rows to pass the filter.
     let kept = input.effort as f64 * input.rows as f64 / input.selected.max(1) as f64;
     let visits = (VISITS * kept.powf(VISITS_EXPONENT)).min(input.rows as f64);
     visits * (VISIT_ROW_NS + VISIT_BYTE_NS * input.dimension as f64)
 }
 
-/// Chooses.
+/// Chooses a strategy.
 #[must_use]
 pub fn plan(input: &PlanInput) -> Plan {
     let PlanInput { rows, selected, .. } = *input;
     let made = |strategy, ns: f64, reason: String| Plan { strategy, reason, estimate_us: (ns / 1e3).ceil() as u64 };
     if selected == 0 {
-        return made(Strategy::Empty, 0.0, format!("the filter leaves none of {rows} rows"));
+        return made(Strategy::Empty, 0.0, format!("the filter matches none of {rows} rows"));
     }
     if input.limit == 0 && !input.count {
-        return made(Strategy::Empty, 0.0, "no row is asked for".to_owned());
+        return made(Strategy::Empty, 0.0, "no rows are requested".to_owned());
     }
     let exact = if selected == rows { Strategy::ExactAll } else { Strategy::ExactOnRows };
     let exact_ns = scan_ns(selected, input.dimension);

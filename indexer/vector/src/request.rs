@@ -1,66 +1,66 @@
-//! What is asked of an index, and what it answers.
+//! Search requests and results.
 
 use crate::filter::Filter;
 use crate::plan::{Plan, Strategy};
 
-/// A search: the nearest rows, the rows below a distance, or the nearest of these.
+/// A search for the nearest rows, the rows within a distance, or the nearest of those.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
-    /// What to search for, in the index's dimension.
+    /// The query vector, in the index's dimension.
     pub vector: &'a [f32],
-    /// Which rows may be returned.
+    /// The rows that may be returned.
     pub filter: Filter<'a>,
-    /// Rows that are returned at most.
+    /// The maximum number of rows to return.
     pub limit: usize,
-    /// Only rows whose distance is below this.
+    /// Restricts the results to rows whose distance is below this.
     pub within: Option<f32>,
-    /// Whether all rows that match are to be counted, exactly: below `within`, or those of the filter. It makes the search exact.
+    /// Whether to count all matching rows exactly (those in the filter, and below `within` if set). Forces an exact search.
     pub count: bool,
-    /// Rows that a search of the graph keeps; `None` takes [`crate::plan::effort`]. Exact searches have no use for it.
+    /// The beam width of a graph search; `None` uses [`crate::plan::effort`]. Ignored by exact searches.
     pub effort: Option<usize>,
-    /// How to search, whatever the planner would choose.
+    /// Overrides the planner's strategy.
     pub strategy: Option<Strategy>,
 }
 
 impl<'a> Request<'a> {
-    /// The `limit` nearest rows of all.
+    /// Creates an unfiltered request for the `limit` nearest rows.
     #[must_use]
     pub const fn nearest(vector: &'a [f32], limit: usize) -> Self {
         Self { vector, filter: Filter::All, limit, within: None, count: false, effort: None, strategy: None }
     }
 }
 
-/// A row that was found.
+/// A search hit.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Hit {
     /// The local row.
     pub row: u32,
-    /// Its distance by the full vector, as [`crate::Metric`] defines it.
+    /// The distance computed from the full vector, as defined by [`crate::Metric`].
     pub distance: f32,
 }
 
-/// What a search found.
+/// The result of a search.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Answer {
-    /// Nearest first; of equal distances the later row first.
+    /// Nearest first; ties put the later row first.
     pub hits: Vec<Hit>,
-    /// How many rows match, where it was asked.
+    /// The number of matching rows, if requested.
     pub count: Option<u64>,
-    /// How it was searched, and why.
+    /// The plan that was used.
     pub plan: Plan,
-    /// What it cost.
+    /// The work that was done.
     pub work: Work,
 }
 
-/// What a search did.
+/// Statistics about a search.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Work {
-    /// Rows whose codes were compared one after another.
+    /// Rows whose codes were scanned sequentially.
     pub rows_scanned: u64,
-    /// Rows of the graph that were compared.
+    /// Rows visited in the graph.
     pub rows_visited: u64,
     /// Rows whose full vectors were compared.
     pub rows_scored: u64,
-    /// Bytes that the caller brought.
+    /// Bytes fetched by the caller.
     pub bytes_fetched: u64,
 }

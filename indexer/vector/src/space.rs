@@ -1,20 +1,20 @@
-//! Which vectors may be compared: one namespace, one source, one dimension, one metric.
+//! Vector spaces. Vectors are comparable only if they share a namespace, source, dimension and metric.
 
 use crate::error::{InputReason, VectorError};
 use siltstone_core::NamespaceId;
 use std::fmt;
 
-/// The largest dimension: far above any model's, and a row stays within a few blocks.
+/// The maximum dimension. It is far above any model's, and keeps a row within a few blocks.
 pub const DIMENSION_MAX: usize = 8_192;
 
-/// The longest name of a source, in bytes.
+/// The maximum length of a source name, in bytes.
 pub const SOURCE_BYTES_MAX: usize = 255;
 
-/// How two vectors are compared. Distances are smaller for what is more alike.
+/// The distance metric. A smaller distance means higher similarity.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[repr(u8)]
 pub enum Metric {
-    /// 1 − cosine: 0 for the same direction, 2 for opposite ones. A zero vector has none.
+    /// 1 − cosine: 0 for the same direction, 2 for opposite directions. Undefined for a zero vector.
     Cosine = 1,
     /// The inner product, negated.
     InnerProduct = 2,
@@ -23,7 +23,7 @@ pub enum Metric {
 }
 
 impl Metric {
-    /// The metric of a stored number.
+    /// Decodes a stored metric number.
     #[must_use]
     pub const fn from_u8(number: u8) -> Option<Self> {
         match number {
@@ -34,7 +34,7 @@ impl Metric {
         }
     }
 
-    /// Its name in configuration and output.
+    /// Returns the name used in configuration and output.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -44,7 +44,7 @@ impl Metric {
         }
     }
 
-    /// A *key* orders rows as the distance does, and is cheaper: −cosine, −inner product, or the squared distance.
+    /// Converts a key to a distance. A *key* has the same order as the distance but is cheaper: −cosine, −inner product, or the squared distance.
     pub(crate) fn distance(self, key: f32) -> f32 {
         match self {
             Self::Cosine => 1.0 + key,
@@ -53,7 +53,7 @@ impl Metric {
         }
     }
 
-    /// The least key whose distance is `distance` or more, but for rounding: [`Metric::distance`] decides.
+    /// Returns the smallest key whose distance is at least `distance`, up to rounding; [`Metric::distance`] is authoritative.
     pub(crate) fn key(self, distance: f32) -> f32 {
         match self {
             Self::Cosine => distance - 1.0,
@@ -69,7 +69,7 @@ impl Metric {
     }
 }
 
-/// What the vectors of an index have in common. Vectors of two spaces never meet (NS-1; and so for models).
+/// The properties that all vectors of an index share. Vectors from different spaces are never mixed (NS-1, and likewise for models).
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct VectorSpace {
     namespace: NamespaceId,
@@ -79,21 +79,21 @@ pub struct VectorSpace {
 }
 
 impl VectorSpace {
-    /// A space. `source` is the model's id, or the name of the field that brought the vectors.
+    /// Creates a space. `source` is the model id, or the name of the field that supplied the vectors.
     ///
     /// # Errors
-    /// [`VectorError::Space`] where the name is empty or too long, or the dimension is none of 1 to [`DIMENSION_MAX`].
+    /// [`VectorError::Space`] if the name is empty or too long, or the dimension is not between 1 and [`DIMENSION_MAX`].
     pub fn new(namespace: NamespaceId, source: &str, dimension: usize, metric: Metric) -> Result<Self, VectorError> {
         if source.is_empty() || source.len() > SOURCE_BYTES_MAX {
-            return Err(VectorError::Space { reason: "the name of a source has 1 to 255 bytes" });
+            return Err(VectorError::Space { reason: "the source name must be 1 to 255 bytes long" });
         }
         if dimension == 0 || dimension > DIMENSION_MAX {
-            return Err(VectorError::Space { reason: "a dimension is 1 to 8,192" });
+            return Err(VectorError::Space { reason: "the dimension must be between 1 and 8,192" });
         }
         Ok(Self { namespace, source: source.into(), dimension, metric })
     }
 
-    /// Whose vectors these are.
+    /// Returns the namespace.
     #[must_use]
     pub const fn namespace(&self) -> NamespaceId {
         self.namespace
@@ -105,19 +105,19 @@ impl VectorSpace {
         &self.source
     }
 
-    /// Elements of a vector.
+    /// Returns the vector dimension.
     #[must_use]
     pub const fn dimension(&self) -> usize {
         self.dimension
     }
 
-    /// How vectors are compared.
+    /// Returns the distance metric.
     #[must_use]
     pub const fn metric(&self) -> Metric {
         self.metric
     }
 
-    /// The length of a vector that can be taken.
+    /// Validates a vector and returns its length.
     pub(crate) fn check(&self, vector: &[f32]) -> Result<f32, InputReason> {
         if vector.len() != self.dimension {
             return Err(InputReason::Dimension { got: vector.len(), expected: self.dimension });
@@ -126,7 +126,7 @@ impl VectorSpace {
             return Err(InputReason::NotFinite { element });
         }
         let squared: f64 = vector.iter().map(|element| f64::from(*element) * f64::from(*element)).sum();
-        // Four times: the squared distance of two vectors must be finite, too.
+        // Multiply by four, because the squared distance between two vectors must also be finite.
         if !(squared as f32 * 4.0).is_finite() {
             return Err(InputReason::Length);
         }

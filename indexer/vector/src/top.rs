@@ -1,9 +1,9 @@
-//! The best rows so far.
+//! Top-k selection.
 
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
-/// A row with its key. Greater is worse: a larger key, and of equal keys the lower row, which came earlier.
+/// A row with its key. Greater is worse: a larger key or, on ties, the lower (earlier) row.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scored {
     pub(crate) key: f32,
@@ -53,13 +53,13 @@ impl Top {
         }
     }
 
-    /// No row with a larger key can enter any more.
+    /// Returns the largest key that can still enter.
     #[inline]
     pub(crate) fn bound(&self) -> f32 {
         if self.heap.len() < self.limit { f32::INFINITY } else { self.heap.peek().map_or(f32::NEG_INFINITY, |worst| worst.key) }
     }
 
-    /// Best first.
+    /// Returns the rows, best first.
     pub(crate) fn into_sorted(self) -> Vec<Scored> {
         self.heap.into_sorted_vec()
     }

@@ -1,14 +1,14 @@
-//! Vectors in memory, checked and coded: what an index is written from, and what live rows are searched in.
+//! Validated and quantized vectors in memory. Indexes are written from them, and live rows are searched in them.
 
 use crate::codes::{CodedQuery, Codes};
 use crate::error::{InputReason, VectorError};
 use crate::full::{self, FullVectors, Precision};
 use crate::space::VectorSpace;
 
-/// Vectors an index has at most: so that neighbours fit 32 bits with room for a mark.
+/// The maximum number of vectors per index, so that neighbor ids fit in 32 bits with room for a marker.
 pub const ROWS_MAX: u64 = 1 << 31;
 
-/// Vectors of one space, numbered from 0 by arrival.
+/// Vectors of one space, numbered from 0 in insertion order.
 #[derive(Clone, Debug)]
 pub struct Vectors {
     space: VectorSpace,
@@ -17,42 +17,42 @@ pub struct Vectors {
 }
 
 impl Vectors {
-    /// No vector yet.
+    /// Creates an empty set.
     #[must_use]
     pub fn new(space: VectorSpace) -> Self {
         let (codes, full) = (Codes::new(space.dimension()), FullVectors::new(space.dimension()));
         Self { space, codes, full }
     }
 
-    /// What the vectors have in common.
+    /// Returns the vector space.
     #[must_use]
     pub const fn space(&self) -> &VectorSpace {
         &self.space
     }
 
-    /// How many vectors there are.
+    /// Returns the number of vectors.
     #[must_use]
     pub fn len(&self) -> usize {
         self.codes.len()
     }
 
-    /// Whether there is none.
+    /// Returns whether the set is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// How full vectors are kept: halves until the first element that is none.
+    /// Returns the precision of the full vectors: f16 until the first element that it cannot represent.
     #[must_use]
     pub const fn precision(&self) -> Precision {
         self.full.precision()
     }
 
-    /// Takes the next vector; its row.
+    /// Appends a vector and returns its row.
     ///
     /// # Errors
-    /// [`VectorError::Input`] for another dimension, NaN, an infinity, a length that f32 cannot hold, and for cosine a zero vector;
-    /// [`VectorError::TooMany`].
+    /// [`VectorError::Input`] for a wrong dimension, NaN, an infinity, a length out of range for f32, or a zero vector with cosine;
+    /// [`VectorError::TooMany`] if the set is full.
     pub fn push(&mut self, vector: &[f32]) -> Result<u32, VectorError> {
         let row = self.len() as u64;
         if row >= ROWS_MAX {
@@ -64,7 +64,7 @@ impl Vectors {
         Ok(row as u32)
     }
 
-    /// The vector of a row, as it was given; `None` past the last.
+    /// Returns a row's original vector, or `None` if the row is out of range.
     #[must_use]
     pub fn vector(&self, row: u32) -> Option<Vec<f32>> {
         ((row as usize) < self.len()).then(|| {
@@ -74,7 +74,7 @@ impl Vectors {
         })
     }
 
-    /// Bytes in memory.
+    /// Returns the memory usage in bytes.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
         self.codes.memory_bytes() + self.full.memory_bytes()
@@ -89,9 +89,9 @@ impl Vectors {
     }
 }
 
-/// Checks and codes a query's vector.
+/// Validates and quantizes a query vector.
 pub(crate) fn coded_query(space: &VectorSpace, vector: &[f32]) -> Result<CodedQuery, VectorError> {
-    // Other metrics take a zero query; its distances are those of the definition.
+    // Metrics other than cosine accept a zero query, for which their distances are well defined.
     let length = space.check(vector).map_err(|reason: InputReason| VectorError::Query { reason })?;
     Ok(CodedQuery::new(space, vector, length))
 }

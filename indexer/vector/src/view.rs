@@ -1,4 +1,4 @@
-//! The vectors that a search runs over, wherever they are: in memory, or to be fetched block by block.
+//! The vectors that a search runs over, either in memory or fetched block by block.
 
 use crate::codes::Codes;
 use crate::error::VectorError;
@@ -8,7 +8,7 @@ use crate::space::VectorSpace;
 use crate::vectors::Vectors;
 use bytes::Bytes;
 
-/// Borrowed vectors. What is `None` is fetched.
+/// Borrowed vectors. Parts that are `None` must be fetched.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct View<'a> {
     pub(crate) space: &'a VectorSpace,
@@ -38,7 +38,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// A row's full vector, where it is in memory.
+    /// Returns a row's full vector if it is in memory.
     #[inline]
     pub(crate) fn full_row(&self, row: u32) -> Option<&'a [u8]> {
         match self.full {
@@ -57,19 +57,19 @@ impl<'a> View<'a> {
         !matches!(self.full, FullView::Stored)
     }
 
-    /// Where blocks are to be fetched from.
+    /// Returns the block layout for fetching.
     pub(crate) fn layout(&self) -> Result<&'a Layout, VectorError> {
-        self.layout.ok_or(VectorError::Fetched { reason: "all of the index is in memory" })
+        self.layout.ok_or(VectorError::Fetched { reason: "the whole index is in memory" })
     }
 }
 
-/// Checks that what the caller brought is what was named.
+/// Checks that the fetched bytes match the requested ranges.
 pub(crate) fn check_fetched(named: &[ByteRange], fetched: &[Bytes]) -> Result<u64, VectorError> {
     if named.len() != fetched.len() {
-        return Err(VectorError::Fetched { reason: "as many byte strings as ranges were named must be brought" });
+        return Err(VectorError::Fetched { reason: "the number of buffers differs from the number of requested ranges" });
     }
     if named.iter().zip(fetched).any(|(range, bytes)| range.end - range.start != bytes.len() as u64) {
-        return Err(VectorError::Fetched { reason: "a byte string has another length than its range" });
+        return Err(VectorError::Fetched { reason: "a buffer's length differs from that of its range" });
     }
     Ok(fetched.iter().map(|bytes| bytes.len() as u64).sum())
 }

@@ -1,4 +1,4 @@
-//! Damage of every kind: what was changed is detected, and what passes the checksums still never panics.
+//! Corruption tests: every modification is detected, and corruption that passes the checksums never causes a panic.
 
 use crate::common::{Random, ask, set};
 use bytes::Bytes;
@@ -8,16 +8,16 @@ use siltstone_vector::{
 };
 
 const DIMENSION: usize = 5;
-/// Bytes of the head before the name of the source: `docs/formats/vectors.md`.
+/// The offset of the source name in the header: `docs/formats/vectors.md`.
 const NAME_AT: usize = 52;
 
-/// An index with several blocks of each kind would have thousands of rows; this one has a block of each, and levels.
+/// An index with one block of each kind and several levels. Several blocks of each kind would need thousands of rows.
 fn sample() -> Vec<u8> {
     let vectors = Random(5).vectors(60, DIMENSION);
     write_hnsw(&set(DIMENSION, Metric::L2, &vectors), &BuildOptions { degree: 4, effort: 20, ..BuildOptions::default() })
 }
 
-/// Opens and asks everything; whether there was an error. Only damage may be one.
+/// Opens the index and runs every kind of query. Only corruption may cause an error.
 fn use_all(bytes: &Bytes, residence: Residence) -> Result<(), VectorError> {
     let index = open_bytes(bytes, residence)?;
     let rows = [1, 5, 30, 59, 70_000];
@@ -27,7 +27,7 @@ fn use_all(bytes: &Bytes, residence: Residence) -> Result<(), VectorError> {
         {
             let request = Request { filter, within, count, strategy, ..Request::nearest(&[0.5, -0.5, 0.25, 1.0, 0.0], 7) };
             match ask(index.as_ref(), bytes, &request) {
-                // The damage may be that there is no graph.
+                // The corruption may have removed the graph.
                 Err(VectorError::Request { .. } | VectorError::Query { .. }) | Ok(_) => {}
                 Err(error) => return Err(error),
             }
@@ -70,7 +70,7 @@ fn u32_at(bytes: &[u8], at: usize) -> usize {
     u32::from_le_bytes(bytes[at..at + 4].try_into().expect("four bytes")) as usize
 }
 
-/// Computes all checksums again.
+/// Recomputes all checksums.
 fn reseal(bytes: &mut [u8]) {
     let head = u32_at(bytes, 12).min(bytes.len());
     let first = NAME_AT + usize::from(bytes[23]);
@@ -94,13 +94,13 @@ fn wrong_content_under_sound_checksums_never_panics() {
     assert_eq!(same, sound, "sealing follows the format");
     let mut random = Random(6);
     let mut errors = 0;
-    // As many as a property test that has something to do: `cargo xtask soak properties` has more.
+    // Use a property test's case count, which `cargo xtask soak properties` raises.
     let rounds = std::env::var("PROPTEST_CASES").map_or(5_000, |cases| cases.parse().expect("a number"));
     for round in 0..rounds {
         let mut bytes = sound.clone();
         for _ in 0..=round % 4 {
             let at = random.next() as usize % bytes.len();
-            // Not the head's length, which the sealing goes by.
+            // Leave the header length alone, because resealing depends on it.
             if !(12..16).contains(&at) && at != 23 {
                 bytes[at] = [0, 1, 0x7f, 0x80, 0xff, random.next() as u8][random.next() as usize % 6];
             }

@@ -1,4 +1,4 @@
-//! Exact search against a referee that compares every vector.
+//! Tests exact search against an oracle that compares every vector.
 
 use crate::common;
 use crate::common::{Random, ask, distance, filter, rows_where, set};
@@ -11,7 +11,7 @@ use siltstone_vector::{
 
 const METRICS: [Metric; 3] = [Metric::Cosine, Metric::InnerProduct, Metric::L2];
 
-/// Checks an answer row by row: distances are right, none that is clearly nearer is missing, the count is that of the referee.
+/// Checks a result row by row: the distances are right, no clearly nearer row is missing, and the count matches the oracle's.
 fn check(vectors: &[Vec<f32>], metric: Metric, request: &Request<'_>, chosen: Option<&[u32]>, answer: &Answer) {
     let rows: Vec<u32> = chosen.map_or_else(|| (0..vectors.len() as u32).collect(), <[u32]>::to_vec);
     let mut truth: Vec<(f64, u32)> = rows.iter().map(|row| (distance(metric, request.vector, &vectors[*row as usize]), *row)).collect();

@@ -1,4 +1,4 @@
-//! An index of each kind and version, kept: later programs read it and give the same answers.
+//! Golden indexes of each kind and format version. Later binaries must read them and return the same results.
 
 use crate::common::{Random, ask, set};
 use bytes::Bytes;

@@ -10,7 +10,7 @@ use siltstone_vector::{Metric, Shortlist, VectorSpace, Vectors};
 use std::process::Command;
 use std::sync::LazyLock;
 
-/// Building the emulator also checks that the embedded PTX is that of the source, and that it assembles for the usual chips.
+/// Building the emulator also checks that the embedded PTX matches the source and assembles for common GPU architectures.
 static DRIVER: LazyLock<String> = LazyLock::new(|| {
     let emulator = concat!(env!("CARGO_TARGET_TMPDIR"), "/cuda-emulator.so");
     let built = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/cuda/build")).args(["--check", "--emulator", emulator]).status();
@@ -35,7 +35,7 @@ fn distance(left: &[f32], right: &[f32]) -> f32 {
     (1.0 - dot(left, right) / (dot(left, left) * dot(right, right)).sqrt()) as f32
 }
 
-/// The shortlists, on which both backends must agree.
+/// Returns the shortlists, on which both backends must agree.
 fn search(cuda: &mut CudaBackend, key: u64, set: &Vectors, queries: &[Shortlist]) -> Vec<Vec<u32>> {
     let [on_cuda, on_cpu] = [cuda as &mut dyn Backend, &mut CpuBackend].map(|backend| {
         let mut queries = queries.to_vec();

@@ -1,4 +1,4 @@
-//! One program for all tests of the crate: each further one is linked with all that the crate needs once more.
+//! A single binary for the crate's tests, because each additional one would link all dependencies again.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 

@@ -8,23 +8,23 @@ use siltstone_testkit::{Line, halves, own_lines, real_lines, singles};
 use siltstone_vector::{BuildOptions, Metric, Request, Residence, Strategy, open_bytes, write_hnsw};
 
 const LIMIT: usize = 10;
-/// The bar.
+/// The required recall.
 const RECALL_MIN: f64 = 0.98;
-/// What counts as equally near: sums of halves in f32 differ in the seventh digit.
+/// The tolerance for equal distances: f32 sums of f16 values differ in the seventh digit.
 const TOLERANCE: f32 = 1e-6;
 
-/// What rounding of the vectors to halves changes in a cosine.
+/// The change in a cosine caused by rounding the vectors to f16.
 const ROUNDED: f32 = 1e-4;
 
 struct Corpus {
     lines: Vec<Line>,
     vectors: Vec<Vec<f32>>,
     queries: Vec<Vec<f32>>,
-    /// By query: the cosine of its last true neighbour, where it is known.
+    /// For each query, the cosine of its last true neighbor, if known.
     worst: Option<Vec<f32>>,
 }
 
-/// Rows of groups of about `share` of all: whole groups while they fit, by falling size.
+/// Selects about `share` of all rows by taking whole groups, largest first, while they fit.
 fn by_group<F>(lines: &[Line], share: f64, group_of: F) -> Vec<u32>
 where
     F: Fn(&Line) -> String,
@@ -46,7 +46,7 @@ where
     rows
 }
 
-/// The rows of a time range that holds `share` of those with a time.
+/// Returns the rows of a time range that holds `share` of the rows with a timestamp.
 fn by_time(lines: &[Line], share: f64) -> Vec<u32> {
     let mut times: Vec<(i64, u32)> = (0..).zip(lines).filter_map(|(row, line)| Some((line.timestamp_ms?, row))).collect();
     times.sort_unstable();
@@ -80,7 +80,7 @@ fn check(corpus: &Corpus) {
         let rows = rows.as_ref().map_or(vectors.len(), Vec::len);
         let mut hits = [0; 2];
         let mut plan = None;
-        // Forced under a narrow filter a walk sees nearly every row: a part of the queries will do.
+        // A forced graph search under a selective filter visits nearly every row, so sample the queries.
         let step = if rows < vectors.len() / 50 { 4 } else { 1 };
         let asked = queries.iter().enumerate().step_by(step);
         for (number, query) in asked.clone() {
@@ -109,7 +109,7 @@ fn lines_are_found_with_the_graph_forced_and_as_planned() {
     let lines = own_lines(4_000);
     let texts: Vec<&str> = lines.iter().map(|line| line.body.as_str()).collect();
     let vectors = model.embed(&texts).expect("the built-in model");
-    // Many lines differ in numbers alone, of which the model knows little: some noise tells them apart.
+    // Many lines differ only in numbers, which the model barely distinguishes, so add some noise.
     let mut random = Random(31);
     let mut noisy = |vector: &[f32]| vector.iter().map(|element| element + 0.02 * random.signed()).collect::<Vec<f32>>();
     let vectors: Vec<Vec<f32>> = vectors.chunks_exact(model.dimension()).map(&mut noisy).collect();
@@ -123,7 +123,7 @@ fn real_lines_are_found_with_the_graph_forced_and_as_planned() {
     let Some(real) = real_lines(test, "vectors_entries.jsonl.gz", 4_000) else { return };
     let queries = halves(&real.folder.join("queries.npy"), 384);
     let vectors = halves(&real.folder.join("vectors.npy"), 384).into_iter().step_by(real.step).collect();
-    // The exact answers of the test material were computed before its vectors were rounded to halves.
+    // The data set's exact results were computed before its vectors were rounded to f16.
     let similarities = singles(&real.folder.join("queries_similarities.npy"));
     let worst = real.is_whole().then(|| similarities.chunks_exact(100).map(|best| best[LIMIT - 1]).collect());
     check(&Corpus { lines: real.lines, vectors, queries: queries.into_iter().step_by(real.step).collect(), worst });

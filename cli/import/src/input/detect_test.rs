@@ -43,7 +43,7 @@ fn what_is_not_read_is_named() {
         (b"BZh91AY&SY", "bzip2"),
         (b"PK\x03\x04", "zip"),
         (b"\x04\x22\x4d\x18", "lz4"),
-        (b"\x1f\x8b\x08", "within"),
+        (b"\x1f\x8b\x08", "nested"),
         (b"\xff\xfea\x00", "UTF-16"),
         (b"abc\x00def", "binary"),
     ] {

@@ -13,7 +13,7 @@ use std::fmt;
 /// Builds an entry from a line. `written_ns` is its write time, if known.
 pub(crate) fn entry_from_json(line: &[u8], maker: &EntryMaker, written_ns: Option<i64>) -> Outcome {
     let text = std::str::from_utf8(line)
-        .map_err(|error| Refused { reason: RefusalReason::InvalidUtf8, detail: format!("first invalid byte at column {}", error.valid_up_to() + 1) })?;
+        .map_err(|error| Refused { reason: RefusalReason::InvalidUtf8, detail: format!("invalid byte at column {}", error.valid_up_to() + 1) })?;
     let read = |object_text: &str| {
         let mut object = Object { line: object_text, gather: maker.gather(written_ns), path: String::new(), levels: 0, refused: None };
         match object.read(object_text) {

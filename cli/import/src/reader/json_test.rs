@@ -178,7 +178,7 @@ fn lines_that_are_no_objects_are_refused_with_the_column() {
         assert!(refused.detail.ends_with(&format!("at column {column}")), "{line}: {}", refused.detail);
     }
     let refused = entry_from_json(b"{\"body\":\"a\xff\"}", &EntryMaker::new(&ImportOptions::default(), &SourceFacts::default()), None).unwrap_err();
-    assert_eq!((refused.reason, refused.detail.as_str()), (RefusalReason::InvalidUtf8, "first bad byte at column 11"));
+    assert_eq!((refused.reason, refused.detail.as_str()), (RefusalReason::InvalidUtf8, "invalid byte at column 11"));
 }
 
 #[test]

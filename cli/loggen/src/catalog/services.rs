@@ -1,13 +1,13 @@
 //! The workloads.
 
-/// What keeps the pods of a workload, and with it how they are named.
+/// The controller kind of a workload, which determines its pod names.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Kind {
-    /// `cart-7d9f8c6b5-x2x4z`: rolled out now and then.
+    /// `cart-7d9f8c6b5-x2x4z`: rolled out occasionally.
     Deployment,
     /// `postgres-0`
     StatefulSet,
-    /// `kubelet-x2x4z`, one a node.
+    /// `kubelet-x2x4z`: one per node.
     DaemonSet,
 }
 
@@ -19,13 +19,13 @@ pub(crate) struct ServiceSpec {
     pub(crate) container: &'static str,
     pub(crate) kind: Kind,
     pub(crate) replicas: usize,
-    /// The share of housekeeping lines among those of all workloads.
+    /// The workload's relative share of housekeeping lines.
     pub(crate) weight: u64,
-    /// The version at the start of the first day: major and minor.
+    /// The initial major and minor version.
     pub(crate) version: (u32, u32),
-    /// Whether its lines carry attributes of the version and of the request, as instrumented programs do.
+    /// Whether its lines carry version and request attributes, as instrumented applications do.
     pub(crate) is_instrumented: bool,
-    /// The files with its messages.
+    /// The contents of its message files.
     pub(crate) messages: &'static [&'static str],
 }
 
@@ -45,7 +45,7 @@ const fn app(
     ServiceSpec { namespace, name, container: "server", kind: Kind::Deployment, replicas, weight, version, is_instrumented: true, messages }
 }
 
-/// Software of others.
+/// Third-party software.
 const fn infra(
     (namespace, name, container): (&'static str, &'static str, &'static str),
     kind: Kind,
@@ -57,10 +57,10 @@ const fn infra(
     ServiceSpec { namespace, name, container, kind, replicas, weight, version, is_instrumented: false, messages }
 }
 
-/// How many nodes the cluster has.
+/// The number of nodes in the cluster.
 pub(crate) const NODES: usize = 12;
 
-/// All workloads. Weights fall as Zipf's law has it, within a namespace and between namespaces.
+/// Returns all workloads. Weights follow Zipf's law, both within and across namespaces.
 pub(crate) fn services() -> &'static [ServiceSpec] {
     use Kind::{DaemonSet, Deployment, StatefulSet};
     const SERVICES: &[ServiceSpec] = &[
@@ -103,7 +103,7 @@ pub(crate) fn services() -> &'static [ServiceSpec] {
         infra(("analytics", "etl", "spark"), Deployment, 3, 120, (3, 5), messages!("analytics/etl")),
         infra(("analytics", "elasticsearch", "elasticsearch"), StatefulSet, 3, 60, (8, 17), messages!("analytics/elasticsearch")),
         infra(("analytics", "airflow-scheduler", "scheduler"), Deployment, 1, 40, (2, 10), messages!("analytics/airflow-scheduler")),
-        // The same names as in `shop`: what the wall between namespaces is for.
+        // The same names as in `shop`, to exercise namespace isolation.
         app("staging", "checkout", 1, 14, (5, 2), messages!("shop/checkout")),
         app("staging", "cart", 1, 10, (2, 4), messages!("shop/cart")),
         app("staging", "frontend", 1, 10, (7, 15), messages!("shop/frontend")),

@@ -1,7 +1,7 @@
-//! Messages with slots: `cart priced cart=<cart> total=<amount>`.
+//! Message templates with slots: `cart priced cart=<cart> total=<amount>`.
 //!
-//! `<name>` is a slot, `<name:arguments>` one with arguments; `\<` is a `<` and `\\` a `\`, any other character is itself. What each slot
-//! gives stands at [`Slot`].
+//! `<name>` is a slot and `<name:arguments>` a slot with arguments. `\<` and `\\` escape `<` and `\`; any other character is literal. See
+//! [`Slot`] for the available slots.
 
 mod parse;
 mod render;
@@ -11,7 +11,7 @@ pub(crate) use render::{Facts, Place, Request, Scene, push_base32, push_trace};
 
 use crate::stamp::TimeFormat;
 
-/// A message, parsed.
+/// A parsed message template.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Template {
     parts: Vec<Part>,
@@ -23,30 +23,30 @@ enum Part {
     Slot(Slot),
 }
 
-/// Something that varies.
+/// A variable part of a message.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Slot {
     /// The time of the line.
     Time(TimeFormat),
-    /// Something that all lines of one request agree on.
+    /// A value shared by all lines of one request.
     Entity(Entity),
-    /// A property of the request: only in lines of requests.
+    /// A property of the request. Only valid in request lines.
     Request(RequestSlot),
     /// Where the line was written.
     Place(PlaceSlot),
-    /// The pod that the line is about, for those who watch others: `<subject>`, `<subject_node>`, …
+    /// The pod that the line is about, for workloads that monitor others: `<subject>`, `<subject_node>`, …
     Subject(PlaceSlot),
     /// The node with a full disk.
     BadNode,
-    /// When the certificate of the incident ends, and when its successor does.
+    /// The expiry time of the incident's certificate, and of its replacement.
     CertificateEnd,
     CertificateNew,
-    /// `<n:1-5>`: a number, all as likely.
+    /// `<n:1-5>`: a uniformly distributed number.
     Number {
         low: u64,
         high: u64,
     },
-    /// `<z:1-500>`: a number, small ones more likely.
+    /// `<z:1-500>`: a number skewed toward small values.
     Skewed {
         low: u64,
         high: u64,
@@ -65,11 +65,11 @@ enum Slot {
     Uuid,
     /// `<pick:a|b|b>`: one of these.
     Pick(Vec<&'static str>),
-    /// The address of some pod.
+    /// A random pod IP address.
     PodIp,
     /// The name of a Kafka topic.
     Topic,
-    /// A browser, a crawler, a page that linked here.
+    /// A browser user agent, a crawler user agent, and a referrer.
     Agent,
     Bot,
     Referer,
@@ -113,23 +113,23 @@ enum PlaceSlot {
     Container,
     Version,
     ReplicaSet,
-    /// The number at the end of a StatefulSet's pod.
+    /// The ordinal of a StatefulSet pod.
     Ordinal,
     Image,
 }
 
 impl Template {
-    /// Whether lines of it tell a trace id.
+    /// Returns whether the template contains a trace id.
     pub(crate) fn has_trace(&self) -> bool {
         self.parts.contains(&Part::Slot(Slot::Entity(Entity::Trace)))
     }
 
-    /// Whether it only makes sense in a request.
+    /// Returns whether the template is only valid in a request.
     pub(crate) fn needs_request(&self) -> bool {
         self.parts.iter().any(|part| matches!(part, Part::Slot(Slot::Request(_))))
     }
 
-    /// Whether it is about another pod.
+    /// Returns whether the template refers to another pod.
     pub(crate) fn needs_subject(&self) -> bool {
         self.parts.iter().any(|part| matches!(part, Part::Slot(Slot::Subject(_))))
     }

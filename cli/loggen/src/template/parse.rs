@@ -1,4 +1,4 @@
-//! From the text of a message to its parts.
+//! Parses message templates.
 
 use super::{Entity, Part, PlaceSlot, RequestSlot, Slot, Template};
 use crate::stamp::TimeFormat;
@@ -7,7 +7,7 @@ impl Template {
     /// Parses a message.
     ///
     /// # Errors
-    /// What is wrong with which slot.
+    /// Returns a description of the invalid slot.
     pub(crate) fn parse(text: &'static str) -> Result<Self, String> {
         let mut parts = Vec::new();
         let mut rest = text;
@@ -16,7 +16,7 @@ impl Template {
                 parts.push(Part::Text(text));
             }
         };
-        // How far the search for the next slot has come in `rest`.
+        // The offset in `rest` at which to search for the next slot.
         let mut from = 0;
         while let Some(at) = rest[from..].find(['<', '\\']).map(|at| from + at) {
             let after = &rest[at + 1..];

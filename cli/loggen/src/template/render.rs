@@ -1,18 +1,18 @@
-//! Messages with their slots filled.
+//! Renders message templates.
 
 use super::words::{AGENTS, BOTS, COUNTRIES, COUPONS, CURRENCIES, FIRST_NAMES, LAST_NAMES, MAIL_HOSTS, REFERERS, TOPICS};
 use super::{Entity, Part, PlaceSlot, RequestSlot, Slot, Template};
 use crate::rng::{Rng, mix};
 use crate::stamp::{Stamper, TimeFormat, push_number};
 
-/// The alphabet of Kubernetes' random names: no vowels, nothing that looks like another.
+/// The alphabet of Kubernetes' generated names: no vowels and no look-alike characters.
 pub(crate) const NAME_ALPHABET: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
 
-/// Where something runs.
+/// A pod and where it runs.
 #[derive(Clone, Debug)]
 pub(crate) struct Place {
     pub(crate) pod: String,
-    /// The pod's name without its own part.
+    /// The pod name without its final suffix.
     pub(crate) replica_set: String,
     pub(crate) node: String,
     pub(crate) service: &'static str,
@@ -21,7 +21,7 @@ pub(crate) struct Place {
     pub(crate) version: String,
 }
 
-/// A request as its lines tell of it.
+/// The request details available to templates.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Request<'a> {
     pub(crate) method: &'static str,
@@ -30,7 +30,7 @@ pub(crate) struct Request<'a> {
     pub(crate) latency_ms: u64,
 }
 
-/// What a run knows once and for all.
+/// Values that are constant for a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Facts {
     pub(crate) bad_node: String,
@@ -38,13 +38,13 @@ pub(crate) struct Facts {
     pub(crate) certificate_new_us: i64,
 }
 
-/// All that a line depends on.
+/// All inputs for rendering a line.
 #[derive(Clone, Debug)]
 pub(crate) struct Scene<'a> {
     pub(crate) time_us: i64,
-    /// Gives the entities: equal for all lines of one request.
+    /// The seed for entities, shared by all lines of one request.
     pub(crate) seed: u64,
-    /// Gives the rest.
+    /// The generator for all other values.
     pub(crate) noise: Rng,
     pub(crate) place: &'a Place,
     pub(crate) subject: &'a Place,
@@ -96,7 +96,7 @@ impl Scene<'_> {
                 push_number(out, 2 + (random >> 32) % 249, 1);
             }
             Slot::Topic => out.push_str(self.noise.pick(&TOPICS)),
-            // A client keeps its browser.
+            // A client always uses the same browser.
             Slot::Agent => out.push_str(Rng::fork(self.seed, 90).pick(&AGENTS)),
             Slot::Bot => out.push_str(self.noise.pick(&BOTS)),
             Slot::Referer => out.push_str(self.noise.pick(&REFERERS)),
@@ -104,7 +104,7 @@ impl Scene<'_> {
     }
 
     fn request_slot(&mut self, out: &mut String, slot: RequestSlot, stamper: &mut Stamper) {
-        // The catalogue allows these slots in lines of requests only.
+        // The catalog allows these slots only in request lines.
         let Some(request) = self.request else { return };
         match slot {
             RequestSlot::Method => out.push_str(request.method),
@@ -120,13 +120,13 @@ impl Scene<'_> {
     }
 }
 
-/// The trace id that the lines of one request share.
+/// Appends the trace id that the lines of one request share.
 pub(crate) fn push_trace(out: &mut String, seed: u64) {
     push_entity(out, Entity::Trace, seed);
 }
 
 fn push_entity(out: &mut String, entity: Entity, seed: u64) {
-    // One stream for each kind, so that an entity is the same wherever it occurs.
+    // One generator per kind, so that an entity has the same value wherever it occurs.
     let mut rng = Rng::fork(seed, entity as u64);
     match entity {
         Entity::Trace => push_hex(out, &mut rng, 32),
@@ -171,12 +171,12 @@ fn push_entity(out: &mut String, entity: Entity, seed: u64) {
     }
 }
 
-/// One of 200,000 users, some of whom come often.
+/// Picks one of 200,000 users, some of whom are frequent visitors.
 fn user(seed: u64) -> u64 {
     Rng::fork(seed, 100).skewed(0, 199_999)
 }
 
-/// Addresses of the documentation networks (RFC 5737) and of carrier-grade NAT (RFC 6598): nobody's.
+/// Appends a non-public address from the documentation networks (RFC 5737) or carrier-grade NAT (RFC 6598).
 fn push_client_ip(out: &mut String, user: u64) {
     let random = mix(user);
     let network = match random % 8 {
@@ -201,7 +201,7 @@ fn push_person(out: &mut String, user: u64, separator: &str) {
     out.push_str(FIRST_NAMES[(random % FIRST_NAMES.len() as u64) as usize]);
     out.push_str(separator);
     out.push_str(LAST_NAMES[((random >> 32) % LAST_NAMES.len() as u64) as usize]);
-    // Most names are taken.
+    // Add a number, as real users do when their name is taken.
     push_number(out, user % 100, 0);
 }
 

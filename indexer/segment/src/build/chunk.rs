@@ -1,4 +1,4 @@
-//! What a builder keeps of each chunk until it writes the layout.
+//! Per-chunk builder state, kept until the layout is written.
 
 use crate::error::SegmentError;
 use crate::layout::{BURNED, Cells, ChunkSummary, ChunkTable, Forward, Layout};
@@ -9,34 +9,34 @@ use siltstone_format::Rows;
 pub(super) struct BuiltChunk {
     pub(super) summary: ChunkSummary,
     pub(super) offsets: Vec<u16>,
-    /// Per row: the builder's number of its pattern.
+    /// The builder's provisional pattern number for each row.
     pub(super) patterns: Vec<u32>,
 }
 
-/// Whether a chunk can be added.
+/// Validates a chunk before it is added.
 pub(super) fn check(chunk: ChunkId, rows: &Rows, offsets: &[u16]) -> Result<(), SegmentError> {
     let refuse = |reason| Err(SegmentError::Input { chunk, reason });
     if rows.is_empty() {
         return refuse("it has no rows");
     }
     if offsets.len() != rows.len() {
-        return refuse("there are not as many offsets as rows");
+        return refuse("the number of offsets differs from the number of rows");
     }
     if !offsets.is_sorted_by(|left, right| left < right) {
-        return refuse("its offsets do not ascend");
+        return refuse("its offsets are not in ascending order");
     }
     if offsets.last().is_some_and(|last| usize::from(*last) >= CHUNK_ROWS_MAX) {
-        return refuse("RA-1: an offset is outside it");
+        return refuse("RA-1: an offset is out of range");
     }
     Ok(())
 }
 
-/// The layout of chunks, once patterns have their final numbers.
+/// Builds the chunk layout, once patterns have their final numbers.
 pub(super) fn layout(chunks: &[BuiltChunk], final_pattern: &[u32]) -> Layout {
     let mut table = ChunkTable::default();
     let mut cells = Cells::default();
     let mut columns = Vec::with_capacity(chunks.len());
-    // Per pattern: rows in the chunk at hand, then the number of its cell.
+    // Per pattern: first its row count in the current chunk, then its cell number.
     let mut scratch = vec![0_u16; final_pattern.len()];
     for chunk in chunks {
         table.push(chunk.summary, &chunk.offsets);

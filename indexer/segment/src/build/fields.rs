@@ -1,4 +1,4 @@
-//! The rows of each field value, severity and field, and of each word within an attribute.
+//! Collects the rows for each field value, severity and field, and for each word within an attribute.
 
 use crate::key;
 use rustc_hash::FxHashMap;
@@ -43,7 +43,7 @@ impl FieldRows {
         }
     }
 
-    /// Text values. A tag is absent where it is empty; an attribute is not.
+    /// Adds string values. An empty tag counts as absent; an empty attribute does not.
     fn add_tags<I>(&mut self, prefix: &[u8], column: &TagColumn, rows: I, is_empty_absent: bool)
     where
         I: Iterator<Item = u32>,
@@ -64,7 +64,7 @@ impl FieldRows {
         self.add_exists(prefix, exists);
     }
 
-    /// The words of texts that people read, each distinct text cut once.
+    /// Adds the words of prose attributes, tokenizing each distinct value once.
     fn add_words<I>(&mut self, name: &str, column: &TagColumn, rows: I)
     where
         I: Iterator<Item = u32>,
@@ -122,7 +122,7 @@ impl FieldRows {
         }
     }
 
-    /// The keys in order, each with its rows, ascending and distinct.
+    /// Returns the keys in order, each with its ascending, distinct rows.
     pub(super) fn into_sorted(self) -> Vec<(Vec<u8>, Vec<u32>)> {
         let mut sorted: Vec<_> = self.rows.into_iter().collect();
         sorted.sort_unstable_by(|left, right| left.0.cmp(&right.0));
@@ -133,8 +133,7 @@ impl FieldRows {
     }
 }
 
-/// An attribute with values of several types gives its rows type by type, chunk by chunk, and a word text by text: within a chunk they are not in
-/// order.
+/// Restores the row order within chunks. There, an attribute with several value types adds its rows type by type, and a word value by value.
 fn order_within_chunks(rows: &mut Vec<u32>) {
     if !rows.is_sorted_by(|left, right| left < right) {
         debug_assert!(rows.is_sorted_by_key(|row| row >> CHUNK_ROWS_BITS), "chunks ascend");

@@ -1,4 +1,4 @@
-//! Sorts what a builder gathered and writes it.
+//! Sorts the data that a builder collected and writes the segment.
 
 use super::chunk;
 use super::row_slots::RowSlots;
@@ -63,7 +63,7 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<Vec<u8>, SegmentError> {
     }))
 }
 
-/// Items by token, within each token in the order in which they were given.
+/// Items grouped by token, in insertion order within each token.
 struct Grouped<T> {
     starts: Vec<u32>,
     items: Vec<T>,
@@ -101,14 +101,14 @@ where
 }
 
 impl Grouped<(u32, u32)> {
-    /// (row, slot) of each token.
+    /// Groups the (row, slot) pairs by token.
     fn occurrences(occurrences: &[Occurrence], tokens: usize) -> Self {
         Self::new(occurrences.iter().map(|occurrence| (occurrence.token, (occurrence.row, occurrence.slot))), tokens)
     }
 }
 
 impl Grouped<u32> {
-    /// Final numbers of the patterns of each word, ascending.
+    /// Groups the final pattern numbers by word, in ascending order.
     fn words(words: &[(u32, u32)], tokens: usize, final_pattern: &[u32]) -> Self {
         let mut grouped = Self::new(words.iter().map(|(token, pattern)| (*token, final_pattern[*pattern as usize])), tokens);
         for token in 0..tokens {
@@ -119,7 +119,7 @@ impl Grouped<u32> {
     }
 }
 
-/// Buffers of one token after another.
+/// Buffers that are reused across tokens.
 #[derive(Default)]
 struct TextWriter {
     words: Vec<(u32, u32)>,

@@ -4,17 +4,17 @@ use hashbrown::HashTable;
 use rustc_hash::FxHasher;
 use std::hash::Hasher;
 
-/// Numbers strings; holds each once.
+/// Assigns ids to strings and stores each string once.
 #[derive(Default)]
 pub(crate) struct Interner {
     table: HashTable<u32>,
     bytes: Vec<u8>,
-    /// Per string: where it ends in `bytes`, and its hash.
+    /// The end offset in `bytes` and the hash of each string.
     ends: Vec<(usize, u32)>,
 }
 
 impl Interner {
-    /// The number of a string, new or known.
+    /// Returns the id of a string, adding it if it is new.
     pub(crate) fn intern(&mut self, string: &[u8]) -> u32 {
         let hash = hash(string);
         let (bytes, ends) = (&self.bytes, &self.ends);
@@ -38,9 +38,9 @@ impl Interner {
         self.ends.len()
     }
 
-    /// The numbers in the order of their strings.
+    /// Returns the ids in the sort order of their strings.
     pub(crate) fn sorted(&self) -> Vec<u32> {
-        // Most comparisons are decided by the first eight bytes, which need no look elsewhere.
+        // Most comparisons are decided by the first eight bytes, without an indirection.
         let mut order: Vec<(u64, u32)> = (0..self.len() as u32).map(|id| (first_bytes(self.get(id)), id)).collect();
         order.sort_unstable_by(|left, right| left.0.cmp(&right.0).then_with(|| self.get(left.1).cmp(self.get(right.1))));
         order.into_iter().map(|(_, id)| id).collect()

@@ -1,6 +1,6 @@
-//! From rows to a segment's bytes: one pass over the rows gathers keys and occurrences, then everything is sorted and written at once.
+//! Builds a segment from rows. One pass collects keys and occurrences; then everything is sorted and written in one step.
 //!
-//! The words of a pattern are looked at once a pattern; of a row, only its variables and its fields.
+//! A pattern's words are processed once per pattern. Per row, only the variables and fields are processed.
 
 mod chunk;
 mod fields;
@@ -25,18 +25,18 @@ use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::Rows;
 
-/// Builds the segment of some chunks of one namespace.
+/// Builds a segment over chunks of one namespace.
 pub struct SegmentBuilder {
     namespace: NamespaceId,
     chunks: Vec<BuiltChunk>,
     patterns: BuiltPatterns,
     /// Keys of words and variable tokens, without the kind byte.
     tokens: Interner,
-    /// (token, row, slot), in the order of rows.
+    /// (token, row, slot), in row order.
     occurrences: Vec<Occurrence>,
     fields: FieldRows,
     irregular: IrregularRows,
-    /// Tokens of all rows.
+    /// The total token count of all rows.
     length: u64,
     scratch: String,
 }
@@ -50,7 +50,7 @@ struct Occurrence {
 }
 
 impl SegmentBuilder {
-    /// A builder of a namespace's segment.
+    /// Creates a builder for a namespace.
     #[must_use]
     pub fn new(namespace: NamespaceId) -> Self {
         Self {
@@ -66,18 +66,18 @@ impl SegmentBuilder {
         }
     }
 
-    /// Adds all rows of a chunk. Chunks come in ascending order; `offsets` holds the offset of each row within the chunk, strictly ascending
+    /// Adds all rows of a chunk. Chunks must be added in ascending order. `offsets` holds each row's offset within the chunk, strictly ascending
     /// (burned offsets leave gaps).
     ///
     /// # Errors
-    /// [`SegmentError::Input`] when the chunk is out of order, of another namespace, empty, or its offsets are not as said.
+    /// [`SegmentError::Input`] if the chunk is out of order, belongs to another namespace, is empty, or has invalid offsets.
     pub fn add(&mut self, chunk: ChunkId, rows: &Rows, offsets: &[u16]) -> Result<(), SegmentError> {
         if rows.namespace != self.namespace {
-            return Err(SegmentError::Input { chunk, reason: "NS-1: its rows are of another namespace" });
+            return Err(SegmentError::Input { chunk, reason: "NS-1: its rows belong to another namespace" });
         }
         chunk::check(chunk, rows, offsets)?;
         if self.chunks.last().is_some_and(|last| last.summary.id >= chunk) {
-            return Err(SegmentError::Input { chunk, reason: "chunks do not ascend" });
+            return Err(SegmentError::Input { chunk, reason: "chunks are not in ascending order" });
         }
         if self.chunks.len() >= CHUNKS_MAX {
             return Err(SegmentError::TooLarge { what: "the number of chunks", limit: CHUNKS_MAX as u64 });
@@ -117,16 +117,16 @@ impl SegmentBuilder {
         }
     }
 
-    /// The segment's bytes.
+    /// Returns the encoded segment.
     ///
     /// # Errors
-    /// [`SegmentError::TooLarge`] when a number does not fit.
+    /// [`SegmentError::TooLarge`] if a limit of the format is exceeded.
     pub fn finish(self) -> Result<Vec<u8>, SegmentError> {
         finish::finish(self)
     }
 }
 
-/// The kind byte and a token.
+/// Writes the dictionary key for a token.
 fn token_key(token: &[u8], out: &mut Vec<u8>) {
     out.clear();
     out.push(key::TEXT);

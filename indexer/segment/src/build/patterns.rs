@@ -1,4 +1,4 @@
-//! The patterns of the rows that a builder was given.
+//! The patterns of the rows added to a builder.
 
 use super::interner::Interner;
 use crate::patterns::PatternMeta;
@@ -12,7 +12,7 @@ use siltstone_format::{Pattern, Rows};
 pub(super) struct BuiltPatterns {
     by_hash: FxHashMap<u128, u32>,
     pub(super) patterns: Vec<BuiltPattern>,
-    /// (token, pattern), a pair an occurrence, pattern by pattern.
+    /// One (token, pattern) pair per occurrence, in pattern order.
     pub(super) words: Vec<(u32, u32)>,
 }
 
@@ -24,7 +24,7 @@ pub(super) struct BuiltPattern {
 }
 
 impl BuiltPatterns {
-    /// The numbers of the rows' patterns, row by row.
+    /// Returns the pattern number of each row.
     pub(super) fn add_rows(&mut self, rows: &Rows, tokens: &mut Interner, scratch: &mut String) -> Vec<u32> {
         let mut numbers: Vec<Option<u32>> = vec![None; rows.patterns.len()];
         let mut out = Vec::with_capacity(rows.len());
@@ -41,7 +41,7 @@ impl BuiltPatterns {
     fn intern(&mut self, pattern: &Pattern, time: i64, tokens: &mut Interner, scratch: &mut String) -> u32 {
         let next = self.patterns.len() as u32;
         let number = *self.by_hash.entry(pattern.hash.0).or_insert(next);
-        // Two patterns of one hash, if they ever meet, are told apart by their bytes.
+        // On a hash collision, patterns are distinguished by their bytes.
         if number != next && self.patterns[number as usize].bytes == pattern.bytes {
             return number;
         }
@@ -58,7 +58,7 @@ impl BuiltPatterns {
         next
     }
 
-    /// The builder's numbers in final order: by bytes, then by hash.
+    /// Returns the provisional numbers in final order: by bytes, then by hash.
     pub(super) fn sorted(&self) -> Vec<u32> {
         let mut order: Vec<u32> = (0..self.patterns.len() as u32).collect();
         order.sort_unstable_by(|left, right| {

@@ -1,4 +1,4 @@
-//! The slots of one token's rows, on their way to the slots stream.
+//! Collects the slots of one token's rows for the slots stream.
 
 use crate::error::SegmentError;
 use crate::layout::Layout;
@@ -10,7 +10,7 @@ use siltstone_core::address::CHUNK_ROWS_BITS;
 #[derive(Default)]
 pub(crate) struct RowSlots {
     codes: Vec<u8>,
-    /// Per row: where its code ends.
+    /// The end offset of each row's code.
     ends: Vec<u32>,
     first: Option<u32>,
     is_constant: bool,
@@ -39,7 +39,7 @@ impl RowSlots {
         &self.codes[start..self.ends[row] as usize]
     }
 
-    /// The entry of the slots stream for a posting of these rows.
+    /// Encodes the slots stream entry for a posting of these rows.
     pub(super) fn entry(&self, rows: &[u32], is_flat: bool, layout: &Layout) -> Result<Vec<u8>, SegmentError> {
         let mut entry = Vec::new();
         if let (true, Some(slot)) = (self.is_constant, self.first) {

@@ -1,4 +1,4 @@
-//! Puts a segment's blocks together: what building and merging share.
+//! Assembles the blocks of a segment. Shared by building and merging.
 
 use super::row_slots::RowSlots;
 use crate::dictionary::{DictionaryWriter, KeyEntry, RowsRef, WordsRef};
@@ -10,7 +10,7 @@ use crate::postings::PostingEncoder;
 use crate::wire::{BlockKind, EnvelopeWriter, PagesWriter, put_varint};
 use siltstone_core::NamespaceId;
 
-/// Takes keys in ascending order, then writes the segment.
+/// Accepts keys in ascending order, then writes the segment.
 #[derive(Default)]
 pub(crate) struct SegmentWriter {
     dictionary: DictionaryWriter,
@@ -21,7 +21,7 @@ pub(crate) struct SegmentWriter {
     scratch: Vec<u8>,
 }
 
-/// What a segment has besides keys.
+/// The parts of a segment other than its keys.
 pub(crate) struct SegmentParts<'a> {
     pub(crate) namespace: NamespaceId,
     pub(crate) splitter_version: u32,
@@ -32,12 +32,12 @@ pub(crate) struct SegmentParts<'a> {
     pub(crate) forward: PagesWriter,
     pub(crate) patterns: PatternTableWriter,
     pub(crate) irregular: &'a IrregularRows,
-    /// Tokens of all rows.
+    /// The total token count of all rows.
     pub(crate) length: u64,
 }
 
 impl SegmentWriter {
-    /// The patterns of a word: (pattern, times in it), ascending.
+    /// Writes the patterns of a word as ascending (pattern, frequency) pairs.
     pub(crate) fn put_words(&mut self, patterns: &[(u32, u32)], pattern_rows: &[u32]) -> WordsRef {
         match patterns {
             [] => WordsRef::None,
@@ -51,7 +51,7 @@ impl SegmentWriter {
         }
     }
 
-    /// The rows of a key that has no slots, ascending and distinct.
+    /// Writes the ascending, distinct rows of a key that has no slots.
     pub(crate) fn put_rows(&mut self, rows: &[u32], layout: &Layout) -> Result<RowsRef, SegmentError> {
         self.scratch.clear();
         self.encoder.encode(rows, layout, &mut self.scratch)?;
@@ -61,7 +61,7 @@ impl SegmentWriter {
         Ok(rows)
     }
 
-    /// The rows of a token, ascending and distinct, with the slots of each.
+    /// Writes the ascending, distinct rows of a token, with the slots of each.
     pub(crate) fn put_token_rows(&mut self, rows: &[u32], slots: &RowSlots, layout: &Layout) -> Result<RowsRef, SegmentError> {
         self.scratch.clear();
         let is_flat = self.encoder.encode(rows, layout, &mut self.scratch)?;
@@ -72,14 +72,14 @@ impl SegmentWriter {
         Ok(rows)
     }
 
-    /// A posting and its slots that are encoded already.
+    /// Writes an already encoded posting and its slots.
     pub(crate) fn put_posting(&mut self, posting: &[u8], slots: &[u8]) -> RowsRef {
         let at = self.postings.append(posting);
         let slots_at = if slots.is_empty() { 0 } else { self.slots.append(slots) };
         RowsRef::Many { at, bytes: posting.len() as u64, slots_at, slots_bytes: slots.len() as u64 }
     }
 
-    /// Adds a key, greater than all before.
+    /// Adds a key, which must be greater than all previous ones.
     pub(crate) fn put_key(&mut self, key: &[u8], entry: &KeyEntry) {
         self.dictionary.push(key, entry);
     }

@@ -3,7 +3,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
-/// Entries whose places have no gaps, as a writer gives them.
+/// Builds entries with contiguous stream offsets, as a writer produces them.
 fn placed(keys: Vec<(Vec<u8>, u8, u32)>) -> BTreeMap<Vec<u8>, KeyEntry> {
     let mut next = [0_u64; 3];
     let mut place = |stream: usize, bytes: u64| {

@@ -1,8 +1,8 @@
-//! The sorted map from keys (words, tokens, field values) to where their postings lie.
+//! The sorted map from keys (words, tokens, field values) to the locations of their postings.
 //!
-//! Keys are front-coded: blocks of 32 keys of which the first is whole, in compressed pages with a directory of first keys. On the variable
-//! tokens of real logs, most of which are ids that share little, this takes 0.6 of the bytes of an FST with the same values, and a page opens
-//! in microseconds. What is not here: what a key means (`key`) and the postings (`postings`).
+//! Keys are front-coded in blocks of 32, with the first key stored in full. Blocks are grouped into compressed pages with a directory of first
+//! keys. For the variable tokens of real logs, mostly ids with little in common, this is 0.6 times the size of an FST with the same values, and a
+//! page opens in microseconds. See `key` for the key encoding and `postings` for the postings.
 
 mod page;
 mod reader;
@@ -11,10 +11,10 @@ mod writer;
 pub(crate) use reader::{Dictionary, Entries};
 pub(crate) use writer::DictionaryWriter;
 
-/// Keys in a block: the first is written whole, and a look-up walks half a block.
+/// The number of keys per block. The first is stored in full, and a lookup scans half a block on average.
 const BLOCK_KEYS: usize = 32;
 
-/// Where a key's postings lie.
+/// The locations of a key's postings.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct KeyEntry {
     pub(crate) words: WordsRef,
@@ -26,7 +26,7 @@ pub(crate) struct KeyEntry {
 pub(crate) enum WordsRef {
     #[default]
     None,
-    /// Just this pattern, once in it.
+    /// A single pattern that contains the word once.
     One(u32),
     /// An entry of the words stream.
     Many { at: u64, bytes: u64 },
@@ -37,9 +37,9 @@ pub(crate) enum WordsRef {
 pub(crate) enum RowsRef {
     #[default]
     None,
-    /// Just this row (chunk ordinal << 11 | offset), once, in this slot (0 for what has no slots).
+    /// A single row (chunk ordinal << 11 | offset) with one occurrence, in this slot (0 for keys without slots).
     One { row: u32, slot: u32 },
-    /// An entry of the postings stream, and one of the slots stream (empty for what has no slots).
+    /// An entry of the postings stream and one of the slots stream (empty for keys without slots).
     Many { at: u64, bytes: u64, slots_at: u64, slots_bytes: u64 },
 }
 

@@ -1,4 +1,4 @@
-//! One unpacked page: blocks of front-coded keys, and their values.
+//! A decompressed dictionary page: blocks of front-coded keys, and their values.
 
 use super::writer::Bases;
 use super::{BLOCK_KEYS, KeyEntry, ROWS_MANY, ROWS_MASK, ROWS_ONE, RowsRef, WORDS_MANY, WORDS_MASK, WORDS_ONE, WordsRef};
@@ -9,16 +9,16 @@ use std::ops::Range;
 
 pub(super) const BLOCK: &str = "dictionary";
 
-/// Numbers of keys, bytes of the table of blocks, bytes of keys, single rows, bytes of numbers (u32 each).
+/// The header, five u32 values: key count, block table size, keys size, single row count, numbers size.
 const HEAD_BYTES: usize = 20;
 
-/// Head, table of blocks, then a column each of keys, heads (what a key has), single rows (a plane a byte), numbers and slots.
+/// Layout: header, block table, then columns for keys, heads (the kinds of a key's postings), single rows (one plane per byte), numbers and slots.
 #[derive(Debug)]
 pub(super) struct Page {
     bytes: Box<[u8]>,
     count: usize,
     blocks: Vec<BlockStart>,
-    /// Per block: the first eight bytes of its first key, which decide most comparisons.
+    /// The first eight bytes of each block's first key, which decide most comparisons.
     first_bytes: Vec<u64>,
     keys: Range<usize>,
     heads: Range<usize>,
@@ -27,7 +27,7 @@ pub(super) struct Page {
     slots: Range<usize>,
 }
 
-/// Where a block's part of each column begins, and where its entries begin in each stream, as distance from the page's.
+/// A block's start offset in each column, and in each stream relative to the page's start.
 #[derive(Clone, Copy, Debug)]
 struct BlockStart {
     columns: [u32; 4],
@@ -36,7 +36,7 @@ struct BlockStart {
 
 impl Page {
     pub(super) fn parse(bytes: Box<[u8]>) -> Result<Self, SegmentError> {
-        let error = SegmentError::corrupt(BLOCK, "a page is too short");
+        let error = SegmentError::corrupt(BLOCK, "page too short");
         if bytes.len() < HEAD_BYTES {
             return Err(error);
         }
@@ -60,14 +60,14 @@ impl Page {
         self.blocks.len()
     }
 
-    /// How many keys a block has.
+    /// Returns the number of keys in a block.
     pub(super) fn block_keys(&self, block: usize) -> usize {
         (self.count - block * BLOCK_KEYS).min(BLOCK_KEYS)
     }
 
-    /// A column from `start` on.
+    /// Returns a cursor into a column at `start`.
     fn column(&self, column: &Range<usize>, start: u32) -> Result<Cursor<'_>, SegmentError> {
-        let bytes = self.bytes[column.clone()].get(start as usize..).ok_or(SegmentError::corrupt(BLOCK, "a block lies outside its page"))?;
+        let bytes = self.bytes[column.clone()].get(start as usize..).ok_or(SegmentError::corrupt(BLOCK, "block outside its page"))?;
         Ok(Cursor::new(BLOCK, bytes))
     }
 
@@ -78,7 +78,7 @@ impl Page {
     /// Reads the values of a block in order.
     pub(super) fn values(&self, block: usize, page_base: Bases) -> Result<Values<'_>, SegmentError> {
         let BlockStart { columns: [_, single_row, numbers, slots], base } = self.blocks[block];
-        let place = |page: u64, block: u64| page.checked_add(block).ok_or(SegmentError::corrupt(BLOCK, "a number does not fit"));
+        let place = |page: u64, block: u64| page.checked_add(block).ok_or(SegmentError::corrupt(BLOCK, "integer overflow"));
         Ok(Values {
             page: self,
             heads: Cursor::new(BLOCK, &self.bytes[self.heads.start + block * BLOCK_KEYS..self.heads.end]),
@@ -103,7 +103,7 @@ impl Page {
         Ok(shared_and_rest(&mut self.keys(block)?)?.1)
     }
 
-    /// The last block whose first key is not after `key`; 0 if there is none.
+    /// Returns the last block whose first key is at most `key`, or 0 if there is none.
     pub(super) fn block_of(&self, key: &[u8]) -> Result<usize, SegmentError> {
         let wanted = first_bytes(key);
         let mut low = self.first_bytes.partition_point(|first| *first < wanted).saturating_sub(1);
@@ -119,17 +119,17 @@ impl Page {
         Ok(low)
     }
 
-    /// Where `key` is in a block: the number of the first key that is not before it, and whether it is that key.
+    /// Searches a block for `key`. Returns the index of the first key that is at least `key`, and whether it is equal.
     pub(super) fn find(&self, block: usize, key: &[u8]) -> Result<(usize, bool), SegmentError> {
         let mut keys = self.keys(block)?;
-        // How many bytes the last key that was read shares with `key`; all keys so far are before it.
+        // The length of the prefix that the previous key shares with `key`. All keys so far are less than `key`.
         let mut matched = 0;
         for index in 0..self.block_keys(block) {
             let (shared, rest) = shared_and_rest(&mut keys)?;
             match shared.cmp(&matched) {
-                // It shares more with its predecessor than the predecessor with `key`: it is before it too.
+                // This key shares more with its predecessor than the predecessor does with `key`, so it is also less.
                 Ordering::Greater => {}
-                // It leaves the predecessor where that still agreed with `key`, upwards: it is after.
+                // This key exceeds its predecessor within the prefix that matched `key`, so it is greater.
                 Ordering::Less => return Ok((index, false)),
                 Ordering::Equal => {
                     let wanted = &key[matched..];
@@ -149,7 +149,7 @@ impl Page {
     }
 }
 
-/// The first eight bytes as a number of the same order; zeros stand for what is missing.
+/// Returns the first eight bytes, zero-padded, as an integer that sorts in the same order.
 fn first_bytes(key: &[u8]) -> u64 {
     let mut word = [0; 8];
     let length = key.len().min(8);
@@ -157,7 +157,7 @@ fn first_bytes(key: &[u8]) -> u64 {
     u64::from_be_bytes(word)
 }
 
-/// How many bytes the next key shares with the one before, and its rest.
+/// Reads the next key as the length of the prefix shared with the previous key, and the suffix.
 #[inline]
 pub(super) fn shared_and_rest<'a>(keys: &mut Cursor<'a>) -> Result<(usize, &'a [u8]), SegmentError> {
     let head = keys.u8()?;
@@ -171,7 +171,7 @@ fn blocks(bytes: &[u8], count: usize) -> Result<Vec<BlockStart>, SegmentError> {
     let mut columns = [0_u32; 4];
     for _ in 0..count {
         for column in &mut columns {
-            *column = column.checked_add(cursor.u32()?).ok_or(SegmentError::corrupt(BLOCK, "a number does not fit"))?;
+            *column = column.checked_add(cursor.u32()?).ok_or(SegmentError::corrupt(BLOCK, "integer overflow"))?;
         }
         let base = Bases { words: cursor.varint()?, rows: cursor.varint()?, slots: cursor.varint()? };
         blocks.push(BlockStart { columns, base });
@@ -180,11 +180,11 @@ fn blocks(bytes: &[u8], count: usize) -> Result<Vec<BlockStart>, SegmentError> {
     Ok(blocks)
 }
 
-/// Reads values one after another.
+/// A sequential reader for values.
 pub(super) struct Values<'a> {
     page: &'a Page,
     heads: Cursor<'a>,
-    /// The number of the next single row.
+    /// The index of the next single row.
     single_row: usize,
     numbers: Cursor<'a>,
     slots: Cursor<'a>,
@@ -206,7 +206,7 @@ impl Values<'_> {
         }
         match head & ROWS_MASK {
             ROWS_ONE => {
-                let row = self.page.single_row(self.single_row).ok_or(self.numbers.corrupt("a single row is missing"))?;
+                let row = self.page.single_row(self.single_row).ok_or(self.numbers.corrupt("missing single row"))?;
                 self.single_row += 1;
                 entry.rows = RowsRef::One { row, slot: self.slots.u32()? };
             }
@@ -222,7 +222,7 @@ impl Values<'_> {
     }
 
     fn advance(&self, at: u64, bytes: u64) -> Result<u64, SegmentError> {
-        at.checked_add(bytes).ok_or(self.numbers.corrupt("a number does not fit"))
+        at.checked_add(bytes).ok_or(self.numbers.corrupt("integer overflow"))
     }
 }
 

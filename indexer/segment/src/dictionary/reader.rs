@@ -1,4 +1,4 @@
-//! Looks keys up, and walks them in order.
+//! Key lookup and ordered iteration.
 
 use super::KeyEntry;
 use super::page::{BLOCK, Page, Values, shared_and_rest};
@@ -8,7 +8,7 @@ use crate::wire::{Cursor, decompress};
 use bytes::Bytes;
 use std::sync::OnceLock;
 
-/// A dictionary that was opened. Pages are unpacked when first needed.
+/// An opened dictionary. Pages are decompressed on first use.
 #[derive(Debug)]
 pub(crate) struct Dictionary {
     pages: Vec<PageSlot>,
@@ -32,11 +32,11 @@ impl Dictionary {
         for _ in 0..count {
             let first_key: Box<[u8]> = cursor.bytes()?.into();
             if pages.last().is_some_and(|last: &PageSlot| last.first_key >= first_key) {
-                return Err(cursor.corrupt("pages do not ascend"));
+                return Err(cursor.corrupt("pages are not in ascending order"));
             }
             let base = Bases { words: cursor.varint()?, rows: cursor.varint()?, slots: cursor.varint()? };
             let raw_bytes = cursor.varint()?;
-            lengths.push(cursor.bounded(bytes.len() as u64, "a page is larger than its block")? as usize);
+            lengths.push(cursor.bounded(bytes.len() as u64, "page larger than its block")? as usize);
             pages.push(PageSlot { first_key, base, raw_bytes, packed: Bytes::new(), page: OnceLock::new() });
         }
         let mut at = bytes.len() - cursor.rest().len();
@@ -49,7 +49,7 @@ impl Dictionary {
         Ok(Self { pages })
     }
 
-    /// What a key has, if it is there.
+    /// Returns the entry for a key, if present.
     pub(crate) fn get(&self, key: &[u8]) -> Result<Option<KeyEntry>, SegmentError> {
         let after = self.pages.partition_point(|page| &*page.first_key <= key);
         let Some(slot) = after.checked_sub(1).map(|index| &self.pages[index]) else { return Ok(None) };
@@ -66,7 +66,7 @@ impl Dictionary {
         values.next().map(Some)
     }
 
-    /// Walks the keys from the first that is not before `key`.
+    /// Returns an iterator that starts at the first key that is at least `key`.
     pub(crate) fn from(&self, key: &[u8]) -> Result<Entries<'_>, SegmentError> {
         let page = self.pages.partition_point(|page| &*page.first_key <= key).saturating_sub(1);
         let mut entries = Entries { dictionary: self, page, block: 0, left: 0, keys: None, key: Vec::new() };
@@ -100,7 +100,7 @@ impl PageSlot {
     }
 }
 
-/// Keys in order, each with what it has.
+/// An ordered iterator over keys and their entries.
 pub(crate) struct Entries<'a> {
     dictionary: &'a Dictionary,
     /// The page and the block that are read next once `left` is 0.
@@ -112,7 +112,7 @@ pub(crate) struct Entries<'a> {
 }
 
 impl Entries<'_> {
-    /// The next key. (No `Iterator`: the key is lent.)
+    /// Returns the next key. This is not an `Iterator` because the key is borrowed from `self`.
     pub(crate) fn next(&mut self) -> Result<Option<(&[u8], KeyEntry)>, SegmentError> {
         if self.left == 0 && !self.begin_block()? {
             return Ok(None);
@@ -120,7 +120,7 @@ impl Entries<'_> {
         let Some((keys, values)) = &mut self.keys else { return Ok(None) };
         let (shared, rest) = shared_and_rest(keys)?;
         if shared > self.key.len() {
-            return Err(keys.corrupt("a key shares more than there is"));
+            return Err(keys.corrupt("shared prefix longer than the previous key"));
         }
         self.key.truncate(shared);
         self.key.extend_from_slice(rest);

@@ -3,14 +3,13 @@
 use super::{BLOCK_KEYS, KeyEntry, ROWS_MANY, ROWS_ONE, RowsRef, WORDS_MANY, WORDS_ONE, WordsRef};
 use crate::wire::{PAGE_BYTES, compress, put_bytes, put_varint};
 
-/// Writes the dictionary's block: the number of pages; per page its first key, where its entries begin in each stream, and its
-/// lengths; then the pages.
+/// Writes the dictionary block. Layout: the page count; per page its first key, its start offset in each stream, and its lengths; then the pages.
 #[derive(Default)]
 pub(crate) struct DictionaryWriter {
     pages: u64,
     directory: Vec<u8>,
     packed: Vec<u8>,
-    /// The page at hand.
+    /// The current page.
     blocks: Vec<u8>,
     block_start: [usize; 4],
     keys: Vec<u8>,
@@ -25,7 +24,7 @@ pub(crate) struct DictionaryWriter {
     page_base: Bases,
 }
 
-/// A place in each stream.
+/// An offset in each stream.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct Bases {
     pub(super) words: u64,
@@ -40,8 +39,8 @@ impl Bases {
 }
 
 impl DictionaryWriter {
-    /// Adds a key, greater than all before. Entries of each stream lie behind one another in the order of their keys, without gaps: so their
-    /// lengths alone are written, and the place of the first in each block.
+    /// Adds a key, which must be greater than all previous ones. Each stream's entries are contiguous and in key order, so only their lengths and
+    /// the offset of the first in each block are written.
     pub(crate) fn push(&mut self, key: &[u8], entry: &KeyEntry) {
         debug_assert!(self.last_key.as_slice() < key || self.count == 0, "keys ascend");
         if self.keys.len() + self.single_rows.len() * 4 + self.numbers.len() >= PAGE_BYTES {
@@ -65,8 +64,8 @@ impl DictionaryWriter {
         self.count += 1;
     }
 
-    /// Where the block's keys, single rows, numbers and slots begin, each as distance from the block before; then where its entries begin in
-    /// each stream, as distance from the page's.
+    /// Writes the block's start offsets in the keys, single rows, numbers and slots columns, relative to the previous block; then its start
+    /// offset in each stream, relative to the page.
     fn begin_block(&mut self) {
         let start = [self.keys.len(), self.single_rows.len(), self.numbers.len(), self.slots.len()];
         for (start, before) in start.iter().zip(self.block_start) {
@@ -125,7 +124,7 @@ impl DictionaryWriter {
         page.append(&mut self.blocks);
         page.append(&mut self.keys);
         page.append(&mut self.heads);
-        // Byte by byte of all rows: high bytes are alike and compress, low ones do not and are left in peace.
+        // Store the rows in byte planes: the high bytes are similar and compress well, separately from the incompressible low bytes.
         for byte in 0..4 {
             page.extend(self.single_rows.iter().map(|row| row.to_le_bytes()[byte]));
         }
@@ -155,7 +154,7 @@ impl DictionaryWriter {
     }
 }
 
-/// How many bytes a key shares with the one before, and the rest of it: both numbers in one byte where they are small, as they mostly are.
+/// Writes a key as the length of the prefix shared with the previous key, and the suffix. Both lengths usually fit in one byte together.
 fn put_shared(out: &mut Vec<u8>, shared: usize, rest: &[u8]) {
     if shared < 15 && rest.len() < 15 {
         out.push((shared << 4 | rest.len()) as u8);

@@ -1,4 +1,4 @@
-//! Which patterns each chunk has, and with how many rows.
+//! The patterns of each chunk and their row counts.
 
 use super::ChunkTable;
 use crate::error::SegmentError;
@@ -7,14 +7,14 @@ use std::sync::OnceLock;
 
 const BLOCK: &str = "cells";
 
-/// The cells of every chunk; a chunk's are in ascending order of their patterns, which is the order of their numbers.
+/// The cells of every chunk. Within a chunk, cells are numbered in ascending pattern order.
 #[derive(Debug, Default)]
 pub(crate) struct Cells {
-    /// Per chunk: its first cell; the last element is the number of cells.
+    /// The index of each chunk's first cell, followed by the total number of cells.
     starts: Vec<u32>,
     patterns: Vec<u32>,
     counts: Vec<u16>,
-    /// Per pattern: its first element in `by_pattern`.
+    /// The cells of each pattern, built on first use.
     inverted: OnceLock<Inverted>,
 }
 
@@ -46,17 +46,17 @@ impl Cells {
         if chunk + 1 < self.starts.len() { self.starts[chunk] as usize..self.starts[chunk + 1] as usize } else { 0..0 }
     }
 
-    /// Per cell of a chunk: its pattern.
+    /// Returns the pattern of each cell of a chunk.
     pub(crate) fn patterns(&self, chunk: u32) -> &[u32] {
         &self.patterns[self.range(chunk)]
     }
 
-    /// Per cell of a chunk: its rows.
+    /// Returns the row count of each cell of a chunk.
     pub(crate) fn counts(&self, chunk: u32) -> &[u16] {
         &self.counts[self.range(chunk)]
     }
 
-    /// Per pattern: its rows in all chunks.
+    /// Returns each pattern's row count across all chunks.
     pub(crate) fn pattern_rows(&self, patterns: usize) -> Vec<u32> {
         let mut rows = vec![0; patterns];
         for (pattern, count) in self.patterns.iter().zip(&self.counts) {
@@ -96,7 +96,7 @@ impl Cells {
         Inverted { starts, places }
     }
 
-    /// Per chunk: its number of cells; per cell its pattern as distance − 1 from the one before, and its rows − 1. Compressed as one.
+    /// Layout: per chunk its cell count; per cell its pattern as delta − 1 and its row count − 1. Compressed as one block.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         for chunk in 0..self.starts.len().saturating_sub(1) as u32 {
@@ -125,12 +125,12 @@ impl Cells {
         let mut cells = Self::default();
         for chunk in 0..chunks.len() as u32 {
             let rows = chunks.rows(chunk);
-            let count = cursor.bounded(u64::from(rows), "a chunk has more cells than rows")? as usize;
+            let count = cursor.bounded(u64::from(rows), "chunk has more cells than rows")? as usize;
             let mut next = 0_u64;
             for _ in 0..count {
-                let pattern = next + cursor.bounded(u64::from(u32::MAX), "a pattern does not exist")?;
+                let pattern = next + cursor.bounded(u64::from(u32::MAX), "pattern out of range")?;
                 if pattern >= patterns as u64 {
-                    return Err(cursor.corrupt("a pattern does not exist"));
+                    return Err(cursor.corrupt("pattern out of range"));
                 }
                 cells.patterns.push(pattern as u32);
                 next = pattern + 1;

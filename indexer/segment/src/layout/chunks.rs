@@ -9,30 +9,30 @@ use siltstone_core::{CHUNK_ROWS_MAX, ChunkId};
 
 const BLOCK: &str = "chunks";
 
-/// What a segment knows of one of its chunks.
+/// A segment's metadata about one of its chunks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ChunkSummary {
     /// The chunk.
     pub id: ChunkId,
-    /// How many rows it has, 1 or more.
+    /// The number of rows, at least 1.
     pub rows: u32,
     /// The earliest timestamp.
     pub first_ns: i64,
-    /// The latest.
+    /// The latest timestamp.
     pub last_ns: i64,
 }
 
-/// The chunks, ascending by id; the position is the chunk's ordinal.
+/// The chunks in ascending id order. A chunk's index is its ordinal.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ChunkTable {
     pub(crate) summaries: Vec<ChunkSummary>,
-    /// Per chunk: the offsets of its rows, where burned offsets leave gaps; `None` where rows are `0..rows`.
+    /// The row offsets of each chunk that has gaps from burned offsets; `None` if the offsets are `0..rows`.
     offsets: Vec<Option<Box<[u16]>>>,
 }
 
 impl ChunkTable {
     pub(crate) fn push(&mut self, summary: ChunkSummary, offsets: &[u16]) {
-        debug_assert_eq!(summary.rows as usize, offsets.len(), "an offset a row");
+        debug_assert_eq!(summary.rows as usize, offsets.len(), "one offset per row");
         let is_dense = offsets.last().is_some_and(|last| usize::from(*last) + 1 == offsets.len());
         self.summaries.push(summary);
         self.offsets.push((!is_dense).then(|| offsets.into()));
@@ -59,7 +59,7 @@ impl ChunkTable {
         }
     }
 
-    /// The offset of the row with this number among a chunk's rows.
+    /// Returns the offset of the row with this rank in a chunk.
     pub(crate) fn offset_of_rank(&self, chunk: u32, rank: usize) -> u16 {
         match &self.offsets[chunk as usize] {
             Some(offsets) => offsets[rank],
@@ -67,7 +67,7 @@ impl ChunkTable {
         }
     }
 
-    /// The number of the row at an offset among a chunk's rows. The row must exist.
+    /// Returns the rank in its chunk of the row at an offset. The row must exist.
     pub(crate) fn rank_of_offset(&self, chunk: u32, offset: u16) -> usize {
         match self.offsets.get(chunk as usize) {
             Some(Some(offsets)) => offsets.partition_point(|other| *other < offset),
@@ -89,7 +89,7 @@ impl ChunkTable {
         }
     }
 
-    /// Per chunk: id as distance, rows − 1, runs of burned offsets, first time as distance, length of time.
+    /// Layout per chunk: id delta, row count − 1, runs of burned offsets, first timestamp delta, duration.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         put_varint(&mut out, self.len() as u64);
@@ -112,19 +112,19 @@ impl ChunkTable {
         let mut cursor = Cursor::new(BLOCK, bytes);
         let count = cursor.count()?;
         if count > CHUNKS_MAX {
-            return Err(cursor.corrupt("there are too many chunks"));
+            return Err(cursor.corrupt("too many chunks"));
         }
         let mut table = Self::default();
         let (mut next_id, mut first_ns) = (0_u64, 0_i64);
         for _ in 0..count {
-            let id = next_id.checked_add(cursor.varint()?).filter(|id| *id <= CHUNK_ID_MAX).ok_or(cursor.corrupt("a chunk id is too large"))?;
+            let id = next_id.checked_add(cursor.varint()?).filter(|id| *id <= CHUNK_ID_MAX).ok_or(cursor.corrupt("chunk id too large"))?;
             next_id = id + 1;
-            let rows = cursor.bounded(CHUNK_ROWS_MAX as u64 - 1, "a chunk has too many rows")? as u32 + 1;
+            let rows = cursor.bounded(CHUNK_ROWS_MAX as u64 - 1, "chunk has too many rows")? as u32 + 1;
             let offsets = take_gaps(&mut cursor, rows)?;
             first_ns = first_ns.wrapping_add(unzigzag(cursor.varint()?));
             let last_ns = first_ns.wrapping_add(cursor.varint()? as i64);
             if last_ns < first_ns {
-                return Err(cursor.corrupt("a chunk's times are reversed"));
+                return Err(cursor.corrupt("chunk time range is reversed"));
             }
             table.summaries.push(ChunkSummary { id: ChunkId(id), rows, first_ns, last_ns });
             table.offsets.push(offsets);
@@ -134,7 +134,7 @@ impl ChunkTable {
     }
 }
 
-/// The runs of burned offsets before the last row: their number; per run the rows before it since the last run, and its length − 1.
+/// Writes the runs of burned offsets before the last row: their count, then per run the number of rows since the previous run and its length − 1.
 fn put_gaps(out: &mut Vec<u8>, offsets: &[u16]) {
     let mut gaps = Vec::new();
     let mut next = 0;
@@ -162,16 +162,16 @@ fn take_gaps(cursor: &mut Cursor<'_>, rows: u32) -> Result<Option<Box<[u16]>>, S
     let mut offsets = Vec::with_capacity(rows as usize);
     let mut next = 0_u64;
     for _ in 0..gaps {
-        let before = cursor.bounded(u64::from(rows) - offsets.len() as u64, "a gap lies behind the last row")?;
+        let before = cursor.bounded(u64::from(rows) - offsets.len() as u64, "gap after the last row")?;
         offsets.extend((next..next + before).map(|offset| offset as u16));
-        next += before + 1 + cursor.bounded(CHUNK_ROWS_MAX as u64, "a gap is too long")?;
+        next += before + 1 + cursor.bounded(CHUNK_ROWS_MAX as u64, "gap too long")?;
         if next > CHUNK_ROWS_MAX as u64 {
-            return Err(cursor.corrupt("a gap leaves its chunk"));
+            return Err(cursor.corrupt("gap exceeds its chunk"));
         }
     }
     let rest = u64::from(rows) - offsets.len() as u64;
     if rest == 0 || next + rest > CHUNK_ROWS_MAX as u64 {
-        return Err(cursor.corrupt("rows leave their chunk"));
+        return Err(cursor.corrupt("rows exceed their chunk"));
     }
     offsets.extend((next..next + rest).map(|offset| offset as u16));
     Ok(Some(offsets.into()))

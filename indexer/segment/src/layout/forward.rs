@@ -1,4 +1,4 @@
-//! The forward column: per row, the number of its cell.
+//! The forward column, which maps each row to its cell number.
 
 use super::{Cells, ChunkTable};
 use crate::error::SegmentError;
@@ -8,25 +8,25 @@ use std::sync::OnceLock;
 
 const BLOCK: &str = "forward";
 
-/// Stands for an offset that has no row.
+/// The marker for an offset that has no row.
 pub(crate) const BURNED: u16 = u16::MAX;
 
-/// The column of every chunk, unpacked when first needed.
+/// The forward column of every chunk, decompressed on first use.
 #[derive(Debug)]
 pub(crate) struct Forward {
     pages: Option<Pages>,
-    /// Where each chunk's part begins in the stream.
+    /// The start offset of each chunk in the stream.
     starts: Vec<u64>,
     chunks: Vec<OnceLock<Box<[u16]>>>,
 }
 
-/// Bytes of one cell number: one if a chunk's cells allow it.
+/// Returns the size of a cell number: one byte if the chunk has few enough cells.
 const fn width(cells: usize) -> usize {
     if cells <= 256 { 1 } else { 2 }
 }
 
 impl Forward {
-    /// A column that is all in memory: per chunk and offset the number of the cell.
+    /// Creates an in-memory column from the cell number of each offset in each chunk.
     pub(crate) fn from_columns(columns: Vec<Box<[u16]>>) -> Self {
         Self { pages: None, starts: Vec::new(), chunks: columns.into_iter().map(OnceLock::from).collect() }
     }
@@ -46,9 +46,9 @@ impl Forward {
         u64::from(chunks.rows(chunk)) * width(cells.patterns(chunk).len()) as u64
     }
 
-    /// Per offset of a chunk: the number of its cell, or [`BURNED`].
+    /// Returns the cell number, or [`BURNED`], for each offset of a chunk.
     pub(super) fn chunk(&self, chunk: u32, chunks: &ChunkTable, cells: &Cells) -> Result<&[u16], SegmentError> {
-        let missing = || SegmentError::corrupt(BLOCK, "a chunk does not exist");
+        let missing = || SegmentError::corrupt(BLOCK, "chunk out of range");
         let cell = self.chunks.get(chunk as usize).ok_or_else(missing)?;
         if let Some(column) = cell.get() {
             return Ok(column);
@@ -60,18 +60,18 @@ impl Forward {
         for (rank, bytes) in bytes.chunks_exact(width).enumerate() {
             let number = if width == 1 { u16::from(bytes[0]) } else { u16::from_le_bytes([bytes[0], bytes[1]]) };
             if usize::from(number) >= count {
-                return Err(SegmentError::corrupt(BLOCK, "a cell does not exist"));
+                return Err(SegmentError::corrupt(BLOCK, "cell out of range"));
             }
             column[usize::from(chunks.offset_of_rank(chunk, rank))] = number;
         }
         Ok(cell.get_or_init(|| column.into()))
     }
 
-    /// A chunk's part of the stream.
+    /// Returns a chunk's encoded bytes in the stream.
     pub(crate) fn stored(&self, chunk: u32, chunks: &ChunkTable, cells: &Cells) -> Result<&[u8], SegmentError> {
         match (&self.pages, self.starts.get(chunk as usize)) {
             (Some(pages), Some(start)) => pages.entry(*start, Self::bytes(chunk, chunks, cells)),
-            _ => Err(SegmentError::corrupt(BLOCK, "a chunk does not exist")),
+            _ => Err(SegmentError::corrupt(BLOCK, "chunk out of range")),
         }
     }
 

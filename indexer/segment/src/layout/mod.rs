@@ -1,7 +1,7 @@
-//! Which rows a segment has, and which pattern each row has.
+//! The rows of a segment and the pattern of each row.
 //!
-//! A *cell* is the rows of one pattern in one chunk. The forward column says for each row which of its chunk's cells it is in; so a pattern's
-//! rows need no postings of their own, and the count of any set of patterns is a sum over cells.
+//! A *cell* is the set of rows of one pattern in one chunk. The forward column maps each row to a cell of its chunk. A pattern's rows therefore
+//! need no postings, and the row count of any set of patterns is a sum over cells.
 
 mod cells;
 mod chunks;
@@ -15,7 +15,7 @@ pub(crate) use forward::{BURNED, Forward};
 use crate::error::SegmentError;
 use siltstone_core::bitmap::Block;
 
-/// Chunks a segment has at most, so that a row number (chunk ordinal << 11 | offset) fits 32 bits, and the number of rows too.
+/// The maximum number of chunks per segment, so that row numbers (chunk ordinal << 11 | offset) and the row count fit in 32 bits.
 pub(crate) const CHUNKS_MAX: usize = (1 << 21) - 1;
 
 /// Chunks, cells and the forward column.
@@ -27,18 +27,18 @@ pub(crate) struct Layout {
 }
 
 impl Layout {
-    /// Per offset of a chunk: the number of its cell, or [`BURNED`].
+    /// Returns the cell number, or [`BURNED`], for each offset of a chunk.
     pub(crate) fn cell_of_offset(&self, chunk: u32) -> Result<&[u16], SegmentError> {
         self.forward.chunk(chunk, &self.chunks, &self.cells)
     }
 
-    /// The pattern of a row that exists.
+    /// Returns the pattern of a row, which must exist.
     pub(crate) fn pattern_of(&self, chunk: u32, offset: u16) -> Result<u32, SegmentError> {
         let cell = self.cell_of_offset(chunk)?.get(usize::from(offset)).copied().unwrap_or(BURNED);
-        self.cells.patterns(chunk).get(usize::from(cell)).copied().ok_or(SegmentError::corrupt("postings", "a row does not exist"))
+        self.cells.patterns(chunk).get(usize::from(cell)).copied().ok_or(SegmentError::corrupt("postings", "row out of range"))
     }
 
-    /// As [`pattern_of`](Self::pattern_of); `None` where no row has the offset.
+    /// Like [`pattern_of`](Self::pattern_of), but returns `None` if no row has the offset.
     pub(crate) fn pattern_at(&self, chunk: u32, offset: u16) -> Result<Option<u32>, SegmentError> {
         match self.cell_of_offset(chunk)?.get(usize::from(offset)) {
             Some(cell) if *cell != BURNED => self.pattern_of(chunk, offset).map(Some),
@@ -46,11 +46,11 @@ impl Layout {
         }
     }
 
-    /// The rows of the chosen cells of a chunk. `is_chosen` has an element a cell.
+    /// Returns the rows of the selected cells of a chunk. `is_chosen` has one element per cell.
     pub(crate) fn rows_of_cells(&self, chunk: u32, is_chosen: &[bool]) -> Result<Block, SegmentError> {
         let mut block = Block::EMPTY;
         let cells = self.cell_of_offset(chunk)?;
-        // Cells number at most 2,048; burned offsets are no cell's.
+        // There are at most 2,048 cells, so burned offsets match none.
         for (word, offsets) in block.0.iter_mut().zip(cells.chunks(64)) {
             let mut bits = 0;
             for (bit, cell) in offsets.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! The chunks of all segments in one order, with what belongs to each.
+//! Merges the chunks of all segments into one ordered table, with their per-chunk data.
 
 use super::patterns::MergedPatterns;
 use crate::error::SegmentError;
@@ -14,7 +14,7 @@ pub(super) struct MergedChunks {
     pub(super) cells: Cells,
     pub(super) forward: PagesWriter,
     pub(super) irregular: IrregularRows,
-    /// Per segment and ordinal there: the ordinal here, ascending.
+    /// For each input segment, maps its ordinals to merged ordinals, in ascending order.
     ordinals: Vec<Vec<u32>>,
 }
 
@@ -61,12 +61,12 @@ impl MergedChunks {
         Ok(())
     }
 
-    /// The ordinal here of a segment's chunk.
+    /// Returns the merged ordinal of an input segment's chunk.
     pub(super) fn ordinal(&self, segment: usize, ordinal: u32) -> Result<u32, SegmentError> {
-        self.ordinals[segment].get(ordinal as usize).copied().ok_or(SegmentError::corrupt("postings", "a chunk does not exist"))
+        self.ordinals[segment].get(ordinal as usize).copied().ok_or(SegmentError::corrupt("postings", "chunk out of range"))
     }
 
-    /// The row here of a segment's row.
+    /// Returns the merged row number of an input segment's row.
     pub(super) fn row(&self, segment: usize, row: u32) -> Result<u32, SegmentError> {
         Ok(self.ordinal(segment, row >> CHUNK_ROWS_BITS)? << CHUNK_ROWS_BITS | row & (CHUNK_ROWS_MAX as u32 - 1))
     }

@@ -1,4 +1,4 @@
-//! The dictionaries of all segments as one.
+//! Merges the dictionaries of all segments.
 
 use super::chunks::MergedChunks;
 use super::patterns::MergedPatterns;
@@ -9,7 +9,7 @@ use crate::error::SegmentError;
 use crate::key;
 use crate::reader::SegmentReader;
 
-/// Where a segment's dictionary has been read to.
+/// The current position in one segment's dictionary.
 struct Head<'a> {
     segment: usize,
     entries: Entries<'a>,
@@ -24,7 +24,7 @@ impl Head<'_> {
             None => self.is_done = true,
             Some((key, entry)) => {
                 if !self.key.is_empty() && key <= self.key.as_slice() {
-                    return Err(SegmentError::corrupt("dictionary", "keys do not ascend"));
+                    return Err(SegmentError::corrupt("dictionary", "keys are not in ascending order"));
                 }
                 self.key.clear();
                 self.key.extend_from_slice(key);

@@ -1,5 +1,5 @@
-//! Several segments as one, without looking at rows: chunks keep their offsets and their cells, so that a chunk's part of a posting is copied as
-//! it is, and only ordinals and pattern numbers are rewritten.
+//! Merges segments without reading rows. Chunks keep their offsets and cells, so a chunk's part of a posting is copied unchanged; only ordinals
+//! and pattern numbers are rewritten.
 
 mod chunks;
 mod keys;
@@ -13,11 +13,11 @@ use chunks::MergedChunks;
 use patterns::MergedPatterns;
 use siltstone_core::ChunkId;
 
-/// One segment over the chunks of several of one namespace. It answers every query as they do together, with the same scores (RK-1).
+/// Merges segments of one namespace. The merged segment returns the same results and scores as the inputs together (RK-1).
 ///
 /// # Errors
-/// [`SegmentError::Input`] when there are none, a chunk is in two of them, or they are of different namespaces or versions;
-/// [`SegmentError::Corrupt`] when one is damaged; [`SegmentError::TooLarge`] when there are too many chunks.
+/// [`SegmentError::Input`] if there are no segments, a chunk is in two of them, or their namespaces or versions differ; [`SegmentError::Corrupt`]
+/// if one is corrupt; [`SegmentError::TooLarge`] if there are too many chunks.
 pub fn merge(segments: &[&SegmentReader]) -> Result<Vec<u8>, SegmentError> {
     let first_chunk = |segment: &SegmentReader| segment.chunks().first().map_or(ChunkId(0), |chunk| chunk.id);
     let Some(first) = segments.first() else {
@@ -25,10 +25,10 @@ pub fn merge(segments: &[&SegmentReader]) -> Result<Vec<u8>, SegmentError> {
     };
     for segment in segments {
         if segment.namespace() != first.namespace() {
-            return Err(SegmentError::Input { chunk: first_chunk(segment), reason: "NS-1: its segment is of another namespace" });
+            return Err(SegmentError::Input { chunk: first_chunk(segment), reason: "NS-1: its segment belongs to another namespace" });
         }
         if (segment.splitter_version(), segment.analyzer_version()) != (first.splitter_version(), first.analyzer_version()) {
-            return Err(SegmentError::Input { chunk: first_chunk(segment), reason: "its segment was built by other rules" });
+            return Err(SegmentError::Input { chunk: first_chunk(segment), reason: "its segment has a different splitter or analyzer version" });
         }
     }
     let patterns = MergedPatterns::new(segments)?;

@@ -1,4 +1,4 @@
-//! The patterns of all segments, each once.
+//! Merges and deduplicates the patterns of all segments.
 
 use crate::error::SegmentError;
 use crate::patterns::{PatternMeta, PatternTableWriter};
@@ -7,13 +7,13 @@ use siltstone_core::pattern::PatternHash;
 
 pub(super) struct MergedPatterns {
     pub(super) writer: PatternTableWriter,
-    /// Per pattern: how many rows it has.
+    /// The row count of each pattern.
     pub(super) rows: Vec<u32>,
-    /// Per segment and number there: the number here, ascending.
+    /// For each input segment, maps its pattern numbers to merged numbers, in ascending order.
     numbers: Vec<Vec<u32>>,
 }
 
-/// What orders patterns.
+/// The sort key of a pattern.
 type Order<'a> = (&'a [u8], Option<PatternHash>);
 
 impl MergedPatterns {
@@ -36,7 +36,7 @@ impl MergedPatterns {
                 merged.numbers[segment].push(merged.rows.len() as u32);
                 heads[segment] = head(reader, pattern + 1)?;
                 if heads[segment].is_some_and(|next| next <= least) {
-                    return Err(SegmentError::corrupt("patterns", "patterns do not ascend"));
+                    return Err(SegmentError::corrupt("patterns", "patterns are not in ascending order"));
                 }
             }
             if let Some(meta) = meta {
@@ -47,7 +47,7 @@ impl MergedPatterns {
         Ok(merged)
     }
 
-    /// The number here of a segment's pattern, which exists.
+    /// Returns the merged number of an input segment's pattern, which must exist.
     pub(super) fn number(&self, segment: usize, pattern: u32) -> u32 {
         self.numbers[segment][pattern as usize]
     }

@@ -1,4 +1,4 @@
-//! The postings of one key in all segments as one.
+//! Merges the postings of one key across segments.
 
 use super::chunks::MergedChunks;
 use crate::build::SegmentWriter;
@@ -11,17 +11,17 @@ use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use std::ops::Range;
 
-/// Gathers the rows of one key after another; keeps its buffers.
+/// Collects the rows of one key at a time, reusing its buffers.
 #[derive(Default)]
 pub(super) struct MergedRows {
-    /// Rows that came one by one.
+    /// Rows from flat postings.
     singles: Vec<Single>,
-    /// Chunks that came whole.
+    /// Whole chunks from grouped postings.
     groups: Vec<Group>,
-    /// Bytes of the groups' rows.
+    /// The encoded rows of the groups.
     lowers: Vec<u8>,
     codes: Vec<u8>,
-    /// The one slot of every row so far, if it is so.
+    /// The slot shared by all rows so far, if any.
     constant: Option<u32>,
     has_slots: bool,
     is_constant: bool,
@@ -34,7 +34,7 @@ pub(super) struct MergedRows {
 #[derive(Clone)]
 struct Single {
     row: u32,
-    /// Where it came from.
+    /// The source segment.
     segment: usize,
     chunk_there: u32,
     codes: Range<usize>,
@@ -51,7 +51,7 @@ struct Group {
 }
 
 impl MergedRows {
-    /// Begins the next key; `has_slots` says whether its rows have slots.
+    /// Starts the next key. `has_slots` specifies whether its rows have slots.
     pub(super) fn begin(&mut self, has_slots: bool) {
         self.singles.clear();
         self.groups.clear();
@@ -62,7 +62,7 @@ impl MergedRows {
         self.is_constant = true;
     }
 
-    /// Adds what a segment has.
+    /// Adds one segment's rows.
     pub(super) fn add(&mut self, segment: usize, reader: &SegmentReader, rows: &RowsRef, chunks: &MergedChunks) -> Result<(), SegmentError> {
         match *rows {
             RowsRef::None => Ok(()),
@@ -147,7 +147,7 @@ impl MergedRows {
         }
         self.singles.sort_unstable_by_key(|single| single.row);
         if self.singles.windows(2).any(|pair| pair[0].row == pair[1].row) {
-            return Err(SegmentError::corrupt("postings", "rows do not ascend"));
+            return Err(SegmentError::corrupt("postings", "rows are not in ascending order"));
         }
         self.slots.clear();
         if self.groups.is_empty() && PostingWriter::is_flat(self.singles.len()) {
@@ -171,7 +171,7 @@ impl MergedRows {
         Ok(writer.put_posting(self.posting.bytes(), if self.has_slots { &self.slots } else { &[] }))
     }
 
-    /// Makes a group of the single rows of each chunk, and sorts the groups.
+    /// Groups the single rows by chunk, and sorts all groups.
     fn group_singles(&mut self, segments: &[&SegmentReader]) -> Result<(), SegmentError> {
         let mut in_cells = Vec::new();
         for of_chunk in self.singles.chunk_by(|left, right| left.row >> CHUNK_ROWS_BITS == right.row >> CHUNK_ROWS_BITS) {
@@ -200,7 +200,7 @@ impl MergedRows {
         }
         self.groups.sort_unstable_by_key(|group| group.chunk);
         if self.groups.windows(2).any(|pair| pair[0].chunk == pair[1].chunk) {
-            return Err(SegmentError::corrupt("postings", "chunks do not ascend"));
+            return Err(SegmentError::corrupt("postings", "chunks are not in ascending order"));
         }
         Ok(())
     }

@@ -3,26 +3,26 @@
 use crate::error::SegmentError;
 use std::ops::Range;
 
-/// Offsets by cell, within each ascending. Keeps its buffers.
+/// Offsets grouped by cell, ascending within each. Reuses its buffers.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct CellRows {
-    /// Per cell: where its rows begin; the last element is their number.
+    /// The start index of each cell's rows, followed by the total count.
     starts: Vec<u32>,
     /// The offsets, cell by cell.
     offsets: Vec<u16>,
-    /// Per offset of `offsets`: its place among the offsets as they were given.
+    /// For each element of `offsets`, its index in the input.
     places: Vec<u16>,
 }
 
 impl CellRows {
-    /// Sorts ascending offsets of a chunk, of which `column` says the cell of each offset.
+    /// Sorts a chunk's ascending offsets by cell. `column` maps each offset to its cell.
     pub(crate) fn fill(&mut self, offsets: &[u16], column: &[u16], cells: usize) -> Result<(), SegmentError> {
         self.starts.clear();
         self.starts.resize(cells + 1, 0);
         for offset in offsets {
             let cell = column.get(usize::from(*offset)).copied().map_or(cells, usize::from);
             if cell >= cells {
-                return Err(SegmentError::corrupt("postings", "a row does not exist"));
+                return Err(SegmentError::corrupt("postings", "row out of range"));
             }
             self.starts[cell + 1] += 1;
         }
@@ -33,7 +33,7 @@ impl CellRows {
         self.offsets.resize(offsets.len(), 0);
         self.places.clear();
         self.places.resize(offsets.len(), 0);
-        // Each start moves to its cell's end, which is the next one's start; afterwards all are moved back by one cell.
+        // Each start advances to its cell's end, which is the next cell's start. Afterwards they are all shifted back by one cell.
         for (place, offset) in (0_u16..).zip(offsets) {
             let next = &mut self.starts[usize::from(column[usize::from(*offset)])];
             self.offsets[*next as usize] = *offset;
@@ -45,7 +45,7 @@ impl CellRows {
         Ok(())
     }
 
-    /// The cells, each with where its rows lie.
+    /// Returns each cell with the index range of its rows.
     pub(crate) fn cells(&self) -> impl Iterator<Item = (usize, Range<usize>)> + '_ {
         self.starts.windows(2).enumerate().map(|(cell, bounds)| (cell, bounds[0] as usize..bounds[1] as usize))
     }
@@ -63,7 +63,7 @@ impl CellRows {
         self.starts.clear();
     }
 
-    /// The places of all rows, cell by cell.
+    /// Returns the input index of every row, in cell order.
     pub(crate) fn places(&self) -> &[u16] {
         &self.places
     }

@@ -7,7 +7,7 @@ use crate::wire::put_varint;
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 
-/// Writes one posting after another; keeps its buffers.
+/// A posting encoder that reuses its buffers.
 #[derive(Default)]
 pub(crate) struct PostingEncoder {
     flat: Vec<u8>,
@@ -20,7 +20,7 @@ pub(crate) struct PostingEncoder {
 }
 
 impl PostingEncoder {
-    /// Writes the posting of `rows` (ascending, distinct) to `out`; whether it is flat.
+    /// Writes the posting of `rows` (ascending, distinct) to `out`. Returns whether it is flat.
     pub(crate) fn encode(&mut self, rows: &[u32], layout: &Layout, out: &mut Vec<u8>) -> Result<bool, SegmentError> {
         if rows.len() < GROUPED_ROWS {
             self.flat.clear();
@@ -42,7 +42,7 @@ impl PostingEncoder {
             next = chunk + 1;
             groups += 1;
         }
-        // A directory costs a look at each chunk: where it saves nothing, flat is quicker too.
+        // A directory adds per-chunk work, so the flat form is also faster when grouping saves no space.
         if rows.len() < GROUPED_ROWS && self.flat.len() <= self.directory.len() + self.lowers.len() + 4 {
             out.extend_from_slice(&self.flat);
             return Ok(true);
@@ -64,7 +64,7 @@ impl PostingEncoder {
         self.offsets.extend(rows.iter().map(|row| (row & (CHUNK_ROWS_MAX as u32 - 1)) as u16));
         put_list(&mut self.best, &self.offsets);
         let mut form = Form::List;
-        // Below this nothing is smaller than a list by more than a byte or two.
+        // With so few rows, no form beats a list by more than a byte or two.
         if rows.len() < 4 {
             return Ok(form);
         }
@@ -119,12 +119,12 @@ impl PostingEncoder {
     }
 }
 
-/// The number of rows and whether they go chunk by chunk.
+/// Writes the row count and whether the posting is grouped by chunk.
 fn put_head(out: &mut Vec<u8>, rows: u64, is_grouped: bool) {
     put_varint(out, rows << 1 | u64::from(is_grouped));
 }
 
-/// Writes postings whose parts are encoded already; keeps its buffers.
+/// Writes postings from already encoded parts, reusing its buffers.
 #[derive(Default)]
 pub(crate) struct PostingWriter {
     bytes: Vec<u8>,
@@ -132,17 +132,17 @@ pub(crate) struct PostingWriter {
 }
 
 impl PostingWriter {
-    /// Whether so many rows may be flat.
+    /// Returns whether a posting with this many rows may be flat.
     pub(crate) const fn is_flat(rows: usize) -> bool {
         rows < GROUPED_ROWS
     }
 
-    /// The posting that was written last.
+    /// Returns the most recently written posting.
     pub(crate) fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 
-    /// A flat posting of ascending, distinct rows.
+    /// Writes a flat posting of ascending, distinct rows.
     pub(crate) fn flat<I>(&mut self, rows: I, count: u64)
     where
         I: Iterator<Item = u32>,
@@ -156,7 +156,7 @@ impl PostingWriter {
         }
     }
 
-    /// A posting chunk by chunk: (chunk, rows, form, bytes), ascending.
+    /// Writes a grouped posting from ascending (chunk, rows, form, bytes) tuples.
     pub(crate) fn grouped<'a, I>(&mut self, groups: I)
     where
         I: Iterator<Item = (u32, u32, Form, &'a [u8])> + Clone,
@@ -197,7 +197,7 @@ fn encode_flat(rows: &[u32], out: &mut Vec<u8>) {
     }
 }
 
-/// Distance from the chunk after the one before; rows − 1 and form; bytes, but for forms that have none.
+/// Writes a directory entry: the gap since the previous chunk; the row count − 1 and form; and the size, unless the form has no data.
 fn put_group(out: &mut Vec<u8>, distance: u32, rows: u32, form: Form, bytes: usize) {
     put_varint(out, u64::from(distance));
     put_varint(out, u64::from(rows - 1) << 3 | form as u64);

@@ -1,8 +1,8 @@
-//! The rows that have a key, and the slots in which a row has a token.
+//! Postings: the rows that have a key, and the slots in which a row has a token.
 //!
-//! A posting of few rows is a flat list of distances. A longer one goes chunk by chunk, with a directory, so that a chunk that a query rules out
-//! is skipped and a merge copies what it does not read; each chunk's rows take the smallest of five forms, one of which names whole cells: a
-//! field, or a token, that all rows of a pattern share costs a bit for the pattern. Slots lie in a stream of their own, as only phrases and scores
+//! A short posting is a flat list of deltas. A longer one is grouped by chunk with a directory, so that a query can skip excluded chunks and a
+//! merge can copy chunks without decoding them. Each chunk's rows use the smallest of five forms. One of them lists whole cells, so a field or
+//! token shared by all rows of a pattern costs one bit for the pattern. Slots are stored in a separate stream, because only phrases and scoring
 //! read them.
 
 mod cell_rows;
@@ -17,25 +17,25 @@ pub(crate) use slots::{SlotsView, put_cell_codes, put_code, skip_code};
 pub(crate) use token::{TokenChunk, TokenRows};
 pub(crate) use view::{GroupRef, PostingView};
 
-/// Postings with fewer rows are always flat: a directory would be most of them.
+/// Postings with fewer rows are always flat, because a directory would dominate their size.
 const FLAT_ROWS: usize = 16;
 
 /// Postings with this many rows or more are never flat: an AND must be able to skip chunks.
 const GROUPED_ROWS: usize = 256;
 
-/// How the rows of one chunk lie.
+/// The encoding of one chunk's rows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub(crate) enum Form {
     /// Every row of the chunk. No bytes.
     Full = 0,
-    /// Distances between offsets.
+    /// Deltas between offsets.
     List = 1,
-    /// Per run: the distance from the run before, and its length − 1.
+    /// Per run: the gap since the previous run, and its length − 1.
     Runs = 2,
-    /// A bit an offset.
+    /// One bit per offset.
     Bits = 3,
-    /// A bit a cell, for cells of which all rows belong; then the other rows as a list.
+    /// One bit per cell, set if all its rows are included; then the remaining rows as a list.
     Cells = 4,
 }
 

@@ -7,7 +7,7 @@ use siltstone_core::ChunkId;
 use siltstone_core::bitmap::RowSet;
 use std::collections::BTreeSet;
 
-/// A layout of chunks, each given as the cell of each offset; `None` burns it.
+/// Builds a layout from the cell of each offset in each chunk; `None` is a burned offset.
 fn layout(chunks: &[Vec<Option<u16>>]) -> Layout {
     let mut table = ChunkTable::default();
     let mut cells = Cells::default();
@@ -32,7 +32,7 @@ fn chunk() -> impl Strategy<Value = Vec<Option<u16>>> {
     })
 }
 
-/// Which rows a posting has: scattered, whole cells, all, or a run.
+/// The shape of a posting: scattered rows, whole cells, all rows, or a run.
 #[derive(Clone, Debug)]
 enum Choice {
     Every(u32),
@@ -100,7 +100,7 @@ proptest! {
         odd in proptest::collection::vec(any::<bool>(), 60),
         many in 0_usize..300,
     ) {
-        // Rows of a cell mostly have the slots of their cell; one may have very many.
+        // Rows of a cell usually share their slots; one row may have very many.
         let mut of_row: Vec<Vec<u32>> = cells.iter().zip(&odd).map(|(cell, odd)| slots[if *odd { slots.len() - 1 } else { usize::from(*cell) }].clone()).collect();
         of_row[0] = vec![3; many + 1];
         let mut codes = Vec::new();

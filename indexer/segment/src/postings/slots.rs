@@ -1,9 +1,9 @@
-//! In which slots of its row's pattern a token stands: as often as the variables of the row have it.
+//! The slots of its row's pattern in which a token appears, one per occurrence in the row's variables.
 //!
-//! A *code* is one byte for one slot below 127; else `0x80 | n` and n slots. A posting whose rows all have one and the same slot says just that. A
-//! flat posting has a code a row. One that goes chunk by chunk has, in each chunk, codes cell by cell, since rows of one pattern mostly have a
-//! token in the same slot: one code for all of a cell's rows, or [`LISTED`] and a code a row. Where the first code is all there is, it is that of
-//! the whole chunk.
+//! A *code* is one byte for a single slot below 127; otherwise `0x80 | n` followed by n slots. If all rows of a posting have the same single
+//! slot, only that slot is stored. A flat posting has one code per row. A grouped posting stores each chunk's codes by cell, because rows of one
+//! pattern usually have a token in the same slot: either one code for all rows of the cell, or [`LISTED`] followed by one code per row. If a
+//! chunk has only one code, it applies to the whole chunk.
 
 use super::CellRows;
 use crate::error::SegmentError;
@@ -15,10 +15,10 @@ const CONSTANT: u8 = 0;
 const FLAT: u8 = 1;
 const CHUNKS: u8 = 2;
 
-/// A cell's rows have codes of their own.
+/// Marks a cell whose rows have individual codes.
 const LISTED: u8 = 0x7f;
 
-/// From here on the number of slots follows as a varint.
+/// From this count on, the number of slots follows as a varint.
 const MANY: u8 = 0x7f;
 
 /// Appends a code.
@@ -37,7 +37,7 @@ pub(crate) fn put_code(out: &mut Vec<u8>, slots: &[u32]) {
     }
 }
 
-/// Reads a code's slots, behind those that `out` has.
+/// Reads a code and appends its slots to `out`.
 #[inline]
 pub(super) fn take_code(codes: &mut Cursor<'_>, out: &mut Vec<u32>) -> Result<(), SegmentError> {
     let code = codes.u8()?;
@@ -46,11 +46,11 @@ pub(super) fn take_code(codes: &mut Cursor<'_>, out: &mut Vec<u32>) -> Result<()
         return Ok(());
     }
     if code < 0x80 {
-        return Err(codes.corrupt("a code is not known"));
+        return Err(codes.corrupt("unknown slot code"));
     }
     let count = if code & 0x7f == MANY { codes.count()? } else { usize::from(code & 0x7f) };
     if count == 0 {
-        return Err(codes.corrupt("a row has no slots"));
+        return Err(codes.corrupt("row has no slots"));
     }
     for _ in 0..count {
         out.push(codes.u32()?);
@@ -58,7 +58,7 @@ pub(super) fn take_code(codes: &mut Cursor<'_>, out: &mut Vec<u32>) -> Result<()
     Ok(())
 }
 
-/// Passes over a code.
+/// Skips a code.
 pub(crate) fn skip_code(codes: &mut Cursor<'_>) -> Result<(), SegmentError> {
     let code = codes.u8()?;
     if code < LISTED {
@@ -68,31 +68,31 @@ pub(crate) fn skip_code(codes: &mut Cursor<'_>) -> Result<(), SegmentError> {
     (0..count).try_for_each(|_| codes.varint().map(|_| ()))
 }
 
-/// The slots of a posting's rows as they lie in their stream.
+/// The slots of a posting's rows as stored in their stream.
 #[derive(Clone, Debug)]
 pub(crate) enum SlotsView<'a> {
     /// Each row has the token once, in this slot.
     Constant(u32),
-    /// A code a row.
+    /// One code per row.
     Flat(Cursor<'a>),
     /// Per chunk: codes by cell.
     Chunks(Vec<&'a [u8]>),
 }
 
 impl<'a> SlotsView<'a> {
-    /// The entry of a posting of which every row has just `slot`.
+    /// Writes the entry for a posting in which every row has only `slot`.
     pub(crate) fn put_constant(out: &mut Vec<u8>, slot: u32) {
         out.push(CONSTANT);
         put_varint(out, u64::from(slot));
     }
 
-    /// The entry of a flat posting with the codes of its rows in order.
+    /// Writes the entry for a flat posting, with the codes of its rows in order.
     pub(crate) fn put_flat(out: &mut Vec<u8>, codes: &[u8]) {
         out.push(FLAT);
         out.extend_from_slice(codes);
     }
 
-    /// The entry of a posting that goes chunk by chunk, with the codes of its chunks.
+    /// Writes the entry for a grouped posting, with the codes of its chunks.
     pub(crate) fn put_chunks<'c, I>(out: &mut Vec<u8>, chunks: I)
     where
         I: Iterator<Item = &'c [u8]> + Clone,
@@ -102,7 +102,7 @@ impl<'a> SlotsView<'a> {
         chunks.for_each(|codes| out.extend_from_slice(codes));
     }
 
-    /// Opens the entry of a posting with so many chunks (none for a flat one).
+    /// Opens the entry of a posting with this many chunks (`None` for a flat posting).
     pub(crate) fn open(bytes: &'a [u8], chunks: Option<usize>) -> Result<Self, SegmentError> {
         let mut codes = Cursor::new(BLOCK, bytes);
         match (codes.u8()?, chunks) {
@@ -115,17 +115,17 @@ impl<'a> SlotsView<'a> {
                 }
                 Ok(Self::Chunks(lengths.into_iter().map(|length| codes.take(length)).collect::<Result<_, _>>()?))
             }
-            _ => Err(codes.corrupt("a form is not known")),
+            _ => Err(codes.corrupt("unknown form")),
         }
     }
 
-    /// The one slot of every row, if it is so.
+    /// Returns the slot shared by all rows, if any.
     pub(crate) const fn constant(&self) -> Option<u32> {
         if let Self::Constant(slot) = self { Some(*slot) } else { None }
     }
 }
 
-/// Writes a chunk's codes cell by cell; `code_of` gives the code of a row by its place among the posting's rows of the chunk.
+/// Writes a chunk's codes by cell. `code_of` returns a row's code by its index among the posting's rows in the chunk.
 pub(crate) fn put_cell_codes<'c, F>(out: &mut Vec<u8>, cells: &CellRows, code_of: F)
 where
     F: Fn(usize) -> &'c [u8],
@@ -153,18 +153,18 @@ where
 #[derive(Default, Debug)]
 pub(super) struct CellSlots {
     pool: Vec<u32>,
-    /// Per cell: what its rows have.
+    /// The slots of each cell's rows.
     cells: Vec<CellCode>,
-    /// Per listed row: where its slots end in the pool.
+    /// The end of each listed row's slots in the pool.
     ends: Vec<u32>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum CellCode {
     None,
-    /// Every row has these of the pool.
+    /// Every row has this range of the pool.
     Same(u32, u32),
-    /// The rows' ends begin here; the first row's slots begin there in the pool.
+    /// The index of the first row's end in `ends`, and the start of its slots in the pool.
     Listed {
         ends: u32,
         start: u32,
@@ -179,7 +179,7 @@ impl CellSlots {
         self.cells.resize(cells, CellCode::None);
     }
 
-    /// Every row has just this slot.
+    /// Assigns this single slot to every row.
     pub(super) fn set_constant(&mut self, slot: u32) {
         self.pool.push(slot);
         self.cells.fill(CellCode::Same(0, 1));
@@ -223,7 +223,7 @@ impl CellSlots {
         Ok(())
     }
 
-    /// The slots of all of a cell's rows, if they have the same.
+    /// Returns the slots of a cell's rows if they are all the same.
     pub(super) fn same(&self, cell: usize) -> Option<&[u32]> {
         match self.cells[cell] {
             CellCode::Same(start, end) => Some(&self.pool[start as usize..end as usize]),
@@ -231,7 +231,7 @@ impl CellSlots {
         }
     }
 
-    /// The slots of a cell's row by its place in the cell.
+    /// Returns the slots of a row by its index in the cell.
     pub(super) fn of(&self, cell: usize, place: usize) -> &[u32] {
         match self.cells[cell] {
             CellCode::None => &[],

@@ -1,4 +1,4 @@
-//! A variable token: the rows whose variables have it, chunk by chunk and cell by cell, and in which slots.
+//! Reads the posting of a variable token: the rows that contain it, by chunk and cell, and their slots.
 
 use super::slots::{CellSlots, SlotsView, take_code};
 use super::{CellRows, GroupRef, PostingView};
@@ -10,10 +10,10 @@ use crate::wire::Cursor;
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 
-/// What the dictionary has of a token's rows.
+/// The opened posting of a token.
 #[derive(Default)]
 pub(crate) struct TokenRows<'a> {
-    /// Rows that do not come by chunk, with where the codes of each begin.
+    /// The rows of a flat posting, each with the offset of its code.
     flat: Vec<(u32, u32)>,
     flat_codes: Vec<u8>,
     groups: Vec<(GroupRef<'a>, GroupSlots<'a>)>,
@@ -44,7 +44,7 @@ impl<'a> TokenRows<'a> {
                     token.groups = match slots {
                         SlotsView::Constant(slot) => groups.into_iter().map(|group| (group, GroupSlots::Constant(slot))).collect(),
                         SlotsView::Chunks(codes) => groups.into_iter().zip(codes.into_iter().map(GroupSlots::Codes)).collect(),
-                        SlotsView::Flat(codes) => return Err(codes.corrupt("a form is not that of its posting")),
+                        SlotsView::Flat(codes) => return Err(codes.corrupt("form does not match its posting")),
                     };
                 }
             }
@@ -59,7 +59,7 @@ impl<'a> TokenRows<'a> {
                 super::put_code(&mut self.flat_codes, &[slot]);
                 None
             }
-            SlotsView::Chunks(_) => return Err(SegmentError::corrupt("slots", "a form is not that of its posting")),
+            SlotsView::Chunks(_) => return Err(SegmentError::corrupt("slots", "form does not match its posting")),
         };
         let mut scratch = Vec::new();
         let before = codes.as_ref().map_or(0, |codes| codes.rest().len());
@@ -86,7 +86,8 @@ impl<'a> TokenRows<'a> {
         !self.flat_of(chunk).is_empty() || self.groups.binary_search_by_key(&chunk, |(group, _)| group.chunk).is_ok()
     }
 
-    /// Calls `each` with the offsets of a chunk's rows and how often each has the token; false, and no call, where there are more than `few`.
+    /// Calls `each` with the offset and token frequency of each row in a chunk. Returns false without calling it unless they are at most `few`
+    /// flat rows.
     pub(crate) fn few_of_chunk<F>(&self, chunk: u32, few: usize, mut each: F) -> Result<bool, SegmentError>
     where
         F: FnMut(u16, u32),
@@ -107,7 +108,7 @@ impl<'a> TokenRows<'a> {
         Ok(true)
     }
 
-    /// The rows of a chunk that do not come by chunk.
+    /// Returns the flat rows of a chunk.
     fn flat_of(&self, chunk: u32) -> &[(u32, u32)] {
         let first = self.flat.partition_point(|(row, _)| row >> CHUNK_ROWS_BITS < chunk);
         &self.flat[first..first + self.flat[first..].partition_point(|(row, _)| row >> CHUNK_ROWS_BITS == chunk)]
@@ -160,7 +161,7 @@ impl<'a> TokenRows<'a> {
     }
 }
 
-/// A token's rows of one chunk. Keeps its buffers.
+/// A token's rows in one chunk. Reuses its buffers.
 #[derive(Default, Debug)]
 pub(crate) struct TokenChunk {
     rows: CellRows,
@@ -186,17 +187,17 @@ impl TokenChunk {
         self.rows.of(cell)
     }
 
-    /// The slots of all of a cell's rows, if they have the same.
+    /// Returns the slots of a cell's rows if they are all the same.
     pub(crate) fn same_slots(&self, cell: usize) -> Option<&[u32]> {
         self.slots.same(cell)
     }
 
-    /// The slots of a cell's row by its place in the cell.
+    /// Returns the slots of a row by its index in the cell.
     pub(crate) fn slots_of(&self, cell: usize, place: usize) -> &[u32] {
         self.slots.of(cell, place)
     }
 
-    /// The most often that one of a cell's rows has the token; 0 if the cell has no rows.
+    /// Returns the highest token frequency among a cell's rows, or 0 if it has none.
     pub(crate) fn count_max(&self, cell: usize) -> u32 {
         let rows = self.rows.of(cell).len();
         if rows == 0 {

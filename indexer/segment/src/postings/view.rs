@@ -10,11 +10,11 @@ use siltstone_core::bitmap::{Block, RowSet, RowSetBuilder, Run};
 
 const BLOCK: &str = "postings";
 
-/// A posting as it lies in its stream.
+/// A posting as stored in its stream.
 #[derive(Clone, Debug)]
 pub(crate) struct PostingView<'a> {
     rows: u64,
-    /// Chunks of a posting that goes chunk by chunk; `None` for a flat one.
+    /// The number of chunks in a grouped posting; `None` for a flat one.
     groups: Option<usize>,
     cursor: Cursor<'a>,
 }
@@ -40,39 +40,39 @@ impl<'a> PostingView<'a> {
         Ok(Self { rows: head >> 1, groups, cursor })
     }
 
-    /// How many rows there are.
+    /// Returns the number of rows.
     pub(crate) const fn len(&self) -> u64 {
         self.rows
     }
 
-    /// How many chunks a posting has that goes chunk by chunk.
+    /// Returns the number of chunks in a grouped posting.
     pub(crate) const fn group_count(&self) -> Option<usize> {
         self.groups
     }
 
-    /// Whether it does not go chunk by chunk.
+    /// Returns whether the posting is flat rather than grouped by chunk.
     pub(crate) const fn is_flat(&self) -> bool {
         self.groups.is_none()
     }
 
-    /// The rows of a flat posting, as numbers; none of one that goes chunk by chunk.
+    /// Returns the row numbers of a flat posting; empty for a grouped one.
     pub(crate) fn flat(&self) -> FlatRows<'a> {
         FlatRows { left: if self.is_flat() { self.rows } else { 0 }, next: 0, cursor: self.cursor.clone() }
     }
 
-    /// The chunks of a posting that goes chunk by chunk; empty for a flat one.
+    /// Returns the chunks of a grouped posting; empty for a flat one.
     pub(crate) fn groups(&self) -> Result<Vec<GroupRef<'a>>, SegmentError> {
         let count = self.groups.unwrap_or(0);
         let mut cursor = self.cursor.clone();
         let mut groups = Vec::with_capacity(count);
         let mut next = 0_u64;
         for _ in 0..count {
-            let chunk = next + cursor.bounded(u64::from(u32::MAX), "a chunk does not exist")?;
+            let chunk = next + cursor.bounded(u64::from(u32::MAX), "chunk out of range")?;
             let head = cursor.varint()?;
-            let form = Form::from_u8((head & 7) as u8).ok_or(corrupt("a form is not known"))?;
+            let form = Form::from_u8((head & 7) as u8).ok_or(corrupt("unknown form"))?;
             let rows = (head >> 3).saturating_add(1);
             if chunk > u64::from(u32::MAX) >> CHUNK_ROWS_BITS || rows > CHUNK_ROWS_MAX as u64 {
-                return Err(corrupt("a chunk has too many rows"));
+                return Err(corrupt("chunk has too many rows"));
             }
             let bytes = if form == Form::Full { 0 } else { cursor.count()? };
             groups.push((GroupRef { chunk: chunk as u32, rows: rows as u32, form, bytes: &[] }, bytes));
@@ -81,7 +81,7 @@ impl<'a> PostingView<'a> {
         groups.into_iter().map(|(group, bytes)| Ok(GroupRef { bytes: cursor.take(bytes)?, ..group })).collect()
     }
 
-    /// All rows as a set. Of a posting that goes chunk by chunk, chunks that `is_wanted` does not take are left out.
+    /// Returns all rows as a set. In a grouped posting, chunks rejected by `is_wanted` are skipped.
     pub(crate) fn row_set<F>(&self, layout: &Layout, is_wanted: F) -> Result<RowSet, SegmentError>
     where
         F: Fn(u32) -> bool,
@@ -91,18 +91,18 @@ impl<'a> PostingView<'a> {
             for row in self.flat() {
                 let row = row?;
                 if (row & (CHUNK_ROWS_MAX as u32 - 1)) as usize >= layout.chunks.span(row >> CHUNK_ROWS_BITS) {
-                    return Err(corrupt("a row does not exist"));
+                    return Err(corrupt("row out of range"));
                 }
-                set.push_row(u64::from(row)).map_err(|_| corrupt("rows do not ascend"))?;
+                set.push_row(u64::from(row)).map_err(|_| corrupt("rows are not in ascending order"))?;
             }
             return Ok(set.finish());
         }
         for group in self.groups()?.iter().filter(|group| is_wanted(group.chunk)) {
             match group.form {
                 Form::List | Form::Runs => {
-                    group.for_each_run(layout, |run| set.push_run(group.chunk, run).map_err(|_| corrupt("rows do not ascend")))?
+                    group.for_each_run(layout, |run| set.push_run(group.chunk, run).map_err(|_| corrupt("rows are not in ascending order")))?
                 }
-                _ => set.push_block(group.chunk, &group.block(layout)?).map_err(|_| corrupt("chunks do not ascend"))?,
+                _ => set.push_block(group.chunk, &group.block(layout)?).map_err(|_| corrupt("chunks are not in ascending order"))?,
             }
         }
         Ok(set.finish())
@@ -110,7 +110,7 @@ impl<'a> PostingView<'a> {
 }
 
 impl GroupRef<'_> {
-    /// Calls `each` with each run of a list or of runs, ascending.
+    /// Calls `each` for every run of the list or runs form, in ascending order.
     fn for_each_run<F>(&self, layout: &Layout, mut each: F) -> Result<(), SegmentError>
     where
         F: FnMut(Run) -> Result<(), SegmentError>,
@@ -119,10 +119,10 @@ impl GroupRef<'_> {
         let mut cursor = Cursor::new(BLOCK, self.bytes);
         let mut next = 0_u64;
         while !cursor.is_empty() {
-            let start = next + cursor.bounded(span, "a row leaves its chunk")?;
-            let last = if self.form == Form::Runs { start + cursor.bounded(span, "a run leaves its chunk")? } else { start };
+            let start = next + cursor.bounded(span, "row outside its chunk")?;
+            let last = if self.form == Form::Runs { start + cursor.bounded(span, "run exceeds its chunk")? } else { start };
             if last >= span {
-                return Err(corrupt("a row leaves its chunk"));
+                return Err(corrupt("row outside its chunk"));
             }
             each(Run { start: start as u16, last: last as u16 })?;
             next = last + 1;
@@ -147,19 +147,19 @@ impl GroupRef<'_> {
         }
     }
 
-    /// Marks the cells that are stored as a whole, among all cells of the chunk, and gives the other rows.
+    /// Sets `mark` in `cells` for each cell that is included entirely, and returns the remaining rows.
     pub(crate) fn split_cells<T: Copy>(&self, cells: &mut [T], mark: T) -> Result<Self, SegmentError> {
         if self.form != Form::Cells {
             return Ok(*self);
         }
-        let (bits, rest) = self.bytes.split_at_checked(cells.len().div_ceil(8)).ok_or(corrupt("its bytes end early"))?;
+        let (bits, rest) = self.bytes.split_at_checked(cells.len().div_ceil(8)).ok_or(corrupt("unexpected end of data"))?;
         for (cells, byte) in cells.chunks_mut(8).zip(bits).filter(|(_, byte)| **byte != 0) {
             cells.iter_mut().zip(0..).for_each(|(cell, bit)| *cell = std::hint::select_unpredictable(byte >> bit & 1 == 1, mark, *cell));
         }
         Ok(Self { form: Form::List, bytes: rest, ..*self })
     }
 
-    /// The rows as bits.
+    /// Returns the rows as a bitmap.
     pub(crate) fn block(&self, layout: &Layout) -> Result<Block, SegmentError> {
         let mut block = Block::EMPTY;
         match self.form {
@@ -170,7 +170,7 @@ impl GroupRef<'_> {
             })?,
             Form::Bits => {
                 if self.bytes.len() * 8 > CHUNK_ROWS_MAX || self.bytes.len() > layout.chunks.span(self.chunk).div_ceil(8) {
-                    return Err(corrupt("bits leave their chunk"));
+                    return Err(corrupt("bitmap exceeds its chunk"));
                 }
                 for (word, bytes) in block.0.iter_mut().zip(self.bytes.chunks(8)) {
                     let mut little = [0; 8];
@@ -217,7 +217,7 @@ impl Iterator for FlatRows<'_> {
         };
         let Some(row) = row.and_then(|row| u32::try_from(row).ok()) else {
             self.left = 0;
-            return Some(Err(corrupt("a row does not exist")));
+            return Some(Err(corrupt("row out of range")));
         };
         self.next = u64::from(row) + 1;
         Some(Ok(row))

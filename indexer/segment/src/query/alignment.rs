@@ -1,4 +1,4 @@
-//! Where a phrase may lie in patterns: at which tokens, and which slots then hold its slot tokens.
+//! Phrase alignments: the token positions in a pattern at which a phrase may match, and the slots that must then hold its slot tokens.
 
 use super::PatternSet;
 use crate::error::SegmentError;
@@ -6,33 +6,33 @@ use crate::pattern_tokens::{Token, TokenHash, is_slot_token};
 use crate::reader::SegmentReader;
 use siltstone_core::analyze::{PatternToken, tokens_of_pattern};
 
-/// Alignments of a pattern that one pass looks at: a bit each. More are rare: a phrase of digits in a line of dozens of numbers.
+/// The number of alignments per pattern handled in one pass, one bit each. More are rare: a numeric phrase in a line with dozens of numbers.
 const PASS_ALIGNMENTS: usize = 64;
 
-/// The alignments of a phrase in the patterns that were met.
+/// The alignments of a phrase in the patterns encountered so far.
 pub(super) struct Alignments<'a> {
     words: &'a [String],
     hashes: Vec<Wanted>,
-    /// The patterns that have all the words, or, in later passes, those with more alignments than a pass looks at.
+    /// The patterns that contain all the words or, in later passes, those that have alignments left.
     patterns: PatternSet,
-    /// Alignments of a pattern that passes before this one looked at.
+    /// The number of alignments per pattern handled by earlier passes.
     skip: usize,
-    /// Patterns that have more alignments than this pass looks at.
+    /// Patterns with more alignments than this pass handles.
     cut: Vec<u32>,
-    /// Per pattern: its number in `places` and one more; 0 for those that were not met.
+    /// For each pattern, its index in `places` plus one; 0 if not yet encountered.
     numbers: Vec<u32>,
     places: Vec<Places>,
     scratch: String,
 }
 
-/// What a token of the phrase must meet.
+/// What a phrase token must match in the pattern.
 #[derive(Clone, Copy)]
 enum Wanted {
     Word(TokenHash),
     Slot,
 }
 
-/// Alignments of one pattern, in the order of their places: per slot token of the phrase, the slot in which it must stand.
+/// The alignments of one pattern, in position order. Each lists the required slot for every slot token of the phrase.
 #[derive(Default)]
 pub(super) struct Places {
     slot_tokens: usize,
@@ -45,7 +45,7 @@ impl<'a> Alignments<'a> {
         Self { words, hashes, patterns, skip: 0, cut: Vec::new(), numbers: Vec::new(), places: Vec::new(), scratch: String::new() }
     }
 
-    /// The patterns that have the phrase in their words; for a phrase without slot tokens.
+    /// Returns the patterns whose words contain the phrase. Only for a phrase without slot tokens.
     pub(super) fn patterns_with_words(&mut self, reader: &SegmentReader) -> Result<PatternSet, SegmentError> {
         let mut with_phrase = Vec::new();
         let patterns = std::mem::replace(&mut self.patterns, PatternSet::empty(reader.patterns.len()));
@@ -57,12 +57,12 @@ impl<'a> Alignments<'a> {
         Ok(PatternSet::from_sorted(with_phrase, reader.patterns.len()))
     }
 
-    /// Whether the pass looks at a pattern at all.
+    /// Returns whether this pass considers the pattern.
     pub(super) fn may_have(&self, pattern: u32) -> bool {
         self.patterns.contains(pattern)
     }
 
-    /// The alignments of a pattern that the pass looks at.
+    /// Returns the pattern's alignments for this pass.
     pub(super) fn of(&mut self, pattern: u32, reader: &SegmentReader) -> Result<&Places, SegmentError> {
         if self.numbers.is_empty() {
             self.numbers.resize(reader.patterns.len(), 0);
@@ -70,7 +70,7 @@ impl<'a> Alignments<'a> {
         }
         if self.numbers[pattern as usize] == 0 {
             let places = if self.patterns.contains(pattern) { self.find(pattern, reader)? } else { Places::default() };
-            // Most patterns have none, and share that.
+            // Most patterns have none and share one empty entry.
             let number = if places.is_empty() { 1 } else { self.places.len() as u32 + 1 };
             if !places.is_empty() {
                 self.places.push(places);
@@ -80,7 +80,7 @@ impl<'a> Alignments<'a> {
         Ok(&self.places[self.numbers[pattern as usize] as usize - 1])
     }
 
-    /// Goes on to the alignments that were cut off.
+    /// Advances to the alignments that this pass left out.
     pub(super) fn next_pass(&mut self) {
         self.skip += PASS_ALIGNMENTS;
         self.numbers.clear();
@@ -90,7 +90,7 @@ impl<'a> Alignments<'a> {
         self.patterns = PatternSet::from_sorted(std::mem::take(&mut self.cut), universe);
     }
 
-    /// Whether no pattern is left to look at.
+    /// Returns whether no patterns remain.
     pub(super) fn is_done(&self) -> bool {
         self.patterns.is_empty()
     }
@@ -139,7 +139,7 @@ impl<'a> Alignments<'a> {
         Ok(is_place.contains(&true))
     }
 
-    /// Marks those of `starts` at which the pattern really has the words: hashes may be equal by chance.
+    /// Marks the `starts` at which the pattern really contains the words, to rule out hash collisions.
     fn verify(&mut self, pattern: &[u8], starts: &[usize], is_place: &mut [bool]) {
         starts.iter().for_each(|start| is_place[*start] = true);
         let words = self.words;
@@ -165,13 +165,13 @@ impl Places {
         self.slots.is_empty()
     }
 
-    /// Those of `alive` in which the slot token at `place` stands in one of `slots`.
+    /// Returns the subset of `alive` alignments that put the slot token at `place` in one of `slots`.
     pub(super) fn alive(&self, alive: u64, place: usize, slots: &[u32]) -> u64 {
         let count = self.slots.len() / self.slot_tokens;
         let slot_at = |alignment: usize| self.slots[alignment * self.slot_tokens + place];
         let mut left = 0;
         for slot in slots {
-            // Later alignments have later slots at the same place.
+            // For a given phrase token, the slot increases with the alignment.
             let (mut low, mut high) = (0, count);
             while low < high {
                 let middle = low.midpoint(high);

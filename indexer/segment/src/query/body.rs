@@ -1,9 +1,9 @@
-//! A field of the body: whole patterns where all of their lines have one value, else the slots that have it.
+//! Predicates on body fields. A pattern matches as a whole if all its lines have the same value; otherwise the field's slots are examined.
 //!
-//! Equality looks up the tokens of the wanted text and takes the rows that have them in the right slots. What is looked up is lower-cased, so where
-//! there are letters, and in irregular rows, the values of those rows decide. All other predicates read the values: the field's column of each chunk.
+//! Equality looks up the tokens of the literal and selects the rows that have them in the right slots. Tokens are lowercased, so literals with
+//! letters, and irregular rows, are verified against the actual values. All other predicates read the field's column for each chunk.
 //!
-//! Not here: attributes (`field`), and words within a value.
+//! Not handled here: attributes (`field`), and words within a value.
 
 use super::plan::{Node, NodeKind};
 use super::{Evaluator, Found, PatternSet, Within, equal_int};
@@ -20,33 +20,33 @@ use siltstone_line::{FieldName, FieldTemplate, Form};
 use siltstone_query::{Expr, Field, Literal, Predicate};
 use std::sync::Arc;
 
-/// From this version of the analyzer on, a variable of a regular row is its one token, but for the case of letters. (Before, `€500` was `500`.)
+/// Since this analyzer version, a variable of a regular row equals its single token except for case. (Before, `€500` became `500`.)
 const WHOLE_TOKENS_SINCE: u32 = 2;
 
-/// How a predicate over a field of the body is answered.
+/// The plan for a predicate on a body field.
 #[derive(Debug)]
 pub(crate) struct BodyMatch<'e> {
     field: Arc<BodyField>,
     predicate: &'e Predicate,
-    /// Patterns of which every line matches.
+    /// Patterns whose lines all match.
     whole: PatternSet,
     /// Texts whose tokens are looked up.
     texts: Vec<TextInSlots>,
-    /// Patterns whose lines are decided by their values.
+    /// Patterns whose lines must be checked by value.
     by_value: PatternSet,
-    /// How many rows may match besides those of `whole`.
+    /// An upper bound on the matching rows outside `whole`.
     open_rows: u64,
 }
 
 impl BodyMatch<'_> {
-    /// As people read it.
+    /// Describes the plan for users.
     pub(super) fn explain(&self, expr: &Expr) -> String {
         let in_slots = self.texts.iter().map(|text| text.patterns.len()).sum::<usize>();
         let (whole, by_value) = (self.whole.len(), self.by_value.len());
-        format!("match {expr} in bodies: {whole} patterns as a whole, {in_slots} by tokens in slots, {by_value} by the values in slots")
+        format!("match {expr} in bodies: {whole} whole patterns, {in_slots} by slot tokens, {by_value} by slot values")
     }
 
-    /// Whether values are read, chunk by chunk.
+    /// Returns whether evaluation reads values from chunks.
     pub(super) fn reads_values(&self) -> bool {
         !self.by_value.is_empty()
     }
@@ -55,17 +55,17 @@ impl BodyMatch<'_> {
 /// A text that rows may have in slots.
 #[derive(Debug)]
 struct TextInSlots {
-    /// Its runs with digits, and what the dictionary has of each.
+    /// Its runs that contain digits, each with its dictionary entry.
     tokens: Vec<(String, KeyEntry)>,
-    /// Patterns, ascending, and the slot in which their lines have the first token; the others follow.
+    /// Patterns in ascending order, each with the slot of the first token. The other tokens follow consecutively.
     patterns: Vec<(u32, u32)>,
 }
 
-/// What a template says about a predicate.
+/// How a predicate can be evaluated for a template.
 enum Decision {
     Never,
     Always,
-    /// Lines match that have one of these texts there.
+    /// A line matches if the field has one of these texts.
     Texts(Vec<String>),
     ByValue,
 }
@@ -77,7 +77,7 @@ impl TextInSlots {
 }
 
 impl<'e> Evaluator<'_> {
-    /// What finds an attribute, and beside it what finds the field of the same name in bodies.
+    /// Combines the plan for an attribute with a plan for the body field of the same name.
     pub(super) fn or_in_body(&self, found: Node<'e>, field: &Field, predicate: &'e Predicate) -> Result<Node<'e>, SegmentError> {
         let Field::Attribute(name) = field else { return Ok(found) };
         let (expr, total) = (found.expr, self.reader.row_count());
@@ -94,7 +94,7 @@ impl<'e> Evaluator<'_> {
         Ok(Node { expr, kind: NodeKind::Or(vec![found, in_body]), rows, is_exact: false })
     }
 
-    /// Decides about the patterns of the segment.
+    /// Classifies the segment's patterns for a predicate.
     fn plan_body(&self, name: &str, predicate: &'e Predicate) -> Result<BodyMatch<'e>, SegmentError> {
         let field = self.body_field(name)?;
         let universe = self.reader.patterns.len();
@@ -139,7 +139,7 @@ impl<'e> Evaluator<'_> {
         Ok(BodyMatch { field, predicate, whole: PatternSet::from_sorted(whole, universe), texts: in_slots, by_value, open_rows })
     }
 
-    /// What the patterns have of a field.
+    /// Returns the occurrences of a field in the patterns.
     pub(crate) fn body_field(&self, name: &str) -> Result<Arc<BodyField>, SegmentError> {
         if let Some(known) = self.reader.body_fields.get(name) {
             return Ok(known);
@@ -154,7 +154,7 @@ impl<'e> Evaluator<'_> {
         Ok(field)
     }
 
-    /// Patterns whose lines may have a field of this name: its words stand in them, or its tokens in their slots.
+    /// Returns the patterns whose lines may have a field with this name: they contain its words, or their slots contain its tokens.
     fn patterns_with_name(&self, name: &FieldName) -> Result<PatternSet, SegmentError> {
         let universe = self.reader.patterns.len();
         let Some(runs) = name.runs() else { return Ok(PatternSet::full(universe)) };
@@ -177,7 +177,7 @@ impl<'e> Evaluator<'_> {
         name.words_of_unnamed().iter().try_fold(named, |found, word| Ok(found.or(&with_word(word)?)))
     }
 
-    /// The rows that match. What lies outside `limits` may be missing.
+    /// Returns the matching rows. Rows outside `limits` may be omitted.
     pub(super) fn eval_body(&self, wanted: &BodyMatch<'_>, limits: Within<'_>) -> Result<Found, SegmentError> {
         let mut rows = Vec::new();
         for text in &wanted.texts {
@@ -195,13 +195,13 @@ impl<'e> Evaluator<'_> {
             let has_some = |chunk| self.reader.layout.cells.patterns(chunk).iter().any(|pattern| wanted.by_value.contains(*pattern));
             if self.is_wanted(chunk, limits) && has_some(chunk) {
                 let block = self.matching_values(wanted, chunk)?;
-                out.push_block(chunk, &block).map_err(|_| SegmentError::corrupt("chunks", "chunks do not ascend"))?;
+                out.push_block(chunk, &block).map_err(|_| SegmentError::corrupt("chunks", "chunks are not in ascending order"))?;
             }
         }
         Ok(out.finish())
     }
 
-    /// The rows of a chunk whose values match, where these stand in variables.
+    /// Returns the rows of a chunk whose variable-held values match.
     fn matching_values(&self, wanted: &BodyMatch<'_>, chunk: u32) -> Result<Block, SegmentError> {
         let column = self.column_of(&wanted.field, chunk)?;
         let mut block = Block::EMPTY;
@@ -209,7 +209,7 @@ impl<'e> Evaluator<'_> {
         Ok(block)
     }
 
-    /// The values that a field has in variables of a chunk's rows. (Those that all lines of a pattern share stand in the field's `constants`.)
+    /// Returns the field's values in the variables of a chunk's rows. Values shared by all lines of a pattern are in the field's `constants`.
     pub(crate) fn column_of(&self, field: &BodyField, ordinal: u32) -> Result<Arc<FieldColumn>, SegmentError> {
         let layout = &self.reader.layout;
         let cells = layout.cells.patterns(ordinal);
@@ -220,7 +220,7 @@ impl<'e> Evaluator<'_> {
         }
         let mut places = Vec::new();
         for (row, cell) in layout.cell_of_offset(ordinal)?.iter().filter(|cell| **cell != BURNED).enumerate() {
-            // The first row of each cell speaks for its pattern.
+            // The first row of each cell represents its pattern.
             if let Some(template) = templates.get_mut(usize::from(*cell)).and_then(Option::take) {
                 places.push((row, template));
             }
@@ -231,11 +231,11 @@ impl<'e> Evaluator<'_> {
     pub(super) fn fetch_column(&self, ordinal: u32, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, SegmentError> {
         let chunk = self.reader.chunks()[ordinal as usize];
         let column = self.fetcher.field(chunk.id, field);
-        let column = column.map_err(|source| SegmentError::Fetch { what: "a field", chunk: chunk.id, source })?;
-        if column.chunk_rows == chunk.rows as usize { Ok(column) } else { Err(SegmentError::Mismatch { chunk: chunk.id, what: "a field" }) }
+        let column = column.map_err(|source| SegmentError::Fetch { what: "field values", chunk: chunk.id, source })?;
+        if column.chunk_rows == chunk.rows as usize { Ok(column) } else { Err(SegmentError::Mismatch { chunk: chunk.id, what: "field values" }) }
     }
 
-    /// The rows that have a text's tokens in the slots where their pattern has the field.
+    /// Returns the rows that have a text's tokens in the slots where their pattern has the field.
     fn rows_with_text(&self, wanted: &BodyMatch<'_>, text: &TextInSlots, limits: Within<'_>) -> Result<RowSet, SegmentError> {
         let reader = self.reader;
         let mut order = Vec::new();
@@ -247,7 +247,7 @@ impl<'e> Evaluator<'_> {
         for (_, place) in order {
             tokens.push((place as u32, TokenRows::open(reader, &text.tokens[place].1.rows)?));
         }
-        // The rarest token names the rows, the others strike out.
+        // The rarest token produces the candidates; the others filter them.
         let Some(((first_place, first), others)) = tokens.split_first() else { return Ok(RowSet::new()) };
         let has_letters = text.tokens.iter().any(|(run, _)| run.bytes().any(|byte| byte.is_ascii_alphabetic()));
         let is_always_unsure = has_letters || reader.analyzer_version() < WHOLE_TOKENS_SINCE;
@@ -291,11 +291,11 @@ impl<'e> Evaluator<'_> {
             found.sort_unstable();
             rows.extend(found.iter().map(|(offset, _)| u64::from(row_of(*offset))));
         }
-        RowSet::from_sorted(rows).map_err(|_| SegmentError::corrupt("postings", "rows do not ascend"))
+        RowSet::from_sorted(rows).map_err(|_| SegmentError::corrupt("postings", "rows are not in ascending order"))
     }
 }
 
-/// The runs of letters and digits of an ASCII text.
+/// Splits an ASCII text into runs of letters and digits.
 fn runs(text: &str) -> impl Iterator<Item = &str> {
     text.split(|character: char| !character.is_ascii_alphanumeric()).filter(|run| !run.is_empty())
 }
@@ -304,7 +304,7 @@ fn has_digit(run: &str) -> bool {
     run.bytes().any(|byte| byte.is_ascii_digit())
 }
 
-/// Whether the tokens of a text are its runs of letters and digits: it has nothing that may belong to an escape or a colour.
+/// Returns whether a text's tokens are exactly its alphanumeric runs, because nothing in it can be part of an escape or color code.
 fn is_plain(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" -_.:/@+,=".contains(&byte))
 }
@@ -317,7 +317,7 @@ fn decide(template: &FieldTemplate, predicate: &Predicate) -> Decision {
     let (shape, form) = (&*place.text.shape, place.form);
     let has_escapes = form.has_escapes() && shape.contains(&b'\\');
     match predicate {
-        // Numbers have nothing else between their digits.
+        // A number contains no other characters between its digits.
         Predicate::Range(..) if !has_escapes && !shape.iter().all(|byte| b"0.-+eE".contains(byte)) => Decision::Never,
         Predicate::Equals(literal) if !has_escapes && is_plain(&literal.text) => match texts_of(literal, form, shape) {
             None => Decision::ByValue,
@@ -330,11 +330,11 @@ fn decide(template: &FieldTemplate, predicate: &Predicate) -> Decision {
     }
 }
 
-/// All texts that a value may be written as to equal a literal; `None` where there are too many to say.
+/// Returns every spelling of a value that equals the literal, or `None` if there are too many to enumerate.
 fn texts_of(literal: &Literal, form: Form, shape: &[u8]) -> Option<Vec<String>> {
     let mut texts = vec![literal.text.clone()];
     if let (Form::JsonBare, Some(number)) = (form, literal.number) {
-        // `1.5` is `1.50` too; a number that is one run of digits is written in one way.
+        // `1.5` also equals `1.50`; only a single run of digits has a unique spelling.
         if shape != b"0" {
             return None;
         }

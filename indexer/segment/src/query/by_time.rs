@@ -1,5 +1,4 @@
-//! Answers by time: the first rows from either end, and histograms. Chunks' time bounds come first; timestamps are asked for only where they do not
-//! decide.
+//! Time-ordered results and histograms. Chunk time bounds are checked first; timestamps are fetched only where the bounds are inconclusive.
 
 use super::Evaluator;
 use crate::error::SegmentError;
@@ -21,7 +20,7 @@ impl Evaluator<'_> {
             let chunk = self.reader.chunks()[ordinal as usize];
             let (last, first) = order.turn_bounds((chunk.first_ns, chunk.last_ns));
             if top.least().is_some_and(|least: &Position| first < least.timestamp_ns) {
-                // Every chunk behind this one begins there or later in the order.
+                // All remaining chunks start at or after this point in the requested order.
                 break;
             }
             if after.is_some_and(|after| last > after.timestamp_ns) {
@@ -29,7 +28,7 @@ impl Evaluator<'_> {
             }
             let Some(block) = self.block_of(&found, ordinal, &mut is_chosen)? else { continue };
             let times = self.timestamps(ordinal)?;
-            // Rows lie nearly in the order of time: begun at the right end, few of them push another out.
+            // Rows are nearly in time order, so starting at the right end causes few evictions from the top-k set.
             let mut offsets: Vec<u16> = block.iter().collect();
             if order == TimeOrder::Newest {
                 offsets.reverse();

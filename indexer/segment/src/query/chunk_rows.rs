@@ -1,4 +1,4 @@
-//! What was found, chunk by chunk: for answers that stop early, or that go by time.
+//! Per-chunk access to matches, for queries that stop early or are ordered by time.
 
 use super::found::{Share, choose};
 use super::{Evaluator, Found};
@@ -6,7 +6,7 @@ use crate::error::SegmentError;
 use siltstone_core::bitmap::Block;
 
 impl Evaluator<'_> {
-    /// The rows that were found in a chunk; `None` if there are none.
+    /// Returns the matching rows of a chunk, or `None` if there are none.
     pub(crate) fn block_of(&self, found: &Found, chunk: u32, is_chosen: &mut Vec<bool>) -> Result<Option<Block>, SegmentError> {
         let offsets = found.rows.offsets(chunk);
         let mut block = match choose(chunk, &found.patterns, self.reader, is_chosen) {
@@ -20,7 +20,7 @@ impl Evaluator<'_> {
         Ok(Some(block))
     }
 
-    /// How many rows were found in a chunk.
+    /// Returns the number of matching rows in a chunk.
     pub(crate) fn count_in_chunk(&self, found: &Found, chunk: u32, is_chosen: &mut Vec<bool>) -> Result<u64, SegmentError> {
         if found.rows.offsets(chunk).is_some() {
             return Ok(self.block_of(found, chunk, is_chosen)?.map_or(0, |block| u64::from(block.count())));
@@ -32,9 +32,9 @@ impl Evaluator<'_> {
         Ok(counts.zip(is_chosen).filter(|(_, is_chosen)| **is_chosen).map(|(count, _)| u64::from(*count)).sum())
     }
 
-    /// The time of the row at `offset`, of the times of its chunk.
+    /// Returns the timestamp of the row at `offset`, given its chunk's timestamps.
     pub(crate) fn time_of(&self, chunk: u32, offset: u16, times: &[i64]) -> Result<i64, SegmentError> {
         let rank = self.reader.layout.chunks.rank_of_offset(chunk, offset);
-        times.get(rank).copied().ok_or(SegmentError::corrupt("postings", "a row does not exist"))
+        times.get(rank).copied().ok_or(SegmentError::corrupt("postings", "row out of range"))
     }
 }

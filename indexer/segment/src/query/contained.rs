@@ -1,7 +1,8 @@
-//! A text anywhere in bodies, letter by letter.
+//! Exact substring search in bodies.
 //!
-//! Where a pattern's words have it, all rows of the pattern do. Else a part of it stands in variables: the tokens that have that part name the rows,
-//! and their bodies decide. Bodies decide alone for rows whose variables are not their tokens, as behind escapes and colours.
+//! If a pattern's words contain the needle, all its rows match. Otherwise part of the needle is in variables: the tokens that contain that part
+//! produce candidates, which are verified against their bodies. Rows whose variables differ from their tokens, as after escapes and color codes,
+//! are always verified.
 
 use super::{Evaluator, Found, PatternSet, Within, field, found};
 use crate::dictionary::{KeyEntry, RowsRef};
@@ -16,11 +17,11 @@ use siltstone_core::bitmap::RowSet;
 use siltstone_query::Needle;
 use std::sync::Arc;
 
-/// Keys whose rows are united at once.
+/// The number of keys whose rows are unioned in one batch.
 const UNITED_AT_ONCE: usize = 1 << 13;
 
 impl Evaluator<'_> {
-    /// The rows that have a text in their bodies.
+    /// Returns the rows whose bodies contain the needle.
     pub(super) fn containing(&self, needle: &Needle) -> Result<Arc<FoundText>, SegmentError> {
         if let Some(known) = self.reader.texts.get(needle) {
             return Ok(known);
@@ -51,7 +52,7 @@ impl Evaluator<'_> {
         Ok(Found { patterns: whole, rows: sure.or(&self.with_text(&open, &mut finder)?) })
     }
 
-    /// The rows that may have the text in variables, by their tokens.
+    /// Returns the rows whose variable tokens may contain the needle.
     fn rows_by_tokens(&self, parts: &Parts) -> Result<RowSet, SegmentError> {
         let parts = match parts {
             Parts::Any(parts) => parts.as_slice(),
@@ -64,7 +65,7 @@ impl Evaluator<'_> {
                 if let Some(common) = common {
                     return Ok(common);
                 }
-                // One is enough. The last begins where its variable does, if there are two: those tokens stand together.
+                // One part is enough. With two or more, the last is a prefix of its variable, so the matching tokens are adjacent in the dictionary.
                 &parts[parts.len().saturating_sub(1)..]
             }
         };
@@ -95,7 +96,7 @@ impl Evaluator<'_> {
         Ok(rows.or(&self.unite_many(&matching)?))
     }
 
-    /// Those of `rows` that have the text, by their bodies.
+    /// Filters `rows` to those whose bodies contain the needle.
     fn with_text(&self, rows: &RowSet, finder: &mut Finder) -> Result<RowSet, SegmentError> {
         let (mut found, mut body) = (Vec::new(), Vec::new());
         for (ordinal, offsets) in rows.chunks() {
@@ -103,7 +104,7 @@ impl Evaluator<'_> {
             for offset in offsets {
                 let rank = self.reader.layout.chunks.rank_of_offset(ordinal, offset);
                 if rank >= chunk.rows.len() {
-                    return Err(SegmentError::corrupt("postings", "a row does not exist"));
+                    return Err(SegmentError::corrupt("postings", "row out of range"));
                 }
                 body.clear();
                 chunk.rows.body(rank, &mut body);
@@ -112,11 +113,11 @@ impl Evaluator<'_> {
                 }
             }
         }
-        RowSet::from_sorted(found).map_err(|_| SegmentError::corrupt("postings", "rows do not ascend"))
+        RowSet::from_sorted(found).map_err(|_| SegmentError::corrupt("postings", "rows are not in ascending order"))
     }
 }
 
-/// Whether a token that has the text says that the body has it: tokens are in small letters.
+/// Returns whether a match in a token implies a match in the body, given that tokens are lowercased.
 fn is_token_part(needle: &Needle) -> bool {
     needle.text.bytes().all(|byte| byte.is_ascii_digit() || (needle.ignores_case && byte.is_ascii_alphabetic()))
 }

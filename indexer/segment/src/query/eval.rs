@@ -10,7 +10,7 @@ use crate::postings::PostingView;
 use siltstone_core::bitmap::{Block, RowSet, RowSetBuilder, kernels};
 use siltstone_query::{Expr, Text};
 
-/// A union of more keys than this goes through one block of bits a chunk.
+/// A union of more keys than this uses one bitmap per chunk.
 const UNITED_KEYS_MAX: usize = 8;
 
 impl Evaluator<'_> {
@@ -19,18 +19,18 @@ impl Evaluator<'_> {
         self.found(expr)?.to_rows(self.reader)
     }
 
-    /// What matches.
+    /// Returns the matches as whole patterns and individual rows.
     pub(crate) fn found(&self, expr: &Expr) -> Result<Found, SegmentError> {
         self.eval(&self.plan(expr)?, Within::All)
     }
 
-    /// How many rows match.
+    /// Returns the number of matching rows.
     pub(crate) fn count(&self, expr: &Expr) -> Result<u64, SegmentError> {
         let node = self.plan(expr)?;
         self.count_node(&node)
     }
 
-    /// How many rows have a word in their body: what BM25 counts, which knows no attributes.
+    /// Returns the number of rows whose body contains a term. This is the document frequency for BM25, which ignores attributes.
     pub(crate) fn count_bodies(&self, term: &str) -> Result<u64, SegmentError> {
         let text = Text::Term(term.to_owned());
         self.count_node(&self.plan_bodies(&Expr::Nothing, &text)?)
@@ -60,7 +60,7 @@ impl Evaluator<'_> {
                 }
             }
             NodeKind::Or(parts) => {
-                // A long posting and whole patterns: what both have is counted without a set of rows.
+                // For a long posting and whole patterns, count the overlap without building a row set.
                 if let [one, other] = parts.as_slice() {
                     for (one, other) in [(one, other), (other, one)] {
                         if let (Some(posting), None) = (self.long_posting(one)?, self.long_posting(other)?) {
@@ -77,7 +77,7 @@ impl Evaluator<'_> {
         }
     }
 
-    /// How many rows both have.
+    /// Returns the size of the intersection.
     fn count_and(&self, left: &Found, right: &Found) -> Result<u64, SegmentError> {
         match (left.patterns.is_empty(), right.patterns.is_empty()) {
             (true, true) => Ok(left.rows.and_count(&right.rows)),
@@ -87,7 +87,7 @@ impl Evaluator<'_> {
         }
     }
 
-    /// What a part finds. What lies outside `limits` may be missing or there: the caller intersects.
+    /// Evaluates a node. Rows outside `limits` may or may not be included, so the caller must intersect.
     pub(super) fn eval(&self, node: &Node<'_>, limits: Within<'_>) -> Result<Found, SegmentError> {
         match &node.kind {
             NodeKind::Nothing => Ok(Found::nothing(self.reader)),
@@ -119,7 +119,7 @@ impl Evaluator<'_> {
         Found::of_patterns(PatternSet::full(self.reader.patterns.len()))
     }
 
-    /// Parts are in the order of cardinality, exclusions last.
+    /// The parts are ordered by cardinality, with exclusions last.
     fn eval_and(&self, parts: &[Node<'_>]) -> Result<Found, SegmentError> {
         let mut found: Option<Found> = None;
         for part in parts {
@@ -168,7 +168,7 @@ impl Evaluator<'_> {
         let layout = &self.reader.layout;
         let mut blocks: Vec<Option<Box<Block>>> = vec![None; layout.chunks.len()];
         let mut insert = |row: u32| {
-            let block = blocks.get_mut((row >> 11) as usize).ok_or(SegmentError::corrupt("postings", "a row does not exist"))?;
+            let block = blocks.get_mut((row >> 11) as usize).ok_or(SegmentError::corrupt("postings", "row out of range"))?;
             block.get_or_insert_with(|| Box::new(Block::EMPTY)).insert((row & 0x7ff) as u16);
             Ok::<_, SegmentError>(())
         };
@@ -185,20 +185,20 @@ impl Evaluator<'_> {
             }
         }
         for group in grouped {
-            let block = blocks.get_mut(group.chunk as usize).ok_or(SegmentError::corrupt("postings", "a chunk does not exist"))?;
+            let block = blocks.get_mut(group.chunk as usize).ok_or(SegmentError::corrupt("postings", "chunk out of range"))?;
             let block = block.get_or_insert_with(|| Box::new(Block::EMPTY));
             group.block(layout)?.0.iter().zip(&mut block.0).for_each(|(more, word)| *word |= more);
         }
         let mut out = RowSetBuilder::new();
         for (chunk, block) in (0_u32..).zip(blocks) {
             if let Some(block) = block {
-                out.push_block(chunk, &block).map_err(|_| SegmentError::corrupt("postings", "chunks do not ascend"))?;
+                out.push_block(chunk, &block).map_err(|_| SegmentError::corrupt("postings", "chunks are not in ascending order"))?;
             }
         }
         Ok(out.finish())
     }
 
-    /// The rows of a key, but for those by its words. Chunks of which no row is in `limits` may be left out.
+    /// Returns a key's rows, excluding matches in pattern words. Chunks with no rows in `limits` may be omitted.
     pub(super) fn row_set(&self, rows: &RowsRef, limits: Within<'_>) -> Result<RowSet, SegmentError> {
         match rows {
             RowsRef::None => Ok(RowSet::new()),
@@ -207,14 +207,14 @@ impl Evaluator<'_> {
         }
     }
 
-    /// The posting of a part that has that alone, if it goes chunk by chunk.
+    /// Returns the node's posting if the node consists of exactly one grouped posting.
     fn long_posting(&self, node: &Node<'_>) -> Result<Option<PostingView<'_>>, SegmentError> {
         let NodeKind::Keys(entries) = &node.kind else { return Ok(None) };
         let [KeyEntry { words: WordsRef::None, rows: RowsRef::Many { at, bytes, .. } }] = entries.as_slice() else { return Ok(None) };
         Ok(Some(self.reader.posting(*at, *bytes)?).filter(|posting| !posting.is_flat()))
     }
 
-    /// How many rows of a posting are of the patterns, which are all that was found so far.
+    /// Counts the rows of a posting that belong to `patterns`, which are the only matches so far.
     fn count_posting(&self, posting: &PostingView<'_>, patterns: &PatternSet) -> Result<u64, SegmentError> {
         let mut count = 0;
         let mut is_chosen = Vec::new();
@@ -242,7 +242,7 @@ impl Evaluator<'_> {
     }
 }
 
-/// What of other parts matters once this was found.
+/// Returns the restriction that these matches impose on the remaining parts.
 fn within(found: &Found) -> Within<'_> {
     match (found.patterns.is_empty(), found.rows.is_empty()) {
         (true, _) => Within::Rows(&found.rows),

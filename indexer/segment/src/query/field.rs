@@ -1,4 +1,4 @@
-//! Which keys a predicate over a field, or a prefix, takes in.
+//! Finds the dictionary keys that match a field predicate or a prefix.
 
 use crate::dictionary::{Dictionary, KeyEntry};
 use crate::error::SegmentError;
@@ -9,15 +9,15 @@ use siltstone_query::{Field, Number, Predicate};
 use std::cmp::Ordering;
 use std::ops::Bound;
 
-/// 2^63 as a floating-point number: the first above every `i64`.
+/// 2^63 as a float: the smallest one above every `i64`.
 const ABOVE_INT: f64 = 9_223_372_036_854_775_808.0;
 
-/// What all keys with a prefix have.
+/// Returns the entries of all keys with a prefix.
 pub(super) fn prefixed(dictionary: &Dictionary, prefix: &[u8]) -> Result<Vec<KeyEntry>, SegmentError> {
     between(dictionary, prefix, key::after_prefix(prefix).as_deref())
 }
 
-/// What all keys from `first` on have that are before `after`.
+/// Returns the entries of all keys from `first` (inclusive) to `after` (exclusive).
 fn between(dictionary: &Dictionary, first: &[u8], after: Option<&[u8]>) -> Result<Vec<KeyEntry>, SegmentError> {
     let mut found = Vec::new();
     let mut entries = dictionary.from(first)?;
@@ -30,7 +30,7 @@ fn between(dictionary: &Dictionary, first: &[u8], after: Option<&[u8]>) -> Resul
     Ok(found)
 }
 
-/// What the keys of severities have.
+/// Returns the entries for a range of severities.
 pub(super) fn severities(dictionary: &Dictionary, first: Severity, last: Severity) -> Result<Vec<KeyEntry>, SegmentError> {
     if first > last {
         return Ok(Vec::new());
@@ -39,7 +39,7 @@ pub(super) fn severities(dictionary: &Dictionary, first: Severity, last: Severit
     between(dictionary, &key::severity(first.number()), Some(&after))
 }
 
-/// What the keys of a field's values have that a predicate takes. They stand for disjoint sets of rows.
+/// Returns the entries for the field values that match a predicate. Their row sets are disjoint.
 pub(super) fn entries(dictionary: &Dictionary, field: &Field, predicate: &Predicate) -> Result<Vec<KeyEntry>, SegmentError> {
     let prefix = key::field(field);
     let with = |push: &dyn Fn(&mut Vec<u8>)| {
@@ -87,7 +87,7 @@ pub(super) fn entries(dictionary: &Dictionary, field: &Field, predicate: &Predic
     }
 }
 
-/// Adds what the keys of texts have that are numbers in a range. A number begins with a digit, a sign or a point.
+/// Adds the entries of string values that are numbers within a range. A number starts with a digit, a sign or a decimal point.
 fn number_texts(dictionary: &Dictionary, texts: &[u8], range: &Predicate, found: &mut Vec<KeyEntry>) -> Result<(), SegmentError> {
     let first = [texts, b"+"].concat();
     let after = [texts, b":"].concat();
@@ -101,7 +101,7 @@ fn number_texts(dictionary: &Dictionary, texts: &[u8], range: &Predicate, found:
     Ok(())
 }
 
-/// The least key after this one.
+/// Returns the smallest key greater than this one.
 fn next_key(mut key: Vec<u8>) -> Vec<u8> {
     key.push(0);
     key
@@ -122,7 +122,7 @@ fn equal_float(number: Number) -> Option<f64> {
     (number.compare(Number::Float(float)) == Ordering::Equal).then_some(float)
 }
 
-/// The whole numbers between the bounds, both included; `None` if there are none.
+/// Returns the inclusive integer range within the bounds, or `None` if it is empty.
 pub(crate) fn int_range(low: Bound<Number>, high: Bound<Number>) -> Option<(i64, i64)> {
     let first = match low {
         Bound::Unbounded => i64::MIN,
@@ -130,8 +130,8 @@ pub(crate) fn int_range(low: Bound<Number>, high: Bound<Number>) -> Option<(i64,
         Bound::Excluded(Number::Int(int)) => int.checked_add(1)?,
         Bound::Included(Number::Float(float)) | Bound::Excluded(Number::Float(float)) if float < -ABOVE_INT => i64::MIN,
         Bound::Included(Number::Float(float)) | Bound::Excluded(Number::Float(float)) if float >= ABOVE_INT => return None,
-        // The next two conversions are exact: the number is whole and fits. (`ceil` of a number below 2^63 is below it, or is 2^63 never:
-        // numbers that large are whole.)
+        // The next two conversions are exact, because the result is an integer in range. (`ceil` cannot reach 2^63 from below: floats that large
+        // are already integers.)
         Bound::Included(Number::Float(float)) => float.ceil() as i64,
         Bound::Excluded(Number::Float(float)) => (float.floor() as i64).checked_add(1)?,
     };
@@ -147,7 +147,7 @@ pub(crate) fn int_range(low: Bound<Number>, high: Bound<Number>) -> Option<(i64,
     (first <= last).then_some((first, last))
 }
 
-/// The same bound among floating-point numbers. A whole number that none of them equals lies between two neighbours.
+/// Converts a bound to the equivalent float bound. An integer that no float equals falls between two adjacent floats.
 fn float_bound(bound: Bound<Number>, is_low: bool) -> Bound<f64> {
     let (number, is_included) = match bound {
         Bound::Unbounded => return Bound::Unbounded,
@@ -160,9 +160,9 @@ fn float_bound(bound: Bound<Number>, is_low: bool) -> Bound<f64> {
     };
     let is_included = match number.compare(Number::Float(float)) {
         Ordering::Equal => is_included,
-        // The neighbour above: inside a lower bound, outside an upper.
+        // Rounded up: the float is inside a lower bound and outside an upper bound.
         Ordering::Less => is_low,
-        // The neighbour below: the other way round.
+        // Rounded down: the reverse.
         Ordering::Greater => !is_low,
     };
     if is_included { Bound::Included(float) } else { Bound::Excluded(float) }

@@ -1,21 +1,21 @@
-//! What a part of an expression found: whole patterns, and single rows besides.
+//! The matches of a subexpression: whole patterns plus individual rows.
 //!
-//! Most words of log lines are words of patterns. As long as a set is made of whole patterns, AND, OR, NOT and COUNT work on patterns alone and
-//! no row is looked at.
+//! Most words in log lines are pattern words. While a set consists of whole patterns, AND, OR, NOT and COUNT operate on patterns without touching
+//! any row.
 
 use super::PatternSet;
 use crate::error::SegmentError;
 use crate::reader::SegmentReader;
 use siltstone_core::bitmap::{Offsets, RowSet, RowSetBuilder, kernels};
 
-/// The rows of `patterns` and the rows of `rows` (which may meet).
+/// The union of the rows of `patterns` and `rows`, which may overlap.
 #[derive(Clone, Debug)]
 pub(crate) struct Found {
     pub(crate) patterns: PatternSet,
     pub(crate) rows: RowSet,
 }
 
-/// Which cells of a chunk belong to chosen patterns.
+/// How many of a chunk's cells belong to the selected patterns.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Share {
     None,
@@ -23,8 +23,8 @@ pub(super) enum Share {
     All,
 }
 
-/// Below this many rows of a chunk each is looked up; from it on, the cells' rows are made as bits. A look-up takes some 2 ns, the bits of a
-/// whole chunk some 1,000.
+/// Up to this many rows of a chunk are looked up individually; above it, a bitmap of the cells' rows is built. A lookup takes about 2 ns, a whole
+/// chunk's bitmap about 1,000 ns.
 pub(super) const LOOKUP_ROWS_MAX: u32 = 300;
 
 impl Found {
@@ -62,7 +62,7 @@ impl Found {
         if other.rows.is_empty() || patterns.is_empty() {
             return Ok(Self { patterns, rows });
         }
-        // Only patterns that the other's rows have must be taken apart.
+        // Only the patterns that occur in the other set's rows need to be expanded to rows.
         let hit = PatternSet::from_sorted(patterns_of(&other.rows, reader)?, reader.patterns.len()).and(&patterns);
         if hit.is_empty() {
             return Ok(Self { patterns, rows });
@@ -71,7 +71,7 @@ impl Found {
         Ok(Self { patterns: patterns.and_not(&hit), rows: rows.or(&taken_apart) })
     }
 
-    /// How many rows there are.
+    /// Returns the number of rows.
     pub(crate) fn count(&self, reader: &SegmentReader) -> Result<u64, SegmentError> {
         let by_patterns = self.patterns.count_rows(&reader.pattern_rows);
         if self.rows.is_empty() || by_patterns == 0 {
@@ -90,7 +90,7 @@ impl Found {
     }
 }
 
-/// Marks the cells of a chunk whose patterns are chosen.
+/// Marks the cells of a chunk whose patterns are in the set.
 pub(super) fn choose(chunk: u32, patterns: &PatternSet, reader: &SegmentReader, is_chosen: &mut Vec<bool>) -> Share {
     let cells = reader.layout.cells.patterns(chunk);
     is_chosen.clear();
@@ -119,10 +119,10 @@ pub(super) fn choose(chunk: u32, patterns: &PatternSet, reader: &SegmentReader, 
 }
 
 fn corrupt_rows() -> SegmentError {
-    SegmentError::corrupt("postings", "rows do not ascend")
+    SegmentError::corrupt("postings", "rows are not in ascending order")
 }
 
-/// The rows of patterns.
+/// Expands patterns to their rows.
 pub(crate) fn rows_of(patterns: &PatternSet, reader: &SegmentReader) -> Result<RowSet, SegmentError> {
     let mut out = RowSetBuilder::new();
     let mut is_chosen = Vec::new();
@@ -135,7 +135,7 @@ pub(crate) fn rows_of(patterns: &PatternSet, reader: &SegmentReader) -> Result<R
         out.push_block(chunk, &block).map_err(|_| corrupt_rows())
     };
     match patterns.as_list() {
-        // The chunks of few patterns are known without looking at all chunks.
+        // For a few patterns, look up their chunks instead of scanning all chunks.
         Some(list) if list.len() < 64 => {
             let mut chunks: Vec<u32> = list.iter().flat_map(|pattern| reader.layout.cells.of_pattern(*pattern)).map(|(chunk, _)| *chunk).collect();
             chunks.sort_unstable();
@@ -147,7 +147,7 @@ pub(crate) fn rows_of(patterns: &PatternSet, reader: &SegmentReader) -> Result<R
     Ok(out.finish())
 }
 
-/// The patterns that rows have, ascending.
+/// Returns the distinct patterns of the rows, in ascending order.
 pub(crate) fn patterns_of(rows: &RowSet, reader: &SegmentReader) -> Result<Vec<u32>, SegmentError> {
     let mut patterns = Vec::new();
     for (chunk, offsets) in rows.chunks() {
@@ -169,10 +169,10 @@ pub(crate) fn patterns_of(rows: &RowSet, reader: &SegmentReader) -> Result<Vec<u
 }
 
 fn missing_row() -> SegmentError {
-    SegmentError::corrupt("postings", "a row does not exist")
+    SegmentError::corrupt("postings", "row out of range")
 }
 
-/// Those of `rows` that are of one of `patterns` (`keep`), or those that are not.
+/// Returns the rows that belong to `patterns` if `keep` is set, otherwise those that do not.
 pub(crate) fn filter(rows: &RowSet, patterns: &PatternSet, keep: bool, reader: &SegmentReader) -> Result<RowSet, SegmentError> {
     let mut out = RowSetBuilder::new();
     let mut is_chosen = Vec::new();
@@ -202,7 +202,7 @@ pub(crate) fn filter(rows: &RowSet, patterns: &PatternSet, keep: bool, reader: &
     Ok(out.finish())
 }
 
-/// How many of `rows` are of one of `patterns`.
+/// Counts the rows that belong to `patterns`.
 pub(crate) fn count_common(rows: &RowSet, patterns: &PatternSet, reader: &SegmentReader) -> Result<u64, SegmentError> {
     let mut count = 0;
     let mut is_chosen = Vec::new();
@@ -218,7 +218,7 @@ pub(crate) fn count_common(rows: &RowSet, patterns: &PatternSet, reader: &Segmen
 
 fn count_common_in_chunk(chunk: u32, offsets: Offsets<'_>, is_chosen: &[bool], reader: &SegmentReader) -> Result<u64, SegmentError> {
     if offsets.count() == reader.layout.chunks.rows(chunk) {
-        // All rows of the chunk: the cells' counts say it.
+        // All rows of the chunk: the cell counts suffice.
         return Ok(reader.layout.cells.counts(chunk).iter().zip(is_chosen).filter(|(_, chosen)| **chosen).map(|(count, _)| u64::from(*count)).sum());
     }
     if offsets.count() <= LOOKUP_ROWS_MAX {

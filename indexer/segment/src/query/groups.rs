@@ -1,4 +1,4 @@
-//! Counts by what rows have: chunk by chunk, from the postings of a column's values and from what patterns have of a field. Rows are not read.
+//! Grouped counts, computed per chunk from the postings of a column's values and from the field values in patterns. Rows are not read.
 
 use super::{Evaluator, Found};
 use crate::body_field::BodyField;
@@ -15,28 +15,28 @@ use siltstone_query::{Expr, Field};
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
-/// What NaN is called: it has no key of its own.
+/// The group name for NaN, which has no dictionary key.
 const NOT_A_NUMBER: &str = "NaN";
 
-/// To make the bitmap of a value is taken to cost as much as to count so many rows one by one.
+/// The estimated cost of building a value's bitmap, in units of counting one row.
 const BITMAP_COST_ROWS: usize = 16;
 
-/// A value with so few rows is kept only if one of them matches: a narrow count by an id takes no memory for all other ids.
+/// A value with at most this many rows is kept only if one of them matches, so that a selective count by id uses no memory for the other ids.
 const RARE_ROWS_MAX: u64 = 64;
 
-/// Where a column's values come from.
+/// The source of a column's values.
 pub(super) enum Opened<'a> {
-    /// All rows have the same.
+    /// All rows have the same value.
     Fixed,
     /// The rows of each value, by chunk.
     Rows(Vec<ValueRows<'a>>),
-    /// A field of the body, and the numbers of its constant values.
+    /// A body field, and the value numbers of its constants.
     InBody(Arc<BodyField>, Vec<u32>),
-    /// Patterns, and the number of each that was met.
+    /// Patterns, with the value number of each one encountered.
     Patterns(Vec<u32>),
 }
 
-/// Rows of one chunk that have a value.
+/// The rows of one chunk that have a given value.
 pub(super) struct ValueRows<'a> {
     chunk: u32,
     number: u32,
@@ -91,7 +91,7 @@ impl<'a> Evaluator<'a> {
         Ok(())
     }
 
-    /// The offsets of a chunk by the parts of time that they lie in. Rows come nearly in the order of time, so runs are long.
+    /// Splits a chunk's offsets into runs by time interval. Rows are nearly in time order, so the runs are long.
     fn runs_of(&self, chunk: u32, grouper: &mut Grouper<'_>) -> Result<Vec<(Run, usize)>, SegmentError> {
         let (times, chunks) = (self.timestamps(chunk)?, &self.reader.layout.chunks);
         let (mut runs, mut rank) = (Vec::new(), 0);
@@ -107,7 +107,7 @@ impl<'a> Evaluator<'a> {
     /// Counts rows by the values of one column, 64 at a time.
     fn count_bitmaps(&self, mut rest: Block, values: &[ValueRows<'a>], runs: &[(Run, usize)], grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
         let mut count = |number, rows: &Block| runs.iter().for_each(|(run, part)| grouper.add_rows(number, *part, u64::from(rows.count_run(*run))));
-        // From the last on, so that NaN gets the rows that no other value has.
+        // Iterate in reverse, so that NaN gets the rows that no other value has.
         for value in values.iter().rev() {
             let mut rows = match &value.rows {
                 ChunkRows::One(offset) => Block::from_iter([*offset]),
@@ -127,7 +127,7 @@ impl<'a> Evaluator<'a> {
         columns.iter().enumerate().map(|(index, column)| self.open_column(index, column, found, grouper)).collect()
     }
 
-    /// Says what some rows of a chunk have in all columns.
+    /// Passes the value numbers of some rows of a chunk, in all columns, to the grouper.
     pub(super) fn number_chunk(&self, opened: &mut [Opened<'a>], chunk: u32, among: &Block, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
         grouper.begin();
         opened.iter_mut().enumerate().try_for_each(|(index, column)| self.number_rows(index, column, chunk, among, grouper))
@@ -156,7 +156,7 @@ impl<'a> Evaluator<'a> {
         for (_, entry) in &values {
             lengths.push(self.reader.rows_len(&entry.rows)?);
         }
-        // What is NaN stands among others there.
+        // The NaN entry also covers rows with other values.
         let is_all = |rows: &u64| *rows == self.reader.row_count() && values.iter().all(|(value, _)| value != NOT_A_NUMBER);
         if let Some(place) = lengths.iter().position(is_all).or_else(|| values.is_empty().then_some(0)) {
             let number = values.get(place).map_or(0, |(value, _)| grouper.number(index, value));
@@ -175,8 +175,8 @@ impl<'a> Evaluator<'a> {
         Ok(Opened::Rows(rows))
     }
 
-    /// The values of the keys with a prefix, and what each has. First comes NaN, where some rows have that: of all that exist, other values are then
-    /// told too.
+    /// Returns the values and entries of the keys with a prefix. If any rows are NaN, that comes first; its entry covers all rows that have the
+    /// field, and later values override it.
     fn values_with(
         &self,
         prefix: &[u8],
@@ -197,7 +197,7 @@ impl<'a> Evaluator<'a> {
                 _ => key::value(rest).map(|value| text_of(&value)),
             };
             let (value, rows_of_value) =
-                (value.ok_or(SegmentError::corrupt("dictionary", "a key has no value"))?, self.reader.rows_len(&entry.rows)?);
+                (value.ok_or(SegmentError::corrupt("dictionary", "key without a value"))?, self.reader.rows_len(&entry.rows)?);
             rows = rows_of_value.saturating_add(rows);
             if rows_of_value > RARE_ROWS_MAX || self.may_match(&entry.rows, found, &mut blocks)? {
                 grouper.reserve_value(&value);
@@ -212,7 +212,7 @@ impl<'a> Evaluator<'a> {
         Ok(values)
     }
 
-    /// False only if none of these rows was found. `blocks` keeps what was found, chunk by chunk.
+    /// Returns false only if none of these rows matched. `blocks` caches the matches per chunk.
     fn may_match(&self, rows: &RowsRef, found: &Found, blocks: &mut FxHashMap<u32, Option<Block>>) -> Result<bool, SegmentError> {
         let mut listed = Vec::new();
         self.add_rows_of(rows, 0, &mut listed)?;
@@ -250,14 +250,15 @@ impl<'a> Evaluator<'a> {
         Ok(())
     }
 
-    /// Says what some rows of a chunk have in a column.
+    /// Passes the value numbers of some rows of a chunk, in one column, to the grouper.
     fn number_rows(&self, index: usize, column: &mut Opened<'a>, chunk: u32, among: &Block, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
         let layout = &self.reader.layout;
         match column {
             Opened::Fixed => {}
             Opened::Rows(values) => {
                 let values = values_in(values, chunk);
-                // Whole cells of all values are numbered in one pass over the rows. NaN has all rows with a value, so it goes first and alone.
+                // Whole cells of all values are numbered in one pass over the rows. NaN covers all rows that have a value, so it goes first and
+                // separately.
                 let (first, others) =
                     values.split_at(usize::from(values.first().is_some_and(|value| grouper.value(index, value.number) == NOT_A_NUMBER)));
                 for values in [first, others].into_iter().filter(|values| !values.is_empty()) {
@@ -313,7 +314,7 @@ impl<'a> Evaluator<'a> {
     }
 }
 
-/// The values in a chunk, where postings of one column at most tell rows apart.
+/// Returns the values in a chunk if at most one column varies and that column comes from postings.
 fn only_values<'o, 'a>(opened: &'o [Opened<'a>], chunk: u32) -> Option<&'o [ValueRows<'a>]> {
     let mut varying = opened.iter().filter(|column| !matches!(column, Opened::Fixed));
     match (varying.next(), varying.next()) {

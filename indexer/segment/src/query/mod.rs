@@ -1,4 +1,4 @@
-//! Answers expressions on a segment: plan (look the keys up, order by cardinality), then evaluate (patterns first, rows only where needed).
+//! Evaluates expressions on a segment in two steps: plan (look up keys, order by cardinality), then evaluate (patterns first, rows only as needed).
 
 mod alignment;
 mod body;
@@ -40,7 +40,7 @@ pub(crate) struct Evaluator<'a> {
 impl Evaluator<'_> {
     /// All rows of a chunk.
     pub(crate) fn rows_of_chunk(&self, ordinal: u32) -> Result<ChunkRows, SegmentError> {
-        let missing = SegmentError::corrupt("postings", "a chunk does not exist");
+        let missing = SegmentError::corrupt("postings", "chunk out of range");
         let chunk = self.reader.chunks().get(ordinal as usize).copied().ok_or(missing)?;
         let rows = self.fetcher.rows(chunk.id).map_err(|source| SegmentError::Fetch { what: "rows", chunk: chunk.id, source })?;
         if rows.rows.len() == chunk.rows as usize && rows.offsets.len() == rows.rows.len() {

@@ -1,5 +1,5 @@
-//! Which fields there are: attributes stand in the dictionary, fields of bodies in patterns. For remarks about names that no entry has, so there are
-//! bounds, and what is newest comes first.
+//! Lists field names: attributes from the dictionary, body fields from patterns. The list only serves hints about unknown names, so the work is
+//! bounded and the newest data comes first.
 
 use super::Evaluator;
 use crate::error::SegmentError;
@@ -9,10 +9,10 @@ use crate::source::TimeOrder;
 use siltstone_line::names_of_pattern;
 use std::collections::BTreeSet;
 
-/// Patterns that are read for their names, at most. Text that does not repeat has a pattern a row.
+/// The maximum number of patterns read for field names. Non-repetitive text has one pattern per row.
 const PATTERNS_MAX: usize = 1 << 14;
 
-/// Chunks that are read for names in which a part varies, such as `p99`.
+/// The maximum number of chunks read for names with a variable part, such as `p99`.
 const CHUNKS_MAX: usize = 4;
 
 impl Evaluator<'_> {
@@ -44,7 +44,7 @@ impl Evaluator<'_> {
         Ok(self.reader.field_names.get_or_init(|| names).clone())
     }
 
-    /// The names of all attributes; `None` where there are too many.
+    /// Returns the names of all attributes, or `None` if there are too many.
     pub(crate) fn attribute_names(&self) -> Result<Option<BTreeSet<String>>, SegmentError> {
         if let Some(known) = self.reader.attribute_names.get() {
             return Ok(known.clone());
@@ -59,7 +59,7 @@ impl Evaluator<'_> {
         while let Some(first) = from.take_if(|_| names.len() < NAMES_MAX) {
             let mut entries = self.reader.dictionary.from(&first)?;
             if let Some(name) = entries.next()?.and_then(|(key, _)| key::attribute_name(key)) {
-                // The keys of a damaged dictionary may lead back.
+                // Keys in a corrupt dictionary could lead backwards and loop forever.
                 from = key::after_prefix(&key::attribute(name)).filter(|next| *next > first);
                 names.insert(name.to_owned());
             }

@@ -1,9 +1,9 @@
 //! A set of a segment's patterns.
 
-/// Patterns by number. Few are a sorted list, many are bits.
+/// A set of pattern numbers: a sorted list when sparse, a bitmap when dense.
 #[derive(Clone, Debug)]
 pub(crate) struct PatternSet {
-    /// How many patterns the segment has.
+    /// The number of patterns in the segment.
     universe: usize,
     form: Form,
 }
@@ -14,7 +14,7 @@ enum Form {
     Bits(Vec<u64>),
 }
 
-/// A list takes 32 bits an element, bits take one a pattern: below this share a list is smaller, and quicker to walk.
+/// A list takes 32 bits per element and a bitmap one bit per pattern. Below this density, a list is smaller and faster to iterate.
 const LIST_SHARE: usize = 32;
 
 impl PatternSet {
@@ -30,7 +30,7 @@ impl PatternSet {
         Self { universe, form: Form::Bits(bits) }
     }
 
-    /// From ascending, distinct numbers below `universe`.
+    /// Builds a set from ascending, distinct numbers below `universe`.
     pub(crate) fn from_sorted(patterns: Vec<u32>, universe: usize) -> Self {
         if patterns.len() * LIST_SHARE <= universe {
             return Self { universe, form: Form::List(patterns) };
@@ -48,13 +48,13 @@ impl PatternSet {
         if count * LIST_SHARE <= universe { Self { universe, form: Form::List(set.iter().collect()) } } else { set }
     }
 
-    /// How many patterns the segment has.
+    /// Returns the number of patterns in the segment.
     pub(crate) const fn universe(&self) -> usize {
         self.universe
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        // Bits are never empty: they are turned into a list first.
+        // An empty bitmap is normally converted to a list first.
         match &self.form {
             Form::List(list) => list.is_empty(),
             Form::Bits(bits) => bits.iter().all(|word| *word == 0),
@@ -76,7 +76,7 @@ impl PatternSet {
         }
     }
 
-    /// The list, where the set is small.
+    /// Returns the list, if the set is sparse.
     pub(crate) fn as_list(&self) -> Option<&[u32]> {
         match &self.form {
             Form::List(list) => Some(list),
@@ -84,7 +84,7 @@ impl PatternSet {
         }
     }
 
-    /// Ascending.
+    /// Iterates in ascending order.
     pub(crate) fn iter(&self) -> Box<dyn Iterator<Item = u32> + '_> {
         match &self.form {
             Form::List(list) => Box::new(list.iter().copied()),
@@ -160,7 +160,7 @@ impl PatternSet {
         }
     }
 
-    /// How many rows the patterns have together.
+    /// Returns the total row count of the patterns.
     pub(crate) fn count_rows(&self, pattern_rows: &[u32]) -> u64 {
         match &self.form {
             Form::List(list) => list.iter().map(|pattern| u64::from(pattern_rows[*pattern as usize])).sum(),

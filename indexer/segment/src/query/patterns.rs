@@ -1,5 +1,5 @@
-//! The patterns of the rows that match. Cells say how many rows of a chunk each pattern has, so that whole patterns and whole chunks are counted
-//! without a look at their rows; times and examples are looked up for those patterns alone that somebody wants to see.
+//! Groups the matching rows by pattern. Cells hold each pattern's row count per chunk, so whole patterns and whole chunks are counted without
+//! reading rows. Timestamps and examples are looked up only for the patterns that the caller requests.
 
 use super::{Evaluator, Found};
 use crate::error::SegmentError;
@@ -10,10 +10,10 @@ use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::PatternHash;
 use siltstone_query::Expr;
 
-/// Where one in so many of a segment's patterns is found, or more, the hashes of all are made at once, and kept for the next query.
+/// If at least one in this many patterns matches, the hashes of all patterns are computed together and cached for later queries.
 const HASHED_SHARE: usize = 32;
 
-/// What is known of a pattern's matching rows without a look at them.
+/// Statistics about a pattern's matching rows that are available without reading them.
 #[derive(Clone, Copy)]
 struct Tally {
     rows: u32,
@@ -23,9 +23,9 @@ struct Tally {
 /// The matching rows of each pattern.
 struct FoundPatterns<'a> {
     evaluator: Evaluator<'a>,
-    /// Whole patterns, and rows of others.
+    /// Whole patterns, and individual rows of other patterns.
     found: Found,
-    /// An element a pattern of the segment.
+    /// One element per pattern of the segment.
     tallies: Vec<Tally>,
 }
 
@@ -54,7 +54,7 @@ impl<'a> Evaluator<'a> {
         Ok(SourcePatterns { rows, lookup: Box::new(FoundPatterns { evaluator: self, found, tallies }) })
     }
 
-    /// Counts what was found, pattern by pattern. No row is of a pattern that was found whole.
+    /// Counts the matches per pattern. No individual row may belong to a pattern that matched as a whole.
     fn tally(&self, found: &Found) -> Result<Vec<Tally>, SegmentError> {
         let reader = self.reader;
         let mut tallies = vec![Tally { rows: 0, latest_ns: i64::MIN }; reader.patterns.len()];
@@ -62,7 +62,7 @@ impl<'a> Evaluator<'a> {
             let rows = reader.pattern_rows[pattern as usize];
             tallies[pattern as usize] = Tally { rows, latest_ns: reader.patterns.meta(pattern).last_ns };
         }
-        let missing = || SegmentError::corrupt("postings", "a row does not exist");
+        let missing = || SegmentError::corrupt("postings", "row out of range");
         for (ordinal, offsets) in found.rows.chunks() {
             let chunk = reader.chunks().get(ordinal as usize).ok_or_else(missing)?;
             let patterns = reader.layout.cells.patterns(ordinal);
@@ -98,7 +98,7 @@ impl FoundPatterns<'_> {
         Ok(rows)
     }
 
-    /// The time of a pattern's first matching row in an order. Chunks are mostly in the order of time: few of them are looked at.
+    /// Returns the timestamp of a pattern's first matching row in the given order. Chunks are mostly in time order, so few are read.
     fn first_ns(&self, pattern: u32, order: TimeOrder) -> Result<i64, SegmentError> {
         let Evaluator { reader, .. } = self.evaluator;
         let places = reader.layout.cells.of_pattern(pattern);
@@ -106,7 +106,7 @@ impl FoundPatterns<'_> {
             TimeOrder::Newest => Box::new(places.iter().rev()),
             TimeOrder::Oldest => Box::new(places.iter()),
         };
-        // Turned, the first time in the order is the greatest.
+        // After normalization, the first timestamp in the order is the greatest.
         let turn = |time_ns: i64| order.turn_bounds((time_ns, time_ns)).0;
         let mut first: Option<i64> = None;
         for place in places {
@@ -123,7 +123,7 @@ impl FoundPatterns<'_> {
                 }
             }
         }
-        first.map(turn).ok_or(SegmentError::corrupt("forward", "a cell has no rows"))
+        first.map(turn).ok_or(SegmentError::corrupt("forward", "cell has no rows"))
     }
 
     /// The matching row of a pattern with the highest address.
@@ -134,7 +134,7 @@ impl FoundPatterns<'_> {
                 return Ok(RowAddress::new(reader.chunks()[place.0 as usize].id, usize::from(offset)));
             }
         }
-        Err(SegmentError::corrupt("forward", "a cell has no rows"))
+        Err(SegmentError::corrupt("forward", "cell has no rows"))
     }
 }
 

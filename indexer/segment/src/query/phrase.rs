@@ -1,10 +1,10 @@
-//! Words one after another.
+//! Phrase matching.
 //!
-//! A token with an ASCII digit stands in a slot, any other is a word of the pattern: the splitter makes a variable of every run that has an ASCII
-//! digit, and most variables are one token with that digit. So a pattern alone says where a phrase may lie and in which slots its digit
-//! tokens must stand; rows are then found by the tokens' postings and slots, cell by cell, without a look at the rows. Rows of which a variable is
-//! something else ("irregular": colours, scripts without spaces) are the exception: those that have all the tokens are looked at, but for rows of
-//! patterns that have the phrase in their own words.
+//! A token with an ASCII digit is stored in a slot; any other token is a pattern word. This holds because the splitter turns every run with an
+//! ASCII digit into a variable, and most variables are a single token. The pattern alone therefore determines where a phrase can match and which
+//! slots must hold its digit tokens. Rows are then found cell by cell from the tokens' postings and slots, without being read. The exception is
+//! irregular rows, which have other kinds of variables (color codes, scripts without spaces). Those that contain all the tokens are read, unless
+//! their pattern's words already contain the phrase.
 
 use super::alignment::Alignments;
 use super::{Evaluator, Found, PatternSet, Within};
@@ -16,7 +16,7 @@ use crate::scan::RowText;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::RowSet;
 
-/// A row that may have the phrase, with the places that are left: a bit an alignment of its pattern.
+/// A row that may contain the phrase, with one bit for each alignment of its pattern that is still possible.
 #[derive(Clone, Copy)]
 struct Candidate {
     offset: u16,
@@ -41,7 +41,7 @@ impl Evaluator<'_> {
         if slot_tokens.is_empty() {
             found.patterns = alignments.patterns_with_words(self.reader)?;
         } else {
-            // Patterns with more alignments than a pass looks at come again; there are mostly none.
+            // Patterns with more alignments than one pass handles need further passes. This is rare.
             while !alignments.is_done() {
                 let rows = self.rows_with_slots(entries, &slot_tokens, &mut alignments, limits)?;
                 found.rows = found.rows.or(&rows);
@@ -60,7 +60,7 @@ impl Evaluator<'_> {
         Ok(PatternSet::from_sorted(patterns, self.reader.patterns.len()))
     }
 
-    /// Regular rows that have the phrase, of which some tokens stand in slots.
+    /// Returns the regular rows that contain a phrase with slot tokens.
     fn rows_with_slots(
         &self,
         entries: &[KeyEntry],
@@ -68,7 +68,7 @@ impl Evaluator<'_> {
         alignments: &mut Alignments<'_>,
         limits: Within<'_>,
     ) -> Result<RowSet, SegmentError> {
-        // The rarest token names the candidates, the others strike out.
+        // The rarest token produces the candidates; the others filter them.
         let mut order: Vec<(u64, usize)> = Vec::new();
         for (place, token) in slot_tokens.iter().enumerate() {
             order.push((self.reader.rows_len(&entries[*token].rows)?, place));
@@ -100,10 +100,10 @@ impl Evaluator<'_> {
             let of_chunk = candidates.iter().map(|candidate| chunk << CHUNK_ROWS_BITS | u32::from(candidate.offset));
             rows.extend(of_chunk.filter(|row| !self.reader.irregular.contains(*row)).map(u64::from));
         }
-        RowSet::from_sorted(rows).map_err(|_| SegmentError::corrupt("postings", "rows do not ascend"))
+        RowSet::from_sorted(rows).map_err(|_| SegmentError::corrupt("postings", "rows are not in ascending order"))
     }
 
-    /// The rows of a chunk in which the token at `place` stands where an alignment has it.
+    /// Collects the rows of a chunk in which the token at `place` is in a slot that fits an alignment.
     fn name_candidates(
         &self,
         chunk: u32,
@@ -134,7 +134,7 @@ impl Evaluator<'_> {
         Ok(())
     }
 
-    /// Keeps the candidates in which the token at `place`, too, stands where an alignment has it.
+    /// Keeps the candidates in which the token at `place` also fits one of the remaining alignments.
     fn strike_out(
         &self,
         chunk: u32,
@@ -157,7 +157,7 @@ impl Evaluator<'_> {
         Ok(())
     }
 
-    /// Irregular rows that have the phrase: those that have all its tokens are looked at, but for rows of `found` patterns, which all have it.
+    /// Returns the irregular rows that contain the phrase. Rows with all its tokens are read, except those of `found` patterns, which all match.
     fn irregular_rows(&self, words: &[String], entries: &[KeyEntry], found: &PatternSet, limits: Within<'_>) -> Result<RowSet, SegmentError> {
         let mut candidates = Found::of_rows(self.reader.irregular_set.clone(), self.reader);
         if let Within::Rows(rows) = limits {
@@ -184,6 +184,6 @@ impl Evaluator<'_> {
                 }
             }
         }
-        RowSet::from_sorted(kept).map_err(|_| SegmentError::corrupt("irregular rows", "rows do not ascend"))
+        RowSet::from_sorted(kept).map_err(|_| SegmentError::corrupt("irregular rows", "rows are not in ascending order"))
     }
 }

@@ -1,4 +1,4 @@
-//! An expression with what the dictionary says of its parts: first the keys are looked up, so that the work can be ordered by cardinality.
+//! Query plans: an expression annotated with dictionary entries. Keys are looked up first, so that the work can be ordered by cardinality.
 
 use super::body::BodyMatch;
 use super::prose::ProsePhrase;
@@ -12,33 +12,33 @@ use crate::texts::FoundText;
 use siltstone_query::{Expr, Field, Text, TimeRange};
 use std::sync::Arc;
 
-/// A part of a plan, with a bound of its rows.
+/// A plan node with an upper bound on its rows.
 #[derive(Debug)]
 pub(crate) struct Node<'e> {
     pub(crate) expr: &'e Expr,
     pub(crate) kind: NodeKind<'e>,
-    /// How many rows it has at most; how many it has, if `is_exact`.
+    /// An upper bound on the row count; exact if `is_exact` is set.
     pub(crate) rows: u64,
     pub(crate) is_exact: bool,
 }
 
-/// What a part does.
+/// The operation of a plan node.
 #[derive(Debug)]
 pub(crate) enum NodeKind<'e> {
     Nothing,
     All,
     /// The union of keys' postings.
     Keys(Vec<KeyEntry>),
-    /// Words in a row, with what the dictionary has of each.
+    /// A phrase, with the dictionary entry of each word.
     Phrase(&'e [String], Vec<KeyEntry>),
-    /// Words in a row within an attribute.
+    /// A phrase within an attribute.
     Prose(ProsePhrase<'e>),
     Time(TimeRange),
     /// Whole patterns.
     Patterns(PatternSet),
     /// A field of the body.
     Body(BodyMatch<'e>),
-    /// A text anywhere in bodies, which is found already.
+    /// A substring of bodies, already evaluated.
     Contained(Arc<FoundText>),
     And(Vec<Node<'e>>),
     Or(Vec<Node<'e>>),
@@ -46,7 +46,7 @@ pub(crate) enum NodeKind<'e> {
 }
 
 impl<'e> Evaluator<'_> {
-    /// Looks an expression's keys up.
+    /// Plans an expression by looking up its keys.
     pub(crate) fn plan(&self, expr: &'e Expr) -> Result<Node<'e>, SegmentError> {
         let total = self.reader.row_count();
         let node = |kind, rows, is_exact| Node { expr, kind, rows, is_exact };
@@ -88,7 +88,7 @@ impl<'e> Evaluator<'_> {
                 if rows == 0 { nothing() } else { node(NodeKind::Patterns(patterns), rows, true) }
             }
             Expr::And(parts) => {
-                // To find a text all patterns are looked at: only where the rest leaves anything.
+                // A substring search scans all patterns, so plan it only if the other parts match anything.
                 let (late, early) = parts.iter().partition::<Vec<_>, _>(|part| contains_text(part));
                 let mut nodes = early.into_iter().map(|part| self.plan(part)).collect::<Result<Vec<_>, _>>()?;
                 if nodes.iter().any(|node| node.rows == 0) {
@@ -98,8 +98,8 @@ impl<'e> Evaluator<'_> {
                     nodes.push(self.plan(part)?);
                 }
                 nodes.retain(|node| !matches!(node.kind, NodeKind::All));
-                // Few rows first, but what reads values only for the chunks that are left; what is excluded comes last, when few rows are left to
-                // exclude from.
+                // Order by ascending row count. Nodes that read values come later, so they read only the remaining chunks. Exclusions come last,
+                // when few rows are left.
                 nodes.sort_by_key(|node| (matches!(node.kind, NodeKind::Not(_)), node.reads_values(), node.rows));
                 let rows = nodes.iter().map(|node| node.rows).min().unwrap_or(total);
                 match nodes.len() {
@@ -119,12 +119,12 @@ impl<'e> Evaluator<'_> {
                 if rows == 0 { nothing() } else { node(NodeKind::Not(Box::new(inner)), rows, is_exact) }
             }
         };
-        // What all rows have, such as a time in a range around them, needs no look at any.
+        // A condition that all rows satisfy, such as a time range that covers them, needs no evaluation.
         let is_all = planned.is_exact && planned.rows == total && total > 0;
         Ok(if is_all { node(NodeKind::All, total, true) } else { planned })
     }
 
-    /// What finds a text in bodies.
+    /// Plans a text search in bodies.
     pub(super) fn plan_bodies(&self, expr: &'e Expr, text: &'e Text) -> Result<Node<'e>, SegmentError> {
         match text {
             Text::Term(term) => self.keys(expr, vec![self.reader.token(term)?]),
@@ -156,14 +156,14 @@ impl<'e> Evaluator<'_> {
         Node { expr, kind: if rows == 0 { NodeKind::Nothing } else { NodeKind::Or(nodes) }, rows, is_exact }
     }
 
-    /// The union of what keys have.
+    /// Plans the union of the keys' postings.
     pub(super) fn keys(&self, expr: &'e Expr, entries: Vec<KeyEntry>) -> Result<Node<'e>, SegmentError> {
         let may_meet = entries.len() > 1;
         let node = self.disjoint_keys(expr, entries)?;
         Ok(Node { is_exact: node.is_exact && !may_meet, ..node })
     }
 
-    /// As [`keys`](Self::keys), of keys that no row has two of: their rows add up.
+    /// Like [`keys`](Self::keys), for keys with disjoint rows, whose counts add up.
     fn disjoint_keys(&self, expr: &'e Expr, mut entries: Vec<KeyEntry>) -> Result<Node<'e>, SegmentError> {
         let mut rows = 0;
         let mut is_exact = true;
@@ -177,7 +177,7 @@ impl<'e> Evaluator<'_> {
         Ok(Node { expr, kind, rows: rows.min(self.reader.row_count()), is_exact })
     }
 
-    /// How many rows a key has at most, and whether it has just so many.
+    /// Returns an upper bound on a key's row count, and whether it is exact.
     fn count_entry(&self, entry: &KeyEntry) -> Result<(u64, bool), SegmentError> {
         let by_rows = self.reader.rows_len(&entry.rows)?;
         let by_words = self.reader.word_rows(&entry.words)?;
@@ -185,7 +185,7 @@ impl<'e> Evaluator<'_> {
     }
 }
 
-/// Whether an expression asks for a text anywhere in bodies.
+/// Returns whether an expression contains a substring search.
 fn contains_text(expr: &Expr) -> bool {
     match expr {
         Expr::Contains(_) => true,
@@ -196,7 +196,7 @@ fn contains_text(expr: &Expr) -> bool {
 }
 
 impl Node<'_> {
-    /// Whether values of rows are read, which costs more than anything that the segment holds.
+    /// Returns whether evaluation reads row values, which costs more than any lookup in the segment.
     fn reads_values(&self) -> bool {
         match &self.kind {
             NodeKind::Body(body) => body.reads_values(),
@@ -206,7 +206,7 @@ impl Node<'_> {
         }
     }
 
-    /// As people read it.
+    /// Describes the plan for users.
     pub(crate) fn explain(&self) -> Plan {
         let parts = match &self.kind {
             NodeKind::And(parts) | NodeKind::Or(parts) => parts.iter().map(Node::explain).collect(),
@@ -226,10 +226,10 @@ impl Node<'_> {
             NodeKind::Time(_) => format!("select {}: by chunk, then timestamps of chunks on the edge", self.expr),
             NodeKind::Patterns(patterns) => format!("select {} patterns", patterns.len()),
             NodeKind::Body(body) => body.explain(self.expr),
-            NodeKind::Contained(text) => format!("find {}: {} patterns as a whole, and by tokens", self.expr, text.found.patterns.len()),
+            NodeKind::Contained(text) => format!("find {}: {} whole patterns, others by tokens", self.expr, text.found.patterns.len()),
             NodeKind::And(_) => "intersect, fewest rows first".to_owned(),
             NodeKind::Or(_) => "unite".to_owned(),
-            NodeKind::Not(_) => "all but".to_owned(),
+            NodeKind::Not(_) => "all rows except".to_owned(),
         };
         Plan { action, rows: self.rows, is_exact: self.is_exact, parts }
     }

@@ -1,4 +1,4 @@
-//! Words within attributes that people read: a key a word and attribute. A phrase is verified in the attributes of the rows that have all its words.
+//! Word search in prose attributes, with one key per word and attribute. A phrase is verified against the attributes of rows that have all its words.
 
 use super::plan::{Node, NodeKind};
 use super::{Evaluator, Within, field};
@@ -10,18 +10,18 @@ use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::{Block, RowSet};
 use siltstone_query::{Expr, Text};
 
-/// Words one after another within one attribute.
+/// A phrase within one attribute.
 #[derive(Debug)]
 pub(crate) struct ProsePhrase<'e> {
     text: Text,
-    /// The attribute, if only one will do.
+    /// The attribute, if the search is restricted to one.
     name: Option<&'e str>,
-    /// Of each word: what the dictionary has of it, attribute by attribute.
+    /// For each word, its dictionary entries, one per attribute.
     words: Vec<Vec<KeyEntry>>,
 }
 
 impl<'e> Evaluator<'_> {
-    /// What finds a text within attributes, or within the one of this name. `None` where no row can have it.
+    /// Plans a text search in all attributes, or in the named one. Returns `None` if no row can match.
     pub(super) fn plan_prose(&self, expr: &'e Expr, text: Text, name: Option<&'e str>) -> Result<Option<Node<'e>>, SegmentError> {
         if !self.reader.has_prose()? {
             return Ok(None);
@@ -48,7 +48,7 @@ impl<'e> Evaluator<'_> {
         Ok((node.rows > 0).then_some(node))
     }
 
-    /// What the keys with a prefix have, of one attribute or of all.
+    /// Returns the entries of the keys with a prefix, for one attribute or for all.
     fn prose_keys(&self, prefix: &[u8], name: Option<&str>) -> Result<Vec<KeyEntry>, SegmentError> {
         let Some(name) = name else { return field::prefixed(&self.reader.dictionary, prefix) };
         if prefix.last() == Some(&0) {
@@ -87,6 +87,6 @@ impl<'e> Evaluator<'_> {
                 found.push(u64::from(ordinal) << CHUNK_ROWS_BITS | u64::from(offset));
             }
         }
-        RowSet::from_sorted(found).map_err(|_| SegmentError::corrupt("postings", "rows do not ascend"))
+        RowSet::from_sorted(found).map_err(|_| SegmentError::corrupt("postings", "rows are not in ascending order"))
     }
 }

@@ -1,7 +1,7 @@
 //! Scores rows and keeps the best.
 //!
-//! Every row that was found is looked at in just one of three passes: irregular rows; rows that have a scoring token in their variables or were
-//! found one by one; other rows of patterns that were found whole.
+//! Every matching row is scored in exactly one of three passes: irregular rows; rows that have a scoring token in their variables or matched
+//! individually; and the remaining rows of patterns that matched as a whole.
 
 use super::{Evaluator, Found};
 use crate::error::SegmentError;
@@ -14,15 +14,15 @@ use siltstone_core::{CHUNK_ROWS_MAX, RowAddress};
 use std::cmp::{Ordering, Reverse};
 use std::sync::Arc;
 
-/// Patterns that are sorted by score before the others are.
+/// The number of top patterns that are sorted by score first, before the rest.
 const SORTED_PATTERNS: usize = 128;
 
-/// Rows of a chunk that are scored one by one, without their order by cell.
+/// Up to this many rows of a chunk are scored individually, without grouping them by cell.
 const FEW_ROWS: u32 = 16;
 
 /// A scoring term on a segment.
 pub(super) struct Term<'a> {
-    /// The patterns that have it as a word, with how often.
+    /// The patterns that contain it as a word, with its frequency.
     pub(super) words: Vec<(u32, u32)>,
     /// The rows whose variables have it.
     pub(super) rows: TokenRows<'a>,
@@ -36,7 +36,7 @@ pub(super) struct Ranker<'a> {
     top: Top<ScoredRow>,
     counts: Vec<u32>,
     times: Option<(u32, Arc<[i64]>)>,
-    /// Of the chunk that was asked for last.
+    /// The variables of the most recently loaded chunk.
     variables: VariablesOfChunk,
 }
 
@@ -62,12 +62,12 @@ impl<'a> Ranker<'a> {
         }
     }
 
-    /// Best first.
+    /// Returns the results, best first.
     pub(super) fn into_best(self) -> Vec<ScoredRow> {
         self.top.into_sorted()
     }
 
-    /// How often a pattern has each term as a word.
+    /// Sets `counts` to each term's frequency among the pattern's words.
     fn count_words(&mut self, pattern: u32) {
         self.counts.clear();
         for term in &self.terms {
@@ -100,7 +100,7 @@ impl<'a> Ranker<'a> {
         Ok(())
     }
 
-    /// Irregular rows, each by itself: their length is their own.
+    /// Scores the irregular rows individually, because each has its own length.
     pub(super) fn irregular_rows(&mut self, found: &Found) -> Result<(), SegmentError> {
         let reader = self.evaluator.reader;
         for (row, extra_tokens) in reader.irregular.rows.iter().zip(&reader.irregular.extra_tokens) {
@@ -124,7 +124,7 @@ impl<'a> Ranker<'a> {
         Ok(())
     }
 
-    /// Regular rows that have a term in their variables, and those that were found one by one.
+    /// Scores the regular rows that have a term in their variables or matched individually.
     pub(super) fn single_rows(&mut self, found: &Found) -> Result<(), SegmentError> {
         if found.rows.is_empty() && self.terms.iter().all(|term| term.rows.is_empty()) {
             return Ok(());
@@ -161,7 +161,7 @@ impl<'a> Ranker<'a> {
         Ok(())
     }
 
-    /// Scores a chunk's rows one by one, where they are so few that sorting them by cell would take longer; whether it did.
+    /// Scores a chunk's rows individually if there are too few to be worth grouping by cell. Returns whether it did.
     fn score_few(&mut self, chunk: u32, found: &Found) -> Result<bool, SegmentError> {
         let mut rows: Vec<(u16, usize, u32)> = Vec::new();
         for (number, term) in self.terms.iter().enumerate() {
@@ -170,7 +170,7 @@ impl<'a> Ranker<'a> {
             }
         }
         if let Some(offsets) = found.rows.offsets(chunk) {
-            // Rows without a term in their variables count too; the number of a term that is none stands for that.
+            // Rows without a term in their variables count too; `usize::MAX` marks them.
             rows.extend(offsets.iter().map(|offset| (offset, usize::MAX, 0)));
         }
         rows.sort_unstable();
@@ -180,7 +180,7 @@ impl<'a> Ranker<'a> {
             let pattern = reader.layout.pattern_of(chunk, offset)?;
             let has_variables = of_row[0].1 != usize::MAX;
             let in_pattern = found.patterns.contains(pattern);
-            // A whole pattern's rows without variables have their own pass.
+            // A whole pattern's rows without a term in their variables have their own pass.
             let is_found = if in_pattern { has_variables } else { of_row[of_row.len() - 1].1 == usize::MAX };
             if !is_found || reader.irregular.contains(chunk << CHUNK_ROWS_BITS | u32::from(offset)) {
                 continue;
@@ -195,7 +195,7 @@ impl<'a> Ranker<'a> {
         Ok(true)
     }
 
-    /// The cells of the chunk at hand that have rows which could be among the best, each with how often its pattern has each term as a word.
+    /// Finds the cells of the current chunk whose rows could enter the top k, each with its pattern's term frequencies.
     fn hopeful_cells(&mut self, chunk: u32, hopeful: &mut Vec<(usize, Box<[u32]>)>) {
         hopeful.clear();
         let patterns = self.evaluator.reader.layout.cells.patterns(chunk);
@@ -214,7 +214,7 @@ impl<'a> Ranker<'a> {
         }
     }
 
-    /// Scores those of `among` that are of the cell and have a term in their variables.
+    /// Scores the rows of `among` that are in the cell and have a term in their variables.
     fn score_cell(&mut self, chunk: u32, cell: usize, words: &[u32], terms: &[TokenChunk], among: &Block) -> Result<(), SegmentError> {
         let pattern = self.evaluator.reader.layout.cells.patterns(chunk)[cell];
         let length = self.length_of(pattern);
@@ -239,7 +239,7 @@ impl<'a> Ranker<'a> {
         Ok(())
     }
 
-    /// Scores rows that have no term in their variables: words alone count, so all of a cell's score the same.
+    /// Scores rows that have no term in their variables. Only pattern words count, so all rows of a cell score the same.
     fn score_by_words(&mut self, chunk: u32, rows: &Block, found: &Found) -> Result<(), SegmentError> {
         if rows.is_empty() {
             return Ok(());
@@ -249,7 +249,7 @@ impl<'a> Ranker<'a> {
         let mut score_of_cell: Vec<Option<f32>> = vec![None; patterns.len()];
         for offset in rows {
             let cell = usize::from(column.get(usize::from(offset)).copied().unwrap_or(crate::layout::BURNED));
-            let pattern = *patterns.get(cell).ok_or(SegmentError::corrupt("postings", "a row does not exist"))?;
+            let pattern = *patterns.get(cell).ok_or(SegmentError::corrupt("postings", "row out of range"))?;
             let score = match score_of_cell[cell] {
                 // A whole pattern's rows have their own pass.
                 None if found.patterns.contains(pattern) => f32::NEG_INFINITY,
@@ -267,11 +267,12 @@ impl<'a> Ranker<'a> {
         Ok(())
     }
 
-    /// Regular rows of patterns that were found whole, without a term in their variables: the best patterns first, until the next cannot enter.
+    /// Scores the regular rows of whole patterns that have no term in their variables. Goes best pattern first and stops when none can enter the
+    /// top k.
     pub(super) fn whole_patterns(&mut self, found: &Found) -> Result<(), SegmentError> {
         let mut patterns = self.scored_patterns(found);
         let best_first = |left: &(f32, u32), right: &(f32, u32)| right.0.total_cmp(&left.0);
-        // The first few patterns mostly have rows enough: the others need no order among themselves.
+        // The first few patterns usually have enough rows, so the rest need not be sorted yet.
         if patterns.len() > SORTED_PATTERNS {
             patterns.select_nth_unstable_by(SORTED_PATTERNS, best_first);
         }
@@ -292,7 +293,7 @@ impl<'a> Ranker<'a> {
         Ok(())
     }
 
-    /// The score of each pattern that was found, by its words; not of those that cannot enter any more.
+    /// Scores each matching pattern by its words, omitting those that can no longer enter the top k.
     fn scored_patterns(&mut self, found: &Found) -> Vec<(f32, u32)> {
         let mut scored = Vec::with_capacity(found.patterns.len());
         let mut next = vec![0; self.terms.len()];
@@ -312,7 +313,7 @@ impl<'a> Ranker<'a> {
         scored
     }
 
-    /// The newest rows of patterns that score the same.
+    /// Adds the newest rows of patterns that have the same score.
     fn same_score(&mut self, patterns: &[(f32, u32)]) -> Result<(), SegmentError> {
         let score = patterns[0].0;
         let reader = self.evaluator.reader;
@@ -345,7 +346,7 @@ impl<'a> Ranker<'a> {
         Ok(())
     }
 
-    /// Makes the variables of a chunk be at hand.
+    /// Loads the term occurrences in a chunk's variables, unless they are already loaded.
     fn load_variables(&mut self, chunk: u32) -> Result<(), SegmentError> {
         if self.variables.chunk == Some(chunk) {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Columns of matching rows: groups from postings, and parsed labels from the slots of patterns.
+//! Selects columns of matching rows: groups from postings, and parsed labels from pattern slots.
 
 use super::Evaluator;
 use crate::error::SegmentError;
@@ -24,7 +24,7 @@ impl Evaluator<'_> {
             return Ok(());
         }
         let chunks = &self.reader.layout.chunks;
-        // Postings are opened for the whole segment: for ids of traces that is more work than to read the chunks.
+        // Postings are opened for the whole segment. For high-cardinality values such as trace ids, reading the chunks is cheaper.
         if self.has_more_values(columns, blocks.len() * CHUNK_ROWS_MAX / 4)? {
             for (ordinal, id, block) in blocks {
                 let chunk = self.rows_of_chunk(ordinal)?;
@@ -43,7 +43,7 @@ impl Evaluator<'_> {
         Ok(())
     }
 
-    /// Whether the attributes among the columns have more than so many values together.
+    /// Returns whether the attribute columns have more than `values_max` values in total.
     fn has_more_values(&self, columns: &[Column], values_max: usize) -> Result<bool, SegmentError> {
         let mut values = 0;
         for column in columns {
@@ -62,7 +62,7 @@ impl Evaluator<'_> {
         let mut patterns: Vec<Option<u32>> = layout.cells.patterns(ordinal).iter().copied().map(Some).collect();
         let mut places = Vec::with_capacity(patterns.len());
         for (row, cell) in layout.cell_of_offset(ordinal)?.iter().filter(|cell| **cell != BURNED).enumerate() {
-            // The first row of each cell speaks for its pattern.
+            // The first row of each cell represents its pattern.
             if let Some(pattern) = patterns.get_mut(usize::from(*cell)).and_then(Option::take) {
                 places.push((row, self.reader.patterns.bytes(pattern)?));
             }

@@ -1,4 +1,4 @@
-//! Which rows lie in a time range: chunk by chunk, then the timestamps of those chunks alone that the range cuts.
+//! Time range filtering: first by chunk bounds, then by timestamp for only those chunks that overlap the range partially.
 
 use super::{Evaluator, Found, PatternSet};
 use crate::error::SegmentError;
@@ -7,7 +7,7 @@ use siltstone_core::bitmap::{Block, RowSet, RowSetBuilder};
 use siltstone_query::TimeRange;
 use std::sync::Arc;
 
-/// How a chunk's times lie to a range.
+/// How a chunk's time bounds overlap a range.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Overlap {
     None,
@@ -15,7 +15,7 @@ pub(crate) enum Overlap {
     All,
 }
 
-/// What rows are asked for at most: a chunk without any needs no timestamps.
+/// The rows that the caller is still interested in. A chunk with none of them needs no timestamps.
 #[derive(Clone, Copy)]
 pub(crate) enum Within<'a> {
     All,
@@ -33,7 +33,7 @@ pub(crate) fn overlap(chunk: &ChunkSummary, range: &TimeRange) -> Overlap {
 }
 
 impl Evaluator<'_> {
-    /// How many rows chunks have that overlap the range, and whether all of them lie in it.
+    /// Returns the row count of the chunks that overlap the range, and whether all those rows are within it.
     pub(super) fn count_time(&self, range: &TimeRange) -> (u64, bool) {
         let mut rows = 0;
         let mut is_exact = true;
@@ -49,7 +49,7 @@ impl Evaluator<'_> {
         (rows, is_exact)
     }
 
-    /// The rows in the range. What lies outside `within` may be missing.
+    /// Returns the rows in the range. Rows outside `within` may be omitted.
     pub(super) fn eval_time(&self, range: &TimeRange, within: Within<'_>) -> Result<RowSet, SegmentError> {
         let mut out = RowSetBuilder::new();
         for (ordinal, chunk) in (0_u32..).zip(self.reader.chunks()) {
@@ -58,7 +58,7 @@ impl Evaluator<'_> {
                 continue;
             }
             let block = if overlap == Overlap::All { self.reader.layout.chunks.block(ordinal) } else { self.block_in(ordinal, range)? };
-            out.push_block(ordinal, &block).map_err(|_| SegmentError::corrupt("chunks", "chunks do not ascend"))?;
+            out.push_block(ordinal, &block).map_err(|_| SegmentError::corrupt("chunks", "chunks are not in ascending order"))?;
         }
         Ok(out.finish())
     }
@@ -86,7 +86,7 @@ impl Evaluator<'_> {
 
     /// The timestamps of a chunk's rows, in the order of their offsets.
     pub(crate) fn timestamps(&self, ordinal: u32) -> Result<Arc<[i64]>, SegmentError> {
-        let missing = SegmentError::corrupt("postings", "a chunk does not exist");
+        let missing = SegmentError::corrupt("postings", "chunk out of range");
         let chunk = self.reader.chunks().get(ordinal as usize).copied().ok_or(missing)?;
         let times = self.fetcher.timestamps(chunk.id).map_err(|source| SegmentError::Fetch { what: "timestamps", chunk: chunk.id, source })?;
         if times.len() == chunk.rows as usize {

@@ -1,8 +1,8 @@
 //! The best rows by BM25.
 //!
-//! Rows of one pattern have the same words, and the same length but for irregular rows; so a row differs from its pattern's score by the variable
-//! tokens alone. Rows that have a scoring token in their variables are scored one by one; whole patterns are ranked first, and only rows of the
-//! best are looked at.
+//! Rows of one pattern have the same words and, except for irregular rows, the same length. A row's score therefore differs from its pattern's
+//! only through variable tokens. Rows with a scoring token in their variables are scored individually. Whole patterns are ranked first, and only
+//! the rows of the best ones are examined.
 
 use super::Evaluator;
 use super::ranker::{Ranker, Term};
@@ -12,7 +12,7 @@ use crate::source::{ScoredRow, ScoringTerms, TextStatistics, TimeOrder};
 use siltstone_query::Expr;
 
 impl Evaluator<'_> {
-    /// How many rows have each term.
+    /// Returns the BM25 statistics, including the number of rows that contain each term.
     pub(crate) fn statistics(&self, terms: &ScoringTerms) -> Result<TextStatistics, SegmentError> {
         let count = |term: &String| self.count_bodies(term);
         let row_frequencies = terms.terms().iter().map(count).collect::<Result<Vec<_>, _>>()?;
@@ -21,7 +21,7 @@ impl Evaluator<'_> {
 
     pub(crate) fn top_k(&self, expr: &Expr, terms: &ScoringTerms, statistics: &TextStatistics, limit: usize) -> Result<Vec<ScoredRow>, SegmentError> {
         if terms.is_empty() {
-            // All score alike, so the newest are the best.
+            // All scores are equal, so the newest rows rank first.
             let newest = self.by_time(expr, TimeOrder::Newest, limit, None)?;
             return Ok(newest.into_iter().map(|position| ScoredRow { score: 0.0, position }).collect());
         }

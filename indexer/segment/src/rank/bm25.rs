@@ -1,20 +1,20 @@
-//! BM25 with exact lengths. Source: Robertson and Zaragoza, "The Probabilistic Relevance Framework: BM25 and Beyond" (2009); the inverse document
-//! frequency has 1 added inside the logarithm, as Lucene has it, so that no word scores below zero.
+//! BM25 with exact lengths. Source: Robertson and Zaragoza, "The Probabilistic Relevance Framework: BM25 and Beyond" (2009). As in Lucene, the
+//! inverse document frequency adds 1 inside the logarithm, so that no term scores below zero.
 
 use crate::source::TextStatistics;
 
 const K1: f32 = 1.2;
 const B: f32 = 0.75;
 
-/// Scores rows by the statistics of a whole view. A score depends on the row and on these alone (RK-1): terms are summed in the order of
-/// [`ScoringTerms`](crate::ScoringTerms), in `f32`.
+/// Scores rows using the statistics of a whole view. A score depends only on the row and those statistics (RK-1): terms are summed in `f32`, in
+/// the order of [`ScoringTerms`](crate::ScoringTerms).
 #[derive(Clone, Debug)]
 pub(crate) struct Bm25 {
-    /// Per term: its weight.
+    /// The weight of each term.
     weights: Vec<f32>,
     /// The part of the denominator that does not depend on the length.
     norm: f32,
-    /// The part of it per token of length.
+    /// The part of the denominator that is added per token.
     norm_per_token: f32,
 }
 
@@ -30,14 +30,14 @@ impl Bm25 {
         Self { weights: weights.collect(), norm: K1 * (1.0 - B), norm_per_token: (f64::from(K1 * B) / mean_length) as f32 }
     }
 
-    /// What no row's score passes: the sum of the weights.
+    /// Returns an upper bound on any row's score: the sum of the weights.
     pub(crate) fn bound(&self) -> f32 {
         self.weights.iter().sum()
     }
 
-    /// The score of a row that has each term so often, and so many tokens in all.
+    /// Returns the score of a row with these term frequencies and this length in tokens.
     pub(crate) fn score(&self, counts: &[u32], length: u32) -> f32 {
-        debug_assert_eq!(counts.len(), self.weights.len(), "a count a term");
+        debug_assert_eq!(counts.len(), self.weights.len(), "one count per term");
         let norm = self.norm + self.norm_per_token * length as f32;
         let mut score = 0.0;
         for (count, weight) in counts.iter().zip(&self.weights) {
@@ -49,7 +49,7 @@ impl Bm25 {
         score
     }
 }
-/// What no row's BM25 score passes, given the statistics of a whole view: words that occur nowhere count too.
+/// Returns an upper bound on any row's BM25 score, given the statistics of a whole view. Terms that occur nowhere count too.
 #[must_use]
 pub fn words_bound(statistics: &TextStatistics) -> f32 {
     Bm25::new(statistics).bound()

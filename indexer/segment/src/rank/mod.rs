@@ -1,4 +1,4 @@
-//! Scores and orders: BM25, and the best few of many.
+//! Ranking: BM25 scoring and top-k selection.
 
 mod bm25;
 mod top;

@@ -1,9 +1,9 @@
-//! The greatest few of many.
+//! Top-k selection.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// Keeps the `limit` greatest things that it is given.
+/// Keeps the `limit` greatest items pushed to it.
 pub(crate) struct Top<T> {
     limit: usize,
     heap: BinaryHeap<Reverse<T>>,
@@ -27,12 +27,12 @@ where
         }
     }
 
-    /// What a thing must be greater than to be kept; `None` as long as there is room.
+    /// Returns the item that a new one must exceed to be kept, or `None` while there is room.
     pub(crate) fn least(&self) -> Option<&T> {
         if self.heap.len() < self.limit { None } else { self.heap.peek().map(|least| &least.0) }
     }
 
-    /// Greatest first.
+    /// Returns the items, greatest first.
     pub(crate) fn into_sorted(self) -> Vec<T> {
         self.heap.into_sorted_vec().into_iter().map(|item| item.0).collect()
     }

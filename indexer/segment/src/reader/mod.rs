@@ -1,4 +1,4 @@
-//! A segment that was opened.
+//! The segment reader.
 
 use crate::body_field::BodyFields;
 use crate::dictionary::{Dictionary, KeyEntry, RowsRef, WordsRef};
@@ -20,7 +20,7 @@ use std::sync::OnceLock;
 
 pub use crate::layout::ChunkSummary;
 
-/// A segment's structures, opened from one contiguous range of bytes. All checksums are verified at open; pages are unpacked when first needed.
+/// A segment opened from one contiguous byte range. All checksums are verified on open; pages are decompressed on first use.
 #[derive(Debug)]
 pub struct SegmentReader {
     namespace: NamespaceId,
@@ -30,23 +30,23 @@ pub struct SegmentReader {
     length: u64,
     bytes: usize,
     block_bytes: Vec<(&'static str, usize)>,
-    /// Chunk ordinals by their latest rows, the latest first, and by their earliest, the earliest first.
+    /// Chunk ordinals by latest timestamp, descending, and by earliest timestamp, ascending.
     newest_first: Vec<u32>,
     oldest_first: Vec<u32>,
     pub(crate) body_fields: BodyFields,
     pub(crate) texts: FoundTexts,
-    /// Names of attributes, looked up when first asked for; `None` where there are too many.
+    /// The attribute names, loaded on first use; `None` if there are too many.
     pub(crate) attribute_names: OnceLock<Option<BTreeSet<String>>>,
-    /// The same with the fields of bodies: completion asks for them all the time.
+    /// The names of attributes and body fields, cached because autocompletion requests them constantly.
     pub(crate) field_names: OnceLock<BTreeSet<String>>,
-    /// Whether there are words within attributes, looked up when first asked for.
+    /// Whether any words within attributes are indexed, determined on first use.
     has_prose: OnceLock<bool>,
-    /// Patterns by their hash, made when first asked for.
+    /// The patterns sorted by hash, built on first use.
     by_hash: OnceLock<Vec<(PatternHash, u32)>>,
     pub(crate) layout: Layout,
     pub(crate) patterns: PatternTable,
     pub(crate) pattern_tokens: PatternTokens,
-    /// Per pattern: how many rows it has.
+    /// The row count of each pattern.
     pub(crate) pattern_rows: Vec<u32>,
     pub(crate) irregular: IrregularRows,
     pub(crate) irregular_set: RowSet,
@@ -60,7 +60,7 @@ impl SegmentReader {
     /// Opens a segment from all of its bytes.
     ///
     /// # Errors
-    /// [`SegmentError::Corrupt`] naming the damaged block; [`SegmentError::Version`] for a later version.
+    /// [`SegmentError::Corrupt`], naming the corrupt block, or [`SegmentError::Version`] for a newer version.
     pub fn open(bytes: Bytes) -> Result<Self, SegmentError> {
         let envelope = Envelope::open(&bytes)?;
         let block = |kind| envelope.block(kind);
@@ -73,7 +73,7 @@ impl SegmentReader {
         let cells = Cells::decode(block(BlockKind::Cells), &chunks, patterns.len())?;
         let forward = Forward::open(block(BlockKind::Forward), &chunks, &cells)?;
         if chunks.summaries.iter().map(|chunk| u64::from(chunk.rows)).sum::<u64>() != row_count {
-            return Err(SegmentError::corrupt(BlockKind::Meta.name(), "chunks have another number of rows"));
+            return Err(SegmentError::corrupt(BlockKind::Meta.name(), "row count does not match the chunks"));
         }
         let irregular = IrregularRows::decode(block(BlockKind::Irregular))?;
         let mut newest_first: Vec<u32> = (0..chunks.len() as u32).collect();
@@ -115,31 +115,31 @@ impl SegmentReader {
         self.namespace
     }
 
-    /// The version of the pattern split that its patterns come from.
+    /// Returns the version of the splitter that produced the patterns.
     #[must_use]
     pub fn splitter_version(&self) -> u32 {
         self.splitter_version
     }
 
-    /// The version of the analyzer that its tokens come from.
+    /// Returns the version of the analyzer that produced the tokens.
     #[must_use]
     pub fn analyzer_version(&self) -> u32 {
         self.analyzer_version
     }
 
-    /// How many rows there are.
+    /// Returns the number of rows.
     #[must_use]
     pub fn row_count(&self) -> u64 {
         self.row_count
     }
 
-    /// How many tokens the bodies of all rows have together.
+    /// Returns the total number of tokens in all bodies.
     #[must_use]
     pub fn token_count(&self) -> u64 {
         self.length
     }
 
-    /// How many distinct patterns there are.
+    /// Returns the number of distinct patterns.
     #[must_use]
     pub fn pattern_count(&self) -> usize {
         self.patterns.len()
@@ -151,13 +151,13 @@ impl SegmentReader {
         &self.layout.chunks.summaries
     }
 
-    /// The stored bytes of each of its blocks.
+    /// Returns the stored size of each block.
     #[must_use]
     pub fn block_bytes(&self) -> &[(&'static str, usize)] {
         &self.block_bytes
     }
 
-    /// Bytes in memory: the segment's own, and what was unpacked so far.
+    /// Returns the memory usage in bytes: the segment itself, plus everything decompressed or cached so far.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
         let pages = self.words.heap_bytes() + self.postings.heap_bytes() + self.slots.heap_bytes();
@@ -172,10 +172,10 @@ impl SegmentReader {
             + self.pattern_tokens.heap_bytes()
     }
 
-    /// The patterns and their hashes, by rising hash.
+    /// Returns the patterns with their hashes, sorted by hash.
     ///
     /// # Errors
-    /// [`SegmentError`] where the pattern table is damaged.
+    /// Fails if the pattern table is corrupt.
     pub fn patterns_by_hash(&self) -> Result<&[(PatternHash, u32)], SegmentError> {
         if let Some(known) = self.by_hash.get() {
             return Ok(known);
@@ -189,22 +189,22 @@ impl SegmentReader {
     /// A pattern's bytes.
     ///
     /// # Errors
-    /// [`SegmentError`] where the pattern table is damaged.
+    /// Fails if the pattern table is corrupt.
     ///
     /// # Panics
-    /// For a number that is no pattern's.
+    /// If the pattern number is out of range.
     pub fn pattern_bytes(&self, pattern: u32) -> Result<&[u8], SegmentError> {
         self.patterns.bytes(pattern)
     }
 
-    /// The patterns of a hash: one, but where two splitters gave it.
+    /// Returns the patterns with a hash. There is only one, unless two splitter versions produced the same hash.
     pub(crate) fn patterns_of(&self, hash: PatternHash) -> Result<impl Iterator<Item = u32>, SegmentError> {
         let by_hash = self.patterns_by_hash()?;
         let first = by_hash.partition_point(|(other, _)| *other < hash);
         Ok(by_hash[first..].iter().take_while(move |(other, _)| *other == hash).map(|(_, pattern)| *pattern))
     }
 
-    /// Chunk ordinals, those first that have the first rows of an order.
+    /// Returns the chunk ordinals, starting with the chunks whose rows come first in the given order.
     pub(crate) fn chunks_by_time(&self, order: TimeOrder) -> &[u32] {
         match order {
             TimeOrder::Newest => &self.newest_first,
@@ -217,7 +217,7 @@ impl SegmentReader {
         PostingView::open(self.postings.entry(at, bytes)?)
     }
 
-    /// How many rows have a key, but for those by its words.
+    /// Returns the number of rows that have a key, excluding matches in pattern words.
     pub(crate) fn rows_len(&self, rows: &RowsRef) -> Result<u64, SegmentError> {
         match rows {
             RowsRef::None => Ok(0),
@@ -231,17 +231,17 @@ impl SegmentReader {
         SlotsView::open(self.slots.entry(at, bytes)?, posting.group_count())
     }
 
-    /// The patterns that have a word, with how often.
+    /// Returns the patterns that contain a word, with its frequency.
     pub(crate) fn word_patterns(&self, words: &WordsRef) -> Result<Vec<(u32, u32)>, SegmentError> {
         match words {
             WordsRef::None => Ok(Vec::new()),
             WordsRef::One(pattern) if (*pattern as usize) < self.patterns.len() => Ok(vec![(*pattern, 1)]),
-            WordsRef::One(_) => Err(SegmentError::corrupt("dictionary", "a pattern does not exist")),
+            WordsRef::One(_) => Err(SegmentError::corrupt("dictionary", "pattern out of range")),
             WordsRef::Many { at, bytes } => crate::words::decode(self.words.entry(*at, *bytes)?, self.patterns.len()),
         }
     }
 
-    /// How many rows the patterns have that have a word.
+    /// Returns the total row count of the patterns that contain a word.
     pub(crate) fn word_rows(&self, words: &WordsRef) -> Result<u64, SegmentError> {
         match words {
             WordsRef::None => Ok(0),
@@ -249,17 +249,17 @@ impl SegmentReader {
                 .pattern_rows
                 .get(*pattern as usize)
                 .map(|rows| u64::from(*rows))
-                .ok_or(SegmentError::corrupt("dictionary", "a pattern does not exist")),
+                .ok_or(SegmentError::corrupt("dictionary", "pattern out of range")),
             WordsRef::Many { at, bytes } => crate::words::decode_rows(self.words.entry(*at, *bytes)?),
         }
     }
 
-    /// What a token has.
+    /// Returns a token's dictionary entry, which is empty if the token is absent.
     pub(crate) fn token(&self, token: &str) -> Result<KeyEntry, SegmentError> {
         Ok(self.dictionary.get(&crate::key::text(token))?.unwrap_or_default())
     }
 
-    /// Whether there are words within attributes: most segments have none, and need no further look-up for each word.
+    /// Returns whether any words within attributes are indexed. Most segments have none, which saves a lookup per word.
     pub(crate) fn has_prose(&self) -> Result<bool, SegmentError> {
         if let Some(known) = self.has_prose.get() {
             return Ok(*known);
@@ -270,6 +270,6 @@ impl SegmentReader {
 
     /// The set of one row.
     pub(crate) fn row_set_of_one(&self, row: u32) -> Result<RowSet, SegmentError> {
-        RowSet::from_sorted([u64::from(row)]).map_err(|_| SegmentError::corrupt("dictionary", "a row does not exist"))
+        RowSet::from_sorted([u64::from(row)]).map_err(|_| SegmentError::corrupt("dictionary", "row out of range"))
     }
 }

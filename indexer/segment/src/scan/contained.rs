@@ -1,12 +1,12 @@
-//! Rows that have a text in their bodies, letter by letter.
+//! Exact substring search in the bodies of scanned rows.
 
 use crate::needle::{Finder, Parts, has_special};
 use siltstone_core::bitmap::Block;
 use siltstone_format::Rows;
 use siltstone_query::Needle;
 
-/// Those of `among` whose body has the text. What a pattern's words decide is decided once, and bodies are put together only where variables may have
-/// a part of it.
+/// Returns the rows of `among` whose body contains the needle. Each pattern is checked once, and bodies are reconstructed only if variables may
+/// contain part of the needle.
 pub(super) fn matching(rows: &Rows, needle: &Needle, among: &Block) -> Block {
     let (mut finder, is_readable) = (Finder::new(needle), !has_special(needle));
     let has_part = |part: &crate::needle::Part| part.finder().is_in(&rows.variable_bytes);

@@ -1,4 +1,4 @@
-//! Tags, attributes and fields of the body.
+//! Predicates on tags, attributes and body fields.
 
 use crate::predicate::{is_matching, is_tag_matching, is_text_matching};
 use siltstone_core::bitmap::Block;
@@ -6,7 +6,7 @@ use siltstone_format::{AttributeColumn, AttributeValues, Rows, TagColumn};
 use siltstone_line::{FieldName, FieldTemplate, PatternField};
 use siltstone_query::{Field, Predicate};
 
-/// Those of `among` whose field matches.
+/// Returns the rows of `among` whose field matches.
 pub(super) fn matching(rows: &Rows, field: &Field, predicate: &Predicate, among: &Block) -> Block {
     match field {
         Field::Deployment => tag(&rows.deployment, predicate, among),
@@ -23,7 +23,7 @@ pub(super) fn matching(rows: &Rows, field: &Field, predicate: &Predicate, among:
     }
 }
 
-/// Each distinct value is decided once. An empty tag is no tag.
+/// Evaluates each distinct value once. An empty tag counts as absent.
 fn tag(column: &TagColumn, predicate: &Predicate, among: &Block) -> Block {
     let is_matching: Vec<bool> = column.values.iter().map(|value| !value.is_empty() && is_tag_matching(value, predicate)).collect();
     among.iter().filter(|row| is_matching[column.ids[usize::from(*row)] as usize]).collect()
@@ -45,11 +45,11 @@ fn attribute(column: &AttributeColumn, predicate: &Predicate, among: &Block, fou
     }
 }
 
-/// What is known of the lines of a pattern.
+/// How the lines of a pattern are evaluated.
 enum Decision {
     /// All of them match, or none.
     All(bool),
-    /// Their values decide.
+    /// Each line's value must be checked.
     ByValue(FieldTemplate),
 }
 

@@ -1,11 +1,11 @@
-//! What live rows have in the columns that tell groups apart.
+//! The grouping column values of live rows.
 
 use crate::source::{Column, Grouper, text_of};
 use siltstone_core::bitmap::Block;
 use siltstone_format::{AttributeValues, Rows, TagColumn};
 use siltstone_line::{FieldName, PatternField};
 
-/// Says what those of `among` have in a column.
+/// Passes the values of the rows of `among` in a column to the grouper.
 pub(crate) fn number_rows(rows: &Rows, among: &Block, index: usize, column: &Column, grouper: &mut Grouper<'_>) {
     match column {
         Column::Deployment => number_tags(&rows.deployment, among, index, grouper),
@@ -43,7 +43,7 @@ pub(crate) fn number_rows(rows: &Rows, among: &Block, index: usize, column: &Col
     }
 }
 
-/// An empty tag is no tag.
+/// An empty tag counts as absent.
 fn number_tags(tags: &TagColumn, among: &Block, index: usize, grouper: &mut Grouper<'_>) {
     let of_value: Vec<u32> = tags.values.iter().map(|value| if value.is_empty() { 0 } else { grouper.number(index, value) }).collect();
     among.iter().for_each(|row| grouper.set(index, row, of_value[tags.ids[usize::from(row)] as usize]));

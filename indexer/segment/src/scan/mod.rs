@@ -1,7 +1,6 @@
-//! The same expressions answered by looking at rows: the live tier, and the referee of the index.
+//! Evaluates expressions by scanning rows. Used for the live tier, and as the reference implementation for the index.
 //!
-//! What a pattern's words decide is decided once a pattern; variables are looked at only where that is not enough, and only of rows that are
-//! still in question.
+//! Pattern words are checked once per pattern. Variables are read only if that is inconclusive, and only for the remaining candidate rows.
 
 mod contained;
 mod field;
@@ -20,23 +19,23 @@ use siltstone_core::{CHUNK_ROWS_MAX, ChunkId};
 use siltstone_format::Rows;
 use siltstone_query::{Expr, Field, Text};
 
-/// The rows that match, by their numbers.
+/// Returns the indexes of the matching rows.
 ///
 /// # Errors
-/// [`SegmentError::Unfolded`] for a namespace predicate; [`SegmentError::Input`] for more rows than a chunk has.
+/// [`SegmentError::Unfolded`] for a namespace predicate; [`SegmentError::Input`] for more rows than fit in a chunk.
 pub fn scan_matches(rows: &Rows, expr: &Expr) -> Result<Block, SegmentError> {
     if rows.len() > CHUNK_ROWS_MAX {
-        return Err(SegmentError::Input { chunk: ChunkId(0), reason: "there are more rows than a chunk has" });
+        return Err(SegmentError::Input { chunk: ChunkId(0), reason: "too many rows for one chunk" });
     }
     Scanner { rows, text: RowText::default() }.eval(expr, &all_of(rows))
 }
 
-/// How many rows have a word in their body: what BM25 counts, which knows no attributes.
+/// Returns the number of rows whose body contains a term. This is the document frequency for BM25, which ignores attributes.
 pub(crate) fn count_bodies(rows: &Rows, term: &str) -> u64 {
     u64::from(RowText::default().matching(rows, &Text::Term(term.to_owned()), &all_of(rows)).count())
 }
 
-/// All rows of a block that fits into a chunk.
+/// Returns a bitmap of all rows, which must fit in a chunk.
 fn all_of(rows: &Rows) -> Block {
     let mut all = Block::EMPTY;
     if let Some(last) = rows.len().checked_sub(1) {
@@ -52,10 +51,10 @@ struct Scanner<'a> {
 }
 
 impl Scanner<'_> {
-    /// Those of `among` that match.
+    /// Returns the rows of `among` that match.
     fn eval(&mut self, expr: &Expr, among: &Block) -> Result<Block, SegmentError> {
         if among.is_empty() {
-            // What is refused is refused whatever the rows.
+            // An invalid expression is rejected even if there are no rows.
             check(expr)?;
             return Ok(Block::EMPTY);
         }
@@ -99,7 +98,7 @@ impl Scanner<'_> {
         })
     }
 
-    /// What was found, and those of the others that have a text within an attribute.
+    /// Extends `found` with the other rows of `among` that contain the text in an attribute.
     fn or_within(&self, mut found: Block, text: &Text, name: Option<&str>, among: &Block) -> Block {
         let more = prose::matching(self.rows, text, name, &minus(among, &found));
         found.0.iter_mut().zip(more.0).for_each(|(word, more)| *word |= more);
@@ -107,7 +106,7 @@ impl Scanner<'_> {
     }
 }
 
-/// Whether a part looks at variables.
+/// Returns whether an expression reads variables.
 fn is_costly(expr: &Expr) -> bool {
     match expr {
         Expr::Text(_) | Expr::Contains(_) | Expr::Field(Field::Attribute(_), _) => true,

@@ -1,13 +1,13 @@
-//! The names of the fields that rows have.
+//! Collects the field names of rows.
 
 use siltstone_format::Rows;
 use siltstone_line::{fields, names_of_pattern};
 use std::collections::BTreeSet;
 
-/// So many names, and no more are looked for.
+/// The search for names stops at this many.
 pub(crate) const NAMES_MAX: usize = 4_096;
 
-/// Adds the names of attributes and of fields of bodies. Where a part of a name varies within a pattern, one row speaks for all.
+/// Adds the names of attributes and body fields. If part of a name varies within a pattern, one row is sampled.
 pub(crate) fn add_field_names(rows: &Rows, names: &mut BTreeSet<String>) {
     names.extend(rows.attributes.iter().map(|column| column.name.clone()));
     let mut is_seen = vec![false; rows.patterns.len()];

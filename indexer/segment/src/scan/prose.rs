@@ -1,4 +1,4 @@
-//! Words within attributes that people read, such as an exception's text. Which attributes those are stands at `siltstone_core::analyze::Prose`.
+//! Word search in prose attributes, such as exception messages. `siltstone_core::analyze::Prose` defines which attributes those are.
 
 use super::text::{is_phrase, number};
 use siltstone_core::analyze::{Prose, tokens};
@@ -6,7 +6,7 @@ use siltstone_core::bitmap::Block;
 use siltstone_format::{AttributeValues, Rows};
 use siltstone_query::{Predicate, Text};
 
-/// The text that a comparison with an attribute also finds within a longer one.
+/// Returns the text search implied by a predicate, which also matches within longer attribute values.
 pub(crate) fn text_within(predicate: &Predicate) -> Option<Text> {
     let (text, is_prefix) = match predicate {
         Predicate::Equals(literal) => (&literal.text, false),
@@ -23,14 +23,14 @@ pub(crate) fn text_within(predicate: &Predicate) -> Option<Text> {
     }
 }
 
-/// Those of `among` that have a text within one of their attributes, or within the one of this name.
+/// Returns the rows of `among` that contain the text in any attribute, or in the named one.
 pub(crate) fn matching(rows: &Rows, text: &Text, name: Option<&str>, among: &Block) -> Block {
     let mut found = Block::EMPTY;
     let (mut scratch, mut numbers) = (String::new(), Vec::new());
     for column in rows.attributes.iter().filter(|column| name.is_none_or(|name| name == column.name)) {
         let AttributeValues::Str(tags) = &column.values else { continue };
         let prose = Prose::of(&column.name);
-        // Each distinct value is decided once.
+        // Each distinct value is evaluated once.
         let mut is_matching: Vec<Option<bool>> = vec![None; tags.values.len()];
         for (row, id) in column.rows.iter().zip(&tags.ids) {
             let (row, id) = (*row as u16, *id as usize);

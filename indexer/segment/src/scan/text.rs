@@ -1,21 +1,21 @@
-//! Words of rows' bodies.
+//! Word and phrase matching in the bodies of scanned rows.
 
 use siltstone_core::analyze::{PatternToken, Slots, tokens_of_pattern, tokens_of_row};
 use siltstone_core::bitmap::Block;
 use siltstone_format::Rows;
 use siltstone_query::Text;
 
-/// Looks at the words of rows; keeps its buffers.
+/// Matches the words of rows, reusing its buffers.
 #[derive(Default)]
 pub(crate) struct RowText {
     scratch: String,
-    /// Per token of a row: the first word of the phrase that is the same, or [`OTHER`].
+    /// For each token of a row, the index of the first equal word in the phrase, or [`OTHER`].
     tokens: Vec<u32>,
 }
 
 const OTHER: u32 = u32::MAX;
 
-/// What a pattern decides of a search for a word.
+/// The result of searching a pattern for a word.
 enum Decided {
     /// It is among the pattern's own words.
     Found,
@@ -24,7 +24,7 @@ enum Decided {
 }
 
 impl RowText {
-    /// Those of `among` whose body has the text.
+    /// Returns the rows of `among` whose body contains the text.
     pub(crate) fn matching(&mut self, rows: &Rows, text: &Text, among: &Block) -> Block {
         match text {
             Text::Term(term) => self.matching_tokens(rows, among, term, false),
@@ -59,7 +59,7 @@ impl RowText {
         found
     }
 
-    /// Rows that have all the words, which is cheap to see, are looked at token by token.
+    /// Filters cheaply to the rows that have all the words, then checks those token by token.
     fn matching_phrase(&mut self, rows: &Rows, words: &[String], among: &Block) -> Block {
         let mut left = *among;
         for word in words {
@@ -68,7 +68,7 @@ impl RowText {
         left.iter().filter(|row| self.has_phrase(rows, usize::from(*row), words)).collect()
     }
 
-    /// Whether a row has the words one after another.
+    /// Returns whether a row contains the words consecutively.
     pub(crate) fn has_phrase(&mut self, rows: &Rows, row: usize, words: &[String]) -> bool {
         let mut tokens = std::mem::take(&mut self.tokens);
         tokens.clear();
@@ -78,7 +78,7 @@ impl RowText {
         is_found
     }
 
-    /// How often a row has each of `terms`, and how many tokens it has.
+    /// Sets `counts` to the row's frequency of each term, and returns its token count.
     pub(crate) fn count(&mut self, rows: &Rows, row: usize, terms: &[String], counts: &mut Vec<u32>) -> u32 {
         counts.clear();
         counts.resize(terms.len(), 0);
@@ -94,17 +94,17 @@ impl RowText {
     }
 }
 
-/// The first word of a phrase that a token is, or [`OTHER`].
+/// Returns the index of the first phrase word that equals the token, or [`OTHER`].
 pub(super) fn number(token: &str, words: &[String]) -> u32 {
     words.iter().position(|word| word == token).map_or(OTHER, |index| index as u32)
 }
 
-/// Whether the words of a phrase stand one after another among numbered tokens.
+/// Returns whether the numbered tokens contain the words of a phrase consecutively.
 pub(super) fn is_phrase(tokens: &[u32], words: &[String]) -> bool {
     tokens.windows(words.len()).any(|window| window.iter().zip(words).all(|(token, word)| *token == number(word, words)))
 }
 
-/// Whether one of a row's variables has a token that is `wanted` or begins with it.
+/// Returns whether one of a row's variables has a token that equals `wanted` or, for a prefix, starts with it.
 fn has_token<'r, V>(mut variables: V, slots: &Slots, wanted: &str, is_prefix: bool, scratch: &mut String) -> bool
 where
     V: Iterator<Item = &'r [u8]>,
@@ -125,7 +125,7 @@ where
     })
 }
 
-/// How many tokens the bodies of all rows have.
+/// Returns the total number of tokens in all bodies.
 pub(crate) fn count_tokens(rows: &Rows) -> u64 {
     let mut scratch = String::new();
     let mut of_pattern = Vec::with_capacity(rows.patterns.len());

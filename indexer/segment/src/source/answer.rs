@@ -1,4 +1,4 @@
-//! What sources answer with.
+//! Query result types.
 
 use serde::{Deserialize, Serialize};
 use siltstone_core::{RowAddress, pattern::PatternHash};
@@ -6,7 +6,7 @@ use siltstone_query::{Expr, Text};
 use std::cmp::Ordering;
 use std::fmt;
 
-/// A row's place in time: by timestamp, then by address.
+/// A row's position in time order: by timestamp, then by address.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Position {
     /// Nanoseconds since the Unix epoch.
@@ -15,7 +15,7 @@ pub struct Position {
     pub address: RowAddress,
 }
 
-/// Which end of time comes first. One is exactly the other turned round, rows of one timestamp included.
+/// The direction of time order. Each is the exact reverse of the other, including rows with equal timestamps.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum TimeOrder {
     /// The latest first.
@@ -25,7 +25,7 @@ pub enum TimeOrder {
 }
 
 impl TimeOrder {
-    /// A position that is the greater the earlier a row comes in this order. Twice gives the position back.
+    /// Maps a position so that rows that come earlier in this order compare greater. The mapping is its own inverse.
     #[must_use]
     pub fn turn(self, position: Position) -> Position {
         let Position { timestamp_ns, address } = position;
@@ -35,7 +35,7 @@ impl TimeOrder {
         }
     }
 
-    /// The least and the greatest time of an interval, turned as [`turn`](Self::turn) does it.
+    /// Returns the lower and upper bound of an interval after mapping it like [`turn`](Self::turn).
     #[must_use]
     pub const fn turn_bounds(self, (first_ns, last_ns): (i64, i64)) -> (i64, i64) {
         match self {
@@ -55,7 +55,7 @@ pub struct ScoredRow {
 }
 
 impl ScoredRow {
-    /// The order of results: better scores first, then newest first, then by higher address.
+    /// The result order: higher scores first, then newest first, then higher addresses first.
     #[must_use]
     pub fn best_first(&self, other: &Self) -> Ordering {
         other.cmp(self)
@@ -77,7 +77,7 @@ impl PartialOrd for ScoredRow {
 }
 
 impl Ord for ScoredRow {
-    /// The better row is the greater.
+    /// The better row compares greater.
     fn cmp(&self, other: &Self) -> Ordering {
         self.score.total_cmp(&other.score).then_with(|| self.position.cmp(&other.position))
     }
@@ -86,17 +86,17 @@ impl Ord for ScoredRow {
 /// A pattern of matching rows.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct PatternCount {
-    /// The pattern's identity: counts of one pattern join by it.
+    /// The pattern's identity, by which counts are merged.
     pub hash: PatternHash,
     /// The pattern, as `siltstone_core::pattern` writes it.
     pub bytes: Box<[u8]>,
-    /// How many matching rows have it, 1 or more.
+    /// The number of matching rows, at least 1.
     pub count: u64,
     /// The earliest timestamp of a matching row.
     pub first_ns: i64,
-    /// The latest.
+    /// The latest timestamp of a matching row.
     pub last_ns: i64,
-    /// A matching row that has it: the one with the highest address.
+    /// The matching row with the highest address.
     pub example: RowAddress,
 }
 
@@ -109,9 +109,9 @@ impl PatternCount {
         self.example = self.example.max(address);
     }
 
-    /// Adds what another source knows of the same pattern.
+    /// Merges another source's count for the same pattern.
     pub fn join(&mut self, other: &Self) {
-        debug_assert_eq!(self.hash, other.hash, "counts of one pattern join");
+        debug_assert_eq!(self.hash, other.hash, "only counts of the same pattern can be joined");
         self.count += other.count;
         self.first_ns = self.first_ns.min(other.first_ns);
         self.last_ns = self.last_ns.max(other.last_ns);
@@ -119,13 +119,12 @@ impl PatternCount {
     }
 }
 
-/// The distinct words that score: those that a matching row may have because the query asks for them. Words of a phrase count singly;
-/// prefixes and negated parts do not score.
+/// The distinct terms of a query that contribute to the score. The words of a phrase count individually; prefixes and negated parts do not score.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ScoringTerms(Vec<String>);
 
 impl ScoringTerms {
-    /// The words of an expression that score, in alphabetical order: the order in which scores are summed everywhere (RK-1).
+    /// Returns the scoring terms of an expression in alphabetical order, which is the order in which scores are always summed (RK-1).
     #[must_use]
     pub fn of(expr: &Expr) -> Self {
         let mut terms = Vec::new();
@@ -141,7 +140,7 @@ impl ScoringTerms {
         &self.0
     }
 
-    /// Whether nothing scores: every matching row then scores 0.
+    /// Returns whether there are no scoring terms, in which case every matching row scores 0.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -158,19 +157,19 @@ fn collect(expr: &Expr, is_negated: bool, terms: &mut Vec<String>) {
     }
 }
 
-/// What BM25 needs to know of all rows of (namespace, index, view).
+/// The BM25 statistics over all rows of (namespace, index, view).
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct TextStatistics {
-    /// How many rows there are.
+    /// The number of rows.
     pub rows: u64,
-    /// How many tokens their bodies have together.
+    /// The total number of tokens in their bodies.
     pub tokens: u64,
-    /// Per scoring term: how many rows have it.
+    /// The number of rows that contain each scoring term.
     pub row_frequencies: Vec<u64>,
 }
 
 impl TextStatistics {
-    /// Adds the figures of another source, of the same terms.
+    /// Adds another source's statistics for the same terms.
     pub fn add(&mut self, other: &Self) {
         self.rows += other.rows;
         self.tokens += other.tokens;
@@ -183,16 +182,16 @@ impl TextStatistics {
     }
 }
 
-/// How an expression is answered: a tree that prints itself, one line a node.
+/// A query plan for display: a tree that prints one line per node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Plan {
     /// What the node does.
     pub action: String,
-    /// How many rows it gives: exact or an upper bound.
+    /// The number of rows it produces: exact or an upper bound.
     pub rows: u64,
     /// Whether `rows` is exact.
     pub is_exact: bool,
-    /// The parts, in the order in which they are worked.
+    /// The child nodes, in evaluation order.
     pub parts: Vec<Plan>,
 }
 

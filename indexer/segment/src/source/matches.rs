@@ -1,4 +1,4 @@
-//! The rows that match, as sources hand them out.
+//! The matching rows returned by a source.
 
 use siltstone_core::RowAddress;
 
@@ -23,7 +23,7 @@ impl Matches {
         Self { addresses }
     }
 
-    /// How many rows.
+    /// Returns the number of rows.
     #[must_use]
     pub fn len(&self) -> u64 {
         self.addresses.len() as u64

@@ -1,29 +1,29 @@
-//! What a count takes of memory while it grows. How much it may have is the caller's business.
+//! Memory accounting for grouped counts. The caller sets the limit.
 
 use std::sync::Arc;
 
-/// Memory is asked for in steps, and not for the first one: most counts have a few groups.
+/// Memory is reserved in steps. The first step is free, because most counts have few groups.
 const STEP_BYTES: usize = 32 << 10;
 
-/// Memory that a count may take.
+/// A memory budget for a count.
 pub trait MemoryBudget: Send + Sync {
-    /// Whether it may have so many bytes more.
+    /// Tries to reserve this many additional bytes.
     fn try_reserve(&self, bytes: usize) -> bool;
 }
 
-/// Keeps the peak of a count's memory reserved.
+/// Keeps a count's peak memory usage reserved.
 #[derive(Clone, Default)]
 pub(super) struct MemoryUse {
     pub(super) budget: Option<Arc<dyn MemoryBudget>>,
-    /// Of the groups, which stay.
+    /// Memory used by the groups, which is retained.
     pub(super) group_bytes: usize,
-    /// Of the values of one source, which go when it is counted.
+    /// Memory used by one source's values, which is freed once that source is counted.
     pub(super) source_bytes: usize,
     reserved_bytes: usize,
 }
 
 impl MemoryUse {
-    /// Whether the budget covers what is used now.
+    /// Returns whether the budget covers the current usage.
     pub(super) fn fits(&mut self) -> bool {
         let lacking = (self.group_bytes + self.source_bytes).saturating_sub(self.reserved_bytes);
         if lacking < STEP_BYTES {

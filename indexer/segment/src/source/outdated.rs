@@ -236,7 +236,7 @@ impl Source for OutdatedSegment {
             return self.segment.explain(expr);
         }
         let chunks = self.reader.chunks().len();
-        let action = format!("scan {chunks} chunks for {expr}: an earlier version indexed their words, and they are being indexed anew");
+        let action = format!("scan {chunks} chunks for {expr}: they were indexed by an older analyzer version and are being reindexed");
         Ok(Plan { action, rows: self.row_count(), is_exact: false, parts: Vec::new() })
     }
 }

@@ -1,53 +1,50 @@
-//! The patterns of matching rows: how many rows each has, of all of them at once; the rest where somebody wants to see it.
+//! The patterns of matching rows. Counts are computed for all patterns; details only on request.
 
 use super::PatternCount;
 use crate::error::SegmentError;
 use serde::{Deserialize, Serialize};
 use siltstone_core::pattern::PatternHash;
 
-/// How many matching rows of a source have a pattern.
+/// The number of matching rows of a source that have a pattern.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct PatternRows {
-    /// The pattern's identity: rows of one pattern over sources add up by it.
+    /// The pattern's identity, by which counts are summed across sources.
     pub hash: PatternHash,
-    /// How many matching rows have it, 1 or more.
+    /// The number of matching rows, at least 1.
     pub rows: u64,
-    /// None of them is later. It is the time of the latest, but where only some rows of a pattern match: then it is as late as its chunk at most.
+    /// An upper bound on their timestamps. Exact if the whole pattern matches; otherwise at most the latest timestamp of the chunk.
     pub latest_ns: i64,
-    /// What the source calls the pattern.
+    /// The pattern's number within the source.
     pub number: u32,
 }
 
 /// The patterns of the matching rows of one source.
 pub struct SourcePatterns<'a> {
-    /// Each of them, in no order.
+    /// The patterns, in unspecified order.
     pub rows: Vec<PatternRows>,
-    /// What else there is to know.
+    /// Provides further details.
     pub lookup: Box<dyn PatternLookup + 'a>,
 }
 
-/// Tells of single patterns what costs more than a count, by the number that their source gave them.
+/// Looks up the more expensive details of a pattern by its number within the source.
 pub trait PatternLookup {
     /// The pattern, as `siltstone_core::pattern` writes it.
     ///
     /// # Errors
-    /// [`SegmentError`] where the pattern table is damaged.
+    /// Fails if the pattern table is corrupt.
     ///
     /// # Panics
-    /// For a number that the source did not give.
+    /// If the number did not come from this source.
     fn bytes(&self, number: u32) -> Result<&[u8], SegmentError>;
 
-    /// All that is known of its matching rows. Where only some rows of a pattern match, some of their timestamps are looked at.
-    ///
-    /// # Errors
-    /// [`SegmentError`]
+    /// Returns all details about the pattern's matching rows. If only some of its rows match, this reads some timestamps.
     ///
     /// # Panics
     /// As [`bytes`](Self::bytes).
     fn pattern(&self, number: u32) -> Result<PatternCount, SegmentError>;
 }
 
-/// Patterns of rows that were looked at one by one, so that all is known.
+/// The patterns of scanned rows, for which all details are already known.
 struct Scanned(Vec<PatternCount>);
 
 impl PatternLookup for Scanned {

@@ -1,4 +1,4 @@
-//! Live rows, answered by looking at them.
+//! Evaluates queries on live rows by scanning them.
 
 use super::{
     Collector, GroupCounts, Grouper, Matches, PatternCount, Plan, Position, ScoredRow, ScoringTerms, SelectedRows, Selection, Source, SourcePatterns,
@@ -16,7 +16,7 @@ use siltstone_query::Expr;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Rows of one chunk that lie at consecutive offsets.
+/// Rows of one chunk at consecutive offsets.
 #[derive(Clone, Debug)]
 pub struct ScanSlice {
     /// The chunk.
@@ -34,28 +34,28 @@ impl ScanSlice {
     }
 }
 
-/// Live rows of one namespace that answer queries by scan.
+/// A source that scans the live rows of one namespace.
 pub struct ScanSource {
     namespace: NamespaceId,
     slices: Vec<ScanSlice>,
 }
 
 impl ScanSource {
-    /// A source of the rows of live slices, in any order. Slices of other namespaces are a bug of the caller (NS-1).
+    /// Creates a source from live slices in any order. Passing a slice of another namespace is a bug (NS-1).
     ///
     /// # Panics
-    /// When a slice is of another namespace, or reaches past the end of its chunk.
+    /// If a slice belongs to another namespace or extends past the end of its chunk.
     #[must_use]
     pub fn new(namespace: NamespaceId, mut slices: Vec<ScanSlice>) -> Self {
         for slice in &slices {
-            assert_eq!(slice.rows.namespace, namespace, "NS-1: a slice of chunk {} is of another namespace", slice.chunk);
-            assert!(usize::from(slice.first_offset) + slice.rows.len() <= CHUNK_ROWS_MAX, "RA-1: a slice leaves its chunk");
+            assert_eq!(slice.rows.namespace, namespace, "NS-1: a slice of chunk {} belongs to another namespace", slice.chunk);
+            assert!(usize::from(slice.first_offset) + slice.rows.len() <= CHUNK_ROWS_MAX, "RA-1: a slice extends past its chunk");
         }
         slices.sort_by_key(|slice| (slice.chunk, slice.first_offset));
         Self { namespace, slices }
     }
 
-    /// Calls `each` with every slice and those of its rows that match.
+    /// Calls `each` with every slice and its matching rows.
     fn for_each_match<F>(&self, expr: &Expr, mut each: F) -> Result<(), SegmentError>
     where
         F: FnMut(&ScanSlice, &Block),
@@ -69,7 +69,7 @@ impl ScanSource {
         Ok(())
     }
 
-    /// Adds the matching rows while there is room, under the addresses that `moved` makes of theirs.
+    /// Adds the matching rows while there is room, mapping their addresses through `moved`.
     pub(super) fn collect(&self, expr: &Expr, collector: &mut Collector<'_>, moved: impl Fn(RowAddress) -> RowAddress) -> Result<(), SegmentError> {
         self.for_each_match(expr, |slice, found| {
             if collector.reserve(found.count() as usize) {
@@ -78,7 +78,7 @@ impl ScanSource {
         })
     }
 
-    /// The patterns of the matching rows, in no order.
+    /// Returns the patterns of the matching rows, in unspecified order.
     pub(super) fn count_patterns(&self, expr: &Expr) -> Result<Vec<PatternCount>, SegmentError> {
         let mut by_hash: FxHashMap<PatternHash, PatternCount> = FxHashMap::default();
         self.for_each_match(expr, |slice, found| {

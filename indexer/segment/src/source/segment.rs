@@ -1,4 +1,4 @@
-//! A segment and the fetcher of what it does not hold.
+//! A query source backed by a segment and a chunk fetcher.
 
 use super::{
     GroupCounts, Matches, Plan, Position, ScoredRow, ScoringTerms, SelectedRows, Selection, Source, SourcePatterns, TextStatistics, TimeBuckets,
@@ -14,14 +14,14 @@ use siltstone_query::Expr;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// A segment that answers queries.
+/// A source that evaluates queries on a segment.
 pub struct SegmentSource {
     reader: Arc<SegmentReader>,
     fetcher: Arc<dyn ChunkFetcher>,
 }
 
 impl SegmentSource {
-    /// A source of a segment's rows.
+    /// Creates a source for a segment's rows.
     #[must_use]
     pub fn new(reader: Arc<SegmentReader>, fetcher: Arc<dyn ChunkFetcher>) -> Self {
         Self { reader, fetcher }
@@ -51,7 +51,7 @@ impl Source for SegmentSource {
         let chunks = self.reader.chunks();
         let mut addresses = Vec::with_capacity(rows.count() as usize);
         for (ordinal, offsets) in rows.chunks() {
-            let chunk = chunks.get(ordinal as usize).ok_or(SegmentError::corrupt("postings", "a chunk does not exist"))?;
+            let chunk = chunks.get(ordinal as usize).ok_or(SegmentError::corrupt("postings", "chunk out of range"))?;
             addresses.extend(offsets.iter().map(|offset| RowAddress::new(chunk.id, usize::from(offset))));
         }
         Ok(Matches::new(addresses))

@@ -1,4 +1,4 @@
-//! Some columns of all matching rows: for whoever computes with values, and needs no lines.
+//! Selects columns of all matching rows, for callers that compute with values and do not need the lines.
 
 use super::{Column, GroupCounts, Grouper, Position};
 use crate::error::SegmentError;
@@ -10,30 +10,30 @@ use siltstone_core::bitmap::Block;
 use siltstone_format::Rows;
 use siltstone_logql::{RecordId, Records, WantedLabels};
 
-/// What is wanted of each row.
+/// The data to select for each row.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Selection {
-    /// What tells its group.
+    /// The columns that determine its group.
     pub columns: Vec<Column>,
-    /// What its record has.
+    /// The labels to parse into its record.
     pub labels: WantedLabels,
-    /// Where more rows match, none is wanted.
+    /// If more rows match, nothing is selected.
     pub rows_max: usize,
 }
 
-/// Rows with what was wanted of them.
+/// The selected rows and their data.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct SelectedRows {
-    /// In no order.
+    /// The rows, in unspecified order.
     pub rows: Vec<SelectedRow>,
-    /// What rows have in the columns.
+    /// The column values of each group.
     pub groups: Vec<Vec<Option<String>>>,
-    /// What parsers make of their bodies.
+    /// The labels parsed from the bodies.
     pub records: Records,
 }
 
 impl SelectedRows {
-    /// Adds the rows that another source gave for the same selection. A group may be there twice then.
+    /// Appends another source's rows for the same selection. Groups may be duplicated as a result.
     pub fn append(&mut self, other: Self) {
         let (first_group, first_record) = (self.groups.len() as u32, self.records.append(&other.records));
         self.groups.extend(other.groups);
@@ -49,9 +49,9 @@ impl SelectedRows {
 pub struct SelectedRow {
     /// Its time and address.
     pub position: Position,
-    /// Its place among the groups.
+    /// The index of its group.
     pub group: u32,
-    /// `None` where the body must be read to know it.
+    /// `None` if the labels can only be determined by reading the body.
     pub record: Option<RecordId>,
 }
 
@@ -65,12 +65,12 @@ pub(crate) struct Collector<'c> {
 }
 
 impl Selection {
-    /// The rows that `fill` adds; `None` where there was no room for them.
+    /// Returns the rows that `fill` adds, or `None` if there were too many.
     pub(crate) fn collect<F>(&self, fill: F) -> Result<Option<SelectedRows>, SegmentError>
     where
         F: FnOnce(&mut Collector<'_>) -> Result<(), SegmentError>,
     {
-        // Without parts of time it counts nothing, and has room for all groups.
+        // Without time intervals it counts nothing and has no limit on groups.
         let mut groups = GroupCounts::new(self.columns.clone(), Vec::new(), 0);
         let (grouper, parser) = (Grouper::new(&mut groups), ColumnParser::new(&self.labels)?);
         let mut collector = Collector { selection: self, grouper, parser, selected: SelectedRows::default(), matching_rows: 0 };
@@ -81,7 +81,7 @@ impl Selection {
 }
 
 impl Collector<'_> {
-    /// Makes room for rows that are added next, if there is any.
+    /// Reserves room for the next rows. Returns `false` if the limit is exceeded.
     pub(crate) fn reserve(&mut self, rows: usize) -> bool {
         self.matching_rows += rows;
         let has_room = self.matching_rows <= self.selection.rows_max;
@@ -91,7 +91,7 @@ impl Collector<'_> {
         has_room
     }
 
-    /// Adds some of the rows that are at hand with all their columns.
+    /// Adds some rows for which all columns are in memory.
     pub(crate) fn scan(&mut self, rows: &Rows, among: &Block, address_of: impl Fn(usize) -> RowAddress) {
         self.grouper.begin();
         for (index, column) in self.selection.columns.iter().enumerate() {
@@ -101,10 +101,10 @@ impl Collector<'_> {
         self.add(among, &rows.timestamps_ns, parsed.as_ref(), |row| (usize::from(row), address_of(usize::from(row))));
     }
 
-    /// Adds rows whose values the grouper was told. `locate` gives a row's place in `times` and `parsed`, and its address.
+    /// Adds rows whose values were passed to the grouper. `locate` returns a row's index in `times` and `parsed`, and its address.
     pub(crate) fn add(&mut self, among: &Block, times: &[i64], parsed: Option<&ParsedColumn>, locate: impl Fn(u16) -> (usize, RowAddress)) {
         let (SelectedRows { rows, records, .. }, width) = (&mut self.selected, self.parser.width());
-        // Rows that share a record there share its copy.
+        // Rows that share a parsed record also share its copy.
         let mut copies = vec![None; parsed.map_or(0, |parsed| parsed.records.cell_count())];
         for row in among {
             let (place, address) = locate(row);

@@ -1,9 +1,9 @@
-//! Reads a block's bytes in order; what is missing or cannot be is an error that names the block.
+//! A sequential reader for a block. Missing or invalid data produces an error that names the block.
 
 use crate::error::SegmentError;
 use siltstone_core::varint;
 
-/// A place in the bytes of a block.
+/// A position in the bytes of a block.
 #[derive(Clone, Debug)]
 pub(crate) struct Cursor<'a> {
     rest: &'a [u8],
@@ -28,18 +28,18 @@ impl<'a> Cursor<'a> {
     }
 
     pub(crate) fn u8(&mut self) -> Result<u8, SegmentError> {
-        let (first, rest) = self.rest.split_first().ok_or_else(|| self.corrupt("its bytes end early"))?;
+        let (first, rest) = self.rest.split_first().ok_or_else(|| self.corrupt("unexpected end of data"))?;
         self.rest = rest;
         Ok(*first)
     }
 
-    /// A number, by the rule of version 1.
+    /// Reads a varint, accepting padded encodings as format version 1 does.
     #[inline]
     pub(crate) fn varint(&mut self) -> Result<u64, SegmentError> {
         varint::take_padded(&mut self.rest).map_err(|error| self.corrupt(error.what()))
     }
 
-    /// A number that must be at most `max`.
+    /// Reads a varint that must be at most `max`.
     #[inline]
     pub(crate) fn bounded(&mut self, max: u64, reason: &'static str) -> Result<u64, SegmentError> {
         let value = self.varint()?;
@@ -48,31 +48,31 @@ impl<'a> Cursor<'a> {
 
     #[inline]
     pub(crate) fn u32(&mut self) -> Result<u32, SegmentError> {
-        u32::try_from(self.varint()?).map_err(|_| self.corrupt("a number does not fit"))
+        u32::try_from(self.varint()?).map_err(|_| self.corrupt("integer overflow"))
     }
 
-    /// A count of things of which each takes a byte or more of what is left: so that a wrong count reserves no memory.
+    /// Reads a count of items that each take at least one of the remaining bytes, so that a corrupt count cannot cause a large allocation.
     pub(crate) fn count(&mut self) -> Result<usize, SegmentError> {
         let count = self.varint()?;
-        if count > self.rest.len() as u64 { Err(self.corrupt("a count is larger than its bytes")) } else { Ok(count as usize) }
+        if count > self.rest.len() as u64 { Err(self.corrupt("count exceeds the available bytes")) } else { Ok(count as usize) }
     }
 
     pub(crate) fn take(&mut self, length: usize) -> Result<&'a [u8], SegmentError> {
         if length > self.rest.len() {
-            return Err(self.corrupt("its bytes end early"));
+            return Err(self.corrupt("unexpected end of data"));
         }
         let (taken, rest) = self.rest.split_at(length);
         self.rest = rest;
         Ok(taken)
     }
 
-    /// Bytes after their number.
+    /// Reads length-prefixed bytes.
     pub(crate) fn bytes(&mut self) -> Result<&'a [u8], SegmentError> {
         let length = self.count()?;
         self.take(length)
     }
 
     pub(crate) fn finish(&self) -> Result<(), SegmentError> {
-        if self.rest.is_empty() { Ok(()) } else { Err(self.corrupt("bytes are left over")) }
+        if self.rest.is_empty() { Ok(()) } else { Err(self.corrupt("trailing bytes")) }
     }
 }

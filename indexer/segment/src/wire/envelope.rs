@@ -1,4 +1,4 @@
-//! The outermost bytes: header, blocks, directory, trailer. Every byte is covered by a checksum, and all are verified at open.
+//! The segment envelope: header, blocks, directory and trailer. Every byte is covered by a checksum, and all are verified on open.
 
 use crate::error::SegmentError;
 use bytes::Bytes;
@@ -7,7 +7,7 @@ use siltstone_core::NamespaceId;
 const HEADER_MAGIC: [u8; 8] = *b"SLTSEGMT";
 const TRAILER_MAGIC: [u8; 8] = *b"SLTSEGND";
 
-/// The version that this program writes, and the newest that it reads. Version 1 has no words within attributes.
+/// The format version that this binary writes, and the newest that it reads. Version 1 does not index words within attributes.
 pub(crate) const VERSION: u32 = 2;
 
 const HEADER_BYTES: usize = 16;
@@ -18,7 +18,7 @@ const DIRECTORY_ENTRY_BYTES: usize = 16;
 
 macro_rules! blocks {
     ($($(#[$doc:meta])* $name:ident = $label:literal,)*) => {
-        /// The blocks of a segment, in the order in which they lie.
+        /// The blocks of a segment, in storage order.
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
         #[repr(usize)]
         pub(crate) enum BlockKind {
@@ -42,17 +42,17 @@ blocks! {
     Meta = "meta",
     /// Chunk ids, rows, burned offsets, time bounds.
     Chunks = "chunks",
-    /// Which patterns each chunk has, with how many rows.
+    /// The patterns of each chunk, with their row counts.
     Cells = "cells",
-    /// Per row: the number of its pattern among its chunk's.
+    /// Per row: its cell number within the chunk.
     Forward = "forward",
     /// Pattern bytes.
     Patterns = "patterns",
     /// Per pattern: words, slots, first and last timestamp.
     PatternMeta = "pattern meta",
-    /// Rows of which a variable has not exactly one token.
+    /// Rows with a variable that is not exactly one token.
     Irregular = "irregular rows",
-    /// Keys and where their postings lie.
+    /// Keys and the locations of their postings.
     Dictionary = "dictionary",
     /// Per word: its patterns.
     Words = "words",
@@ -64,7 +64,7 @@ blocks! {
 
 const BLOCKS: usize = BlockKind::ALL.len();
 
-/// Puts blocks behind one another.
+/// Concatenates blocks into a segment.
 pub(crate) struct EnvelopeWriter {
     bytes: Vec<u8>,
     directory: Vec<u8>,
@@ -80,7 +80,7 @@ impl EnvelopeWriter {
         Self { bytes, directory: Vec::new(), next: 0 }
     }
 
-    /// Adds the next block: all kinds, in order.
+    /// Adds the next block. Every kind must be added, in order.
     pub(crate) fn push(&mut self, kind: BlockKind, block: &[u8]) {
         assert_eq!(kind as usize, self.next, "blocks are pushed in the order of their kinds");
         self.next += 1;
@@ -91,7 +91,7 @@ impl EnvelopeWriter {
     }
 
     pub(crate) fn finish(mut self) -> Vec<u8> {
-        assert_eq!(self.next, BLOCKS, "every block is there");
+        assert_eq!(self.next, BLOCKS, "all blocks must be written");
         let mut tail = std::mem::take(&mut self.directory);
         let directory_bytes = tail.len() as u32;
         tail.extend_from_slice(&(self.bytes.len() as u64).to_le_bytes());
@@ -105,7 +105,7 @@ impl EnvelopeWriter {
     }
 }
 
-/// A segment's blocks, each checked.
+/// A segment's blocks, with verified checksums.
 pub(crate) struct Envelope {
     pub(crate) namespace: NamespaceId,
     blocks: Vec<Bytes>,
@@ -116,29 +116,29 @@ impl Envelope {
         let header_error = |reason| SegmentError::corrupt("header", reason);
         let trailer_error = |reason| SegmentError::corrupt("trailer", reason);
         if bytes.len() < HEADER_BYTES + TRAILER_BYTES {
-            return Err(header_error("it is shorter than an empty segment"));
+            return Err(header_error("shorter than an empty segment"));
         }
         if bytes[..8] != HEADER_MAGIC {
-            return Err(header_error("it is not a segment"));
+            return Err(header_error("not a segment"));
         }
         let version = u32_at(bytes, 8);
         if !(1..=VERSION).contains(&version) {
-            // A flipped bit in the version of a sound segment also ends here: it is not read either way.
+            // A flipped bit in the version of a valid segment also ends up here; it is not read either way.
             return Err(SegmentError::Version { version, known: VERSION });
         }
         let trailer = bytes.len() - TRAILER_BYTES;
         if bytes[trailer + 16..] != TRAILER_MAGIC {
-            return Err(trailer_error("its end is not that of a segment"));
+            return Err(trailer_error("invalid trailer magic"));
         }
         let directory = u64_at(bytes, trailer);
         let directory_bytes = u32_at(bytes, trailer + 8) as usize;
         if directory.checked_add(directory_bytes as u64) != Some(trailer as u64) || directory < HEADER_BYTES as u64 {
-            return Err(trailer_error("the directory does not lie before it"));
+            return Err(trailer_error("invalid directory location"));
         }
         let directory = directory as usize;
         let checksum = crc32c::crc32c_append(crc32c::crc32c(&bytes[..HEADER_BYTES]), &bytes[directory..trailer + 12]);
         if checksum != u32_at(bytes, trailer + 12) {
-            return Err(SegmentError::corrupt("directory", "its checksum differs"));
+            return Err(SegmentError::corrupt("directory", "checksum mismatch"));
         }
         Ok(Self { namespace: NamespaceId(u32_at(bytes, 12)), blocks: blocks(bytes, directory, directory_bytes)? })
     }
@@ -151,7 +151,7 @@ impl Envelope {
 fn blocks(bytes: &Bytes, directory: usize, directory_bytes: usize) -> Result<Vec<Bytes>, SegmentError> {
     let directory_error = |reason| SegmentError::corrupt("directory", reason);
     if directory_bytes != BLOCKS * DIRECTORY_ENTRY_BYTES {
-        return Err(directory_error("it has another number of blocks"));
+        return Err(directory_error("wrong number of blocks"));
     }
     let mut start = HEADER_BYTES;
     let mut blocks = Vec::with_capacity(BLOCKS);
@@ -159,16 +159,16 @@ fn blocks(bytes: &Bytes, directory: usize, directory_bytes: usize) -> Result<Vec
         let at = directory + index * DIRECTORY_ENTRY_BYTES;
         let length = u64_at(bytes, at + 4);
         if u32_at(bytes, at) != index as u32 || length > (directory - start) as u64 {
-            return Err(directory_error("a block is not where it must be"));
+            return Err(directory_error("invalid block location"));
         }
         let block = bytes.slice(start..start + length as usize);
         if crc32c::crc32c(&block) != u32_at(bytes, at + 12) {
-            return Err(SegmentError::corrupt(kind.name(), "its checksum differs"));
+            return Err(SegmentError::corrupt(kind.name(), "checksum mismatch"));
         }
         start += length as usize;
         blocks.push(block);
     }
-    if start == directory { Ok(blocks) } else { Err(directory_error("bytes lie between the blocks and it")) }
+    if start == directory { Ok(blocks) } else { Err(directory_error("gap between the blocks and the directory")) }
 }
 
 fn u32_at(bytes: &[u8], at: usize) -> u32 {

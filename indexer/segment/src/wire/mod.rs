@@ -1,4 +1,4 @@
-//! Bytes: checked reading, varints, paged streams and the segment's envelope. What the bytes mean is not here.
+//! Low-level encoding: checked reads, varints, paged streams and the segment envelope. The meaning of the bytes is defined elsewhere.
 
 mod cursor;
 mod envelope;
@@ -9,7 +9,7 @@ pub(crate) use envelope::{BlockKind, Envelope, EnvelopeWriter};
 pub(crate) use pages::{PAGE_BYTES, Pages, PagesWriter, compress, decompress};
 pub(crate) use siltstone_core::varint::{put as put_varint, unzigzag, zigzag};
 
-/// Appends bytes after their number.
+/// Appends length-prefixed bytes.
 pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_varint(out, bytes.len() as u64);
     out.extend_from_slice(bytes);

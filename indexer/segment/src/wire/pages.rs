@@ -1,21 +1,21 @@
-//! A stream of entries in compressed pages. An entry never crosses a page; a page is unpacked when an entry of it is first read, and kept.
+//! A stream of entries in compressed pages. An entry never spans pages. A page is decompressed on first use and then cached.
 
 use super::{Cursor, put_varint};
 use crate::error::SegmentError;
 use bytes::Bytes;
 use std::sync::OnceLock;
 
-/// Entries are gathered into a page until it holds this many bytes. Larger pages compress better and cost more to open for one entry: some
-/// 200 µs at this size. From here to one single page the postings of real logs shrink by 1 %, from 64 KiB to here by 3 %.
+/// The target page size. Larger pages compress better but cost more to open for one entry: about 200 µs at this size. The postings of real logs
+/// shrink by 3% from 64 KiB pages to this size, and by only 1% more with a single page.
 pub(crate) const PAGE_BYTES: usize = 1 << 18;
 
-/// The largest page that is read: an entry of every row of the largest segment stays far below.
+/// The largest page that is read. Even an entry covering every row of the largest segment is far smaller.
 const PAGE_BYTES_MAX: u64 = 1 << 30;
 
-/// On real logs levels 1 to 9 differ by 2 % in size and by five times in speed.
+/// On real logs, levels 1 to 9 differ by 2% in size and by a factor of five in speed.
 const COMPRESSION_LEVEL: i32 = 3;
 
-/// Compresses bytes; what does not shrink stays as it is, which its length tells.
+/// Compresses bytes. Data that does not shrink is stored as is, which the reader detects by its length.
 pub(crate) fn compress(bytes: &[u8]) -> Vec<u8> {
     match zstd::bulk::compress(bytes, COMPRESSION_LEVEL) {
         Ok(packed) if packed.len() < bytes.len() => packed,
@@ -23,17 +23,17 @@ pub(crate) fn compress(bytes: &[u8]) -> Vec<u8> {
     }
 }
 
-/// The `raw_bytes` bytes that [`compress`] was given.
+/// Restores the `raw_bytes` bytes that were passed to [`compress`].
 pub(crate) fn decompress(block: &'static str, packed: &[u8], raw_bytes: u64) -> Result<Box<[u8]>, SegmentError> {
     if packed.len() as u64 == raw_bytes {
         return Ok(packed.into());
     }
     if raw_bytes > PAGE_BYTES_MAX {
-        return Err(SegmentError::corrupt(block, "a page is too large"));
+        return Err(SegmentError::corrupt(block, "page too large"));
     }
     match zstd::bulk::decompress(packed, raw_bytes as usize) {
         Ok(raw) if raw.len() as u64 == raw_bytes => Ok(raw.into()),
-        _ => Err(SegmentError::corrupt(block, "a page does not unpack")),
+        _ => Err(SegmentError::corrupt(block, "page decompression failed")),
     }
 }
 
@@ -48,7 +48,7 @@ pub(crate) struct PagesWriter {
 }
 
 impl PagesWriter {
-    /// Where the next entry of `length` bytes will lie, counted in bytes before compression. Begins a new page where it does not fit.
+    /// Appends an entry and returns its offset in the uncompressed stream. Starts a new page if it does not fit.
     pub(crate) fn append(&mut self, entry: &[u8]) -> u64 {
         if !self.page.is_empty() && self.page.len() + entry.len() > PAGE_BYTES {
             self.flush();
@@ -68,7 +68,7 @@ impl PagesWriter {
         self.page.clear();
     }
 
-    /// The block: the number of pages, per page its length before and after compression, then the pages.
+    /// Returns the block: the page count, each page's length before and after compression, then the pages.
     pub(crate) fn finish(mut self) -> Vec<u8> {
         if !self.page.is_empty() {
             self.flush();
@@ -85,7 +85,7 @@ impl PagesWriter {
 #[derive(Debug)]
 pub(crate) struct Pages {
     block: &'static str,
-    /// Where each page begins, before compression; the last is the end of the stream.
+    /// The uncompressed start offset of each page, followed by the end of the stream.
     starts: Vec<u64>,
     packed: Vec<Bytes>,
     pages: Vec<OnceLock<Box<[u8]>>>,
@@ -99,10 +99,10 @@ impl Pages {
         let mut starts = vec![0_u64];
         let mut start = 0_u64;
         for _ in 0..count {
-            let raw = cursor.bounded(PAGE_BYTES_MAX, "a page is too large")?;
+            let raw = cursor.bounded(PAGE_BYTES_MAX, "page too large")?;
             start += raw;
             starts.push(start);
-            lengths.push(cursor.bounded(bytes.len() as u64, "a page is larger than its block")? as usize);
+            lengths.push(cursor.bounded(bytes.len() as u64, "page larger than its block")? as usize);
         }
         let mut at = bytes.len() - cursor.rest().len();
         let mut packed = Vec::with_capacity(count);
@@ -115,14 +115,14 @@ impl Pages {
         Ok(Self { block, starts, packed, pages: (0..count).map(|_| OnceLock::new()).collect() })
     }
 
-    /// The page with the byte at `at`, from that byte on.
+    /// Returns the rest of the page that contains offset `at`.
     pub(crate) fn from(&self, at: u64) -> Result<&[u8], SegmentError> {
         let after = self.starts.partition_point(|start| *start <= at);
         if after == 0 || after >= self.starts.len() {
-            return Err(SegmentError::corrupt(self.block, "an entry lies outside it"));
+            return Err(SegmentError::corrupt(self.block, "entry outside the block"));
         }
         let page = self.page(after - 1)?;
-        page.get((at - self.starts[after - 1]) as usize..).ok_or(SegmentError::corrupt(self.block, "an entry lies outside its page"))
+        page.get((at - self.starts[after - 1]) as usize..).ok_or(SegmentError::corrupt(self.block, "entry outside its page"))
     }
 
     /// The entry of `length` bytes at `at`.
@@ -130,7 +130,7 @@ impl Pages {
         if length == 0 {
             return Ok(&[]);
         }
-        self.from(at)?.get(..length as usize).ok_or(SegmentError::corrupt(self.block, "an entry leaves its page"))
+        self.from(at)?.get(..length as usize).ok_or(SegmentError::corrupt(self.block, "entry exceeds its page"))
     }
 
     fn page(&self, index: usize) -> Result<&[u8], SegmentError> {
@@ -142,7 +142,7 @@ impl Pages {
         Ok(cell.get_or_init(|| page))
     }
 
-    /// Bytes that unpacked pages hold.
+    /// Returns the memory used by decompressed pages.
     pub(crate) fn heap_bytes(&self) -> usize {
         self.pages.iter().filter_map(OnceLock::get).map(|page| page.len()).sum()
     }

@@ -1,4 +1,4 @@
-//! Generated rows and expressions, from few words so that they meet.
+//! Generates rows and expressions from a small vocabulary, so that they often match.
 
 use super::{Memory, NAMESPACE};
 use proptest::prelude::*;
@@ -11,7 +11,7 @@ use siltstone_segment::{Position, ScanSlice, ScanSource};
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// A row before it is one.
+/// The raw input for a row.
 #[derive(Clone, Debug)]
 pub(crate) struct Row {
     pub body: Vec<u8>,
@@ -28,7 +28,7 @@ pub(crate) struct ChunkOfEntries {
     pub rows: Vec<(u16, Row)>,
 }
 
-/// What one test asks.
+/// One test case.
 #[derive(Clone, Debug)]
 pub(crate) struct Case {
     pub chunks: Vec<ChunkOfEntries>,
@@ -60,7 +60,7 @@ fn rows_of<'a>(entries: impl Iterator<Item = &'a Row>) -> Rows {
 }
 
 impl ChunkOfEntries {
-    /// Whether a variable has not exactly one token.
+    /// Returns whether any variable is not exactly one token.
     pub(crate) fn has_irregular_rows(&self) -> bool {
         let rows = rows_of(self.rows.iter().map(|(_, row)| row));
         (0..rows.len()).any(|row| {
@@ -154,7 +154,7 @@ fn body() -> impl Strategy<Value = Vec<u8>> {
         20 => (prop::sample::select(&WORDS[..]), prop::sample::select(&SEPARATORS[..])).prop_map(|(word, separator)| format!("{word}{separator}").into_bytes()),
         1 => prop::collection::vec(any::<u8>(), 0..4),
     ];
-    // A few shapes again and again, so that patterns repeat.
+    // Reuse a few shapes, so that patterns repeat.
     prop_oneof![
         3 => prop::collection::vec(piece, 0..8).prop_map(|pieces| pieces.concat()),
         2 => (0_u32..12, 0_u32..4).prop_map(|(number, other)| format!("retry {number} to connect 10.0.{other}.{number} failed").into_bytes()),
@@ -167,7 +167,7 @@ fn body() -> impl Strategy<Value = Vec<u8>> {
     ]
 }
 
-/// JSON, logfmt, and what is nearly so.
+/// JSON, logfmt, and near misses of both.
 fn line_with_fields() -> impl Strategy<Value = Vec<u8>> {
     let value = prop::sample::select(vec![
         "7",
@@ -206,7 +206,7 @@ fn line_with_fields() -> impl Strategy<Value = Vec<u8>> {
     });
     let pairs = prop::collection::vec((name(), value), 0..5)
         .prop_map(|pairs| pairs.into_iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" "));
-    // One shape many times, as programs write.
+    // One shape many times, as real applications log.
     let request = (0_u32..40, 0_u32..3, prop::sample::select(vec!["info", "error"]))
         .prop_map(|(took, id, level)| format!("{{\"level\":\"{level}\",\"code\":{took},\"co\":\"a{id}-{took}\",\"k8s\":{{\"co\":\"A{id}\"}}}}"));
     prop_oneof![2 => json, 2 => pairs, 3 => request].prop_map(String::into_bytes)
@@ -264,14 +264,14 @@ fn row() -> impl Strategy<Value = Row> {
 }
 
 fn chunks() -> impl Strategy<Value = Vec<ChunkOfEntries>> {
-    // Now and then one row many times, so that postings are long.
+    // Occasionally repeat one row many times, so that postings are long.
     let rows = prop_oneof![
         6 => prop::collection::vec((prop_oneof![5 => Just(0_u16), 1 => 1_u16..5], row()), 1..20),
         1 => (row(), row(), 100_usize..400).prop_map(|(one, other, count)| {
             (0..count).map(|index| (0, if index % 7 == 3 { other.clone() } else { one.clone() })).collect()
         }),
     ];
-    // Most chunks of a cluster are of a few seconds: so time ranges hold whole ones. Severities are made to do so, too.
+    // Most real chunks span a few seconds, so time ranges cover whole chunks. Severities are clustered in the same way.
     let second = prop::option::of(0_i64..11);
     let severity = prop::option::weighted(0.3, 0_u8..=24);
     prop::collection::vec((0_u64..3, rows, second, severity), 1..6).prop_map(|chunks| {

@@ -1,4 +1,4 @@
-//! What the tests of whole segments share: rows in memory as chunks, and a fetcher of them.
+//! Shared helpers for segment tests: in-memory chunks and a fetcher for them.
 
 pub(crate) mod generate;
 pub(crate) mod referee;
@@ -25,7 +25,7 @@ impl ChunkFetcher for Memory {
     }
 
     fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, FetchError> {
-        // A damaged segment may name a chunk that is not there.
+        // A corrupt segment may refer to a missing chunk.
         let missing = || FetchError { kind: siltstone_core::ErrorKind::NotFound, source: "there is no such chunk".into() };
         self.chunks.get(&chunk).cloned().ok_or_else(missing)
     }
@@ -57,13 +57,13 @@ impl Memory {
         memory
     }
 
-    /// Adds a chunk; without `offsets` its rows lie at `0..`.
+    /// Adds a chunk. Without `offsets`, its rows are at `0..`.
     pub(crate) fn add(&mut self, chunk: u64, rows: Rows, offsets: Option<Vec<u16>>) {
         let offsets = offsets.unwrap_or_else(|| (0..rows.len() as u16).collect());
         self.chunks.insert(ChunkId(chunk), ChunkRows { rows: Arc::new(rows), offsets: offsets.into() });
     }
 
-    /// The segment of the chunks that `keep` takes.
+    /// Builds a segment from the chunks that `keep` accepts.
     pub(crate) fn build<F>(&self, keep: F) -> Bytes
     where
         F: Fn(ChunkId) -> bool,
@@ -83,7 +83,7 @@ impl Memory {
         SegmentSource::new(Arc::new(SegmentReader::open(segment).expect("our own bytes")), Arc::new(self.clone()))
     }
 
-    /// The same rows as live slices: a slice a run of offsets.
+    /// Returns the same rows as live slices, one per run of offsets.
     pub(crate) fn scan(&self) -> ScanSource {
         let mut slices = Vec::new();
         for (id, chunk) in &self.chunks {

@@ -1,4 +1,4 @@
-//! The referee: what an expression means, read off whole entries, one by one, without patterns, postings or chunks.
+//! The test oracle: evaluates an expression on whole entries, one by one, without patterns, postings or chunks.
 
 use super::generate::{Case, Row};
 use siltstone_core::analyze::Prose;
@@ -32,7 +32,7 @@ pub(crate) fn matching(case: &Case) -> Vec<Match<'_>> {
     all(case).into_iter().filter(|found| is_match(&case.expr, found.row)).collect()
 }
 
-/// Whether a text has the words that are asked for.
+/// Returns whether a text contains the wanted words.
 fn has_text(text: &[u8], wanted: &Text) -> bool {
     let tokens = words(text);
     match wanted {
@@ -42,17 +42,17 @@ fn has_text(text: &[u8], wanted: &Text) -> bool {
     }
 }
 
-/// The value of an attribute: where a row has two of one name, the last.
+/// Returns an attribute's value; the last one if the name is repeated.
 fn attribute<'a>(row: &'a Row, name: &str) -> Option<&'a Value> {
     row.attributes.iter().rev().find(|(other, _)| other == name).map(|(_, value)| value)
 }
 
-/// Whether an attribute holds text that people read, and that has the words.
+/// Returns whether an attribute is prose and contains the words.
 fn has_text_within(row: &Row, name: &str, wanted: &Text) -> bool {
     matches!(attribute(row, name), Some(Value::Str(text)) if Prose::of(name).has(text) && has_text(text.as_bytes(), wanted))
 }
 
-/// What a comparison with an attribute finds within longer texts.
+/// Returns the text search that an attribute comparison implies for longer values.
 fn text_of(predicate: &Predicate) -> Option<Text> {
     let (mut words, is_prefix) = match predicate {
         Predicate::Equals(literal) => (words(literal.text.as_bytes()), false),
@@ -148,7 +148,7 @@ pub(crate) fn histogram(rows: &[Match<'_>], step_ns: u64) -> Vec<(i64, u64)> {
     counts.into_iter().collect()
 }
 
-/// By hash.
+/// Returns the pattern counts, sorted by hash.
 pub(crate) fn patterns(rows: &[Match<'_>]) -> Vec<PatternCount> {
     let mut all: BTreeMap<PatternHash, PatternCount> = BTreeMap::new();
     let mut parts = Split::default();

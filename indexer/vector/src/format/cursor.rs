@@ -1,9 +1,9 @@
-//! Reads a block's bytes in order; what is missing or cannot be is an error that names the block.
+//! A sequential reader for a block. Missing or invalid data produces an error that names the block.
 
 use crate::error::VectorError;
 use siltstone_core::varint;
 
-/// A place in the bytes of a block.
+/// A position in the bytes of a block.
 pub(super) struct Cursor<'a> {
     rest: &'a [u8],
     block: &'a str,
@@ -19,7 +19,7 @@ impl<'a> Cursor<'a> {
     }
 
     pub(super) fn take(&mut self, length: usize) -> Result<&'a [u8], VectorError> {
-        let (taken, rest) = self.rest.split_at_checked(length).ok_or_else(|| self.corrupt("its bytes end early"))?;
+        let (taken, rest) = self.rest.split_at_checked(length).ok_or_else(|| self.corrupt("unexpected end of data"))?;
         self.rest = rest;
         Ok(taken)
     }
@@ -34,14 +34,14 @@ impl<'a> Cursor<'a> {
         Ok(u32::from_le_bytes(word))
     }
 
-    /// A number of up to 32 bits, by the rule of version 1.
+    /// Reads a varint of up to 32 bits, accepting padded encodings as format version 1 does.
     #[inline]
     pub(super) fn varint(&mut self) -> Result<u32, VectorError> {
         let value = varint::take_padded(&mut self.rest).map_err(|error| self.corrupt(error.what()))?;
-        u32::try_from(value).map_err(|_| self.corrupt("a number does not fit"))
+        u32::try_from(value).map_err(|_| self.corrupt("integer overflow"))
     }
 
     pub(super) fn finish(&self) -> Result<(), VectorError> {
-        if self.rest.is_empty() { Ok(()) } else { Err(self.corrupt("bytes are left over")) }
+        if self.rest.is_empty() { Ok(()) } else { Err(self.corrupt("trailing bytes")) }
     }
 }

@@ -1,4 +1,4 @@
-//! The graph's bytes. Every number is checked: a list never leads outside of its level, whatever the bytes say.
+//! The graph encoding. Every number is validated, so a neighbor list never points outside its level, even in corrupt data.
 
 use super::cursor::Cursor;
 use crate::error::VectorError;
@@ -6,7 +6,7 @@ use crate::graph::Layer;
 use siltstone_core::varint;
 use std::ops::Range;
 
-/// The bytes of the lists of `slots`.
+/// Encodes the neighbor lists of `slots`.
 pub(super) fn encode_lists(layer: &Layer, slots: Range<u32>, bytes: &mut Vec<u8>) {
     for slot in slots {
         let links = layer.links(slot);
@@ -15,7 +15,7 @@ pub(super) fn encode_lists(layer: &Layer, slots: Range<u32>, bytes: &mut Vec<u8>
     }
 }
 
-/// The bytes of a level above 0: its rows, then its lists.
+/// Encodes a level above 0: its rows, then its neighbor lists.
 pub(super) fn encode_level(layer: &Layer) -> Vec<u8> {
     let mut bytes = Vec::new();
     varint::put(&mut bytes, layer.rows.len() as u64);
@@ -32,13 +32,13 @@ fn push_ascending(numbers: &[u32], bytes: &mut Vec<u8>) {
     }
 }
 
-/// Numbers that ascend and are below `end`.
+/// Decodes ascending numbers below `end`.
 fn ascending(cursor: &mut Cursor<'_>, count: usize, end: u32, numbers: &mut Vec<u32>) -> Result<(), VectorError> {
     let mut next = 0_u64;
     for _ in 0..count {
         let number = next + u64::from(cursor.varint()?);
         if number >= u64::from(end) {
-            return Err(cursor.corrupt("a number is past the last row"));
+            return Err(cursor.corrupt("row out of range"));
         }
         numbers.push(number as u32);
         next = number + 1;
@@ -52,7 +52,7 @@ fn decode_lists(cursor: &mut Cursor<'_>, layer: &mut Layer, slots: Range<u32>) -
     for slot in slots {
         let count = cursor.varint()? as usize;
         if count > layer.degree {
-            return Err(cursor.corrupt("a row has more neighbours than the degree"));
+            return Err(cursor.corrupt("row has more neighbors than the degree"));
         }
         links.clear();
         ascending(cursor, count, end, &mut links)?;
@@ -65,9 +65,9 @@ fn decode_lists(cursor: &mut Cursor<'_>, layer: &mut Layer, slots: Range<u32>) -
 pub(crate) fn decode_level(block: &str, bytes: &[u8], degree: usize, rows: u32) -> Result<Layer, VectorError> {
     let mut cursor = Cursor::new(block, bytes);
     let count = cursor.varint()? as usize;
-    // A row takes two bytes at least: a wrong count reserves no memory.
+    // A row takes at least two bytes. This check keeps a corrupt count from causing a large allocation.
     if count == 0 || count > bytes.len() {
-        return Err(cursor.corrupt("its number of rows cannot be"));
+        return Err(cursor.corrupt("invalid row count"));
     }
     let mut members = Vec::with_capacity(count);
     ascending(&mut cursor, count, rows, &mut members)?;

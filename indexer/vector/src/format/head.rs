@@ -1,4 +1,4 @@
-//! The head: what the index is, and where and how long each block is.
+//! The index header: its properties, and the length and checksum of each block.
 
 use super::cursor::Cursor;
 use super::{MAGIC, VERSION};
@@ -9,37 +9,37 @@ use crate::space::{Metric, VectorSpace};
 use crate::vectors::ROWS_MAX;
 use siltstone_core::NamespaceId;
 
-/// What an index has beside its vectors.
+/// The search structure of an index.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[repr(u8)]
 pub enum IndexKind {
-    /// Nothing: searches compare every row.
+    /// None: searches compare every row.
     Exact = 1,
     /// A navigable graph.
     Hnsw = 2,
 }
 
-/// What a first read of an index asks for: the heads of most indexes are shorter.
+/// The size of the first read of an index. Most headers are shorter.
 pub(crate) const HEAD_GUESS: u64 = 16 << 10;
 
 /// Magic, version, length of the head.
 const PREFIX_BYTES: usize = 16;
 
-/// Bytes before the blocks' numbers, but for the source's name and the prefix: namespace, metric, precision, kind, length of the name, dimension,
-/// rows, rows a block of codes and of full vectors, degree, levels, entry.
+/// The size of the fixed fields after the prefix: namespace, metric, precision, kind, source name length, dimension, rows, rows per code block
+/// and per full vector block, degree, levels, entry point.
 const FIXED_BYTES: usize = 4 + 4 + 7 * 4;
 
 /// Length u32 and checksum u32 of a block.
 const BLOCK_BYTES: usize = 8;
 
-/// One block, as the head lists it.
+/// A block's entry in the header.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct BlockRecord {
     pub(crate) length: u32,
     pub(crate) checksum: u32,
 }
 
-/// The graph, as the head describes it.
+/// The graph parameters in the header.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct GraphHead {
     pub(crate) degree: usize,
@@ -47,7 +47,7 @@ pub(crate) struct GraphHead {
     pub(crate) entry: u32,
 }
 
-/// A decoded head.
+/// A decoded header.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Head {
     pub(crate) space: VectorSpace,
@@ -67,20 +67,20 @@ fn corrupt(reason: &'static str) -> VectorError {
     VectorError::corrupt(BLOCK, reason)
 }
 
-/// The length of the head that begins with `bytes`, of which there must be 16 at least.
+/// Returns the length of the header that starts with `bytes`, which must hold at least 16 bytes.
 pub(crate) fn head_length(bytes: &[u8]) -> Result<u64, VectorError> {
     let mut cursor = Cursor::new(BLOCK, bytes);
     if cursor.take(8)? != MAGIC {
-        return Err(corrupt("this is no vector index"));
+        return Err(corrupt("not a vector index"));
     }
     let version = cursor.u32()?;
     if version != VERSION {
-        // A flipped bit in the version of a sound index also ends here: it is not read either way.
+        // A flipped bit in the version of a valid index also ends up here; it is not read either way.
         return Err(VectorError::Version { version, known: VERSION });
     }
     let length = cursor.u32()?;
     if (length as usize) < PREFIX_BYTES + FIXED_BYTES + 4 {
-        return Err(corrupt("it is shorter than the shortest head"));
+        return Err(corrupt("header too short"));
     }
     Ok(u64::from(length))
 }
@@ -119,40 +119,40 @@ impl Head {
         bytes
     }
 
-    /// Reads a whole head.
+    /// Decodes a complete header.
     pub(crate) fn from_bytes(bytes: &[u8]) -> Result<Self, VectorError> {
         if head_length(bytes)? != bytes.len() as u64 {
-            return Err(corrupt("it has another length than it says"));
+            return Err(corrupt("length mismatch"));
         }
-        let (content, checksum) = bytes.split_last_chunk::<4>().ok_or_else(|| corrupt("its bytes end early"))?;
+        let (content, checksum) = bytes.split_last_chunk::<4>().ok_or_else(|| corrupt("unexpected end of data"))?;
         if crc32c::crc32c(content) != u32::from_le_bytes(*checksum) {
-            return Err(corrupt("its checksum differs"));
+            return Err(corrupt("checksum mismatch"));
         }
         let mut cursor = Cursor::new(BLOCK, content);
         cursor.take(PREFIX_BYTES)?;
         let namespace = NamespaceId(cursor.u32()?);
-        let metric = Metric::from_u8(cursor.u8()?).ok_or_else(|| corrupt("its metric is not known"))?;
-        let precision = Precision::from_u8(cursor.u8()?).ok_or_else(|| corrupt("its precision is not known"))?;
+        let metric = Metric::from_u8(cursor.u8()?).ok_or_else(|| corrupt("unknown metric"))?;
+        let precision = Precision::from_u8(cursor.u8()?).ok_or_else(|| corrupt("unknown precision"))?;
         let kind = match cursor.u8()? {
             1 => IndexKind::Exact,
             2 => IndexKind::Hnsw,
-            _ => return Err(corrupt("its kind is not known")),
+            _ => return Err(corrupt("unknown index kind")),
         };
         let source_bytes = usize::from(cursor.u8()?);
         let dimension = cursor.u32()? as usize;
         let rows = cursor.u32()?;
         let (code_block_rows, full_block_rows) = (cursor.u32()?, cursor.u32()?);
         let graph = GraphHead { degree: cursor.u32()? as usize, levels: cursor.u32()? as usize, entry: cursor.u32()? };
-        let source = std::str::from_utf8(cursor.take(source_bytes)?).map_err(|_| corrupt("the name of its source is not UTF-8"))?;
-        let space = VectorSpace::new(namespace, source, dimension, metric).map_err(|_| corrupt("its space cannot be"))?;
+        let source = std::str::from_utf8(cursor.take(source_bytes)?).map_err(|_| corrupt("source name is not valid UTF-8"))?;
+        let space = VectorSpace::new(namespace, source, dimension, metric).map_err(|_| corrupt("invalid vector space"))?;
         if u64::from(rows) > ROWS_MAX || code_block_rows == 0 || full_block_rows == 0 {
-            return Err(corrupt("its rows cannot be"));
+            return Err(corrupt("invalid row counts"));
         }
         let graph = match kind {
             IndexKind::Exact => None,
             IndexKind::Hnsw => {
                 let is_sound = (1..=DEGREE_MAX).contains(&graph.degree) && (1..=LEVELS_MAX).contains(&graph.levels) && graph.entry < rows;
-                Some(if is_sound { graph } else { return Err(corrupt("its graph cannot be")) })
+                Some(if is_sound { graph } else { return Err(corrupt("invalid graph parameters")) })
             }
         };
         let mut blocks = Vec::new();

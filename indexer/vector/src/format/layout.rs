@@ -1,4 +1,4 @@
-//! Where each block lies, worked out from the head, and whether fetched bytes are the ones that were written.
+//! Block locations, derived from the header, and verification of fetched blocks.
 
 use super::head::{BlockRecord, Head};
 use super::{ByteRange, GRAPH_BLOCK_ROWS};
@@ -15,23 +15,23 @@ pub(crate) struct Layout {
     code_block_rows: u32,
     full_block_rows: u32,
     blocks: Vec<(ByteRange, u32)>,
-    /// Blocks of codes, of full vectors, of levels above 0, of level 0.
+    /// The number of blocks for codes, full vectors, levels above 0, and level 0.
     counts: [usize; 4],
 }
 
-/// Bytes of a row in a block of codes.
+/// Returns the size of a row in a code block.
 pub(super) fn code_row_bytes(dimension: usize) -> usize {
     lanes(dimension) * CODE_LANES + TERM_BYTES
 }
 
 impl Layout {
-    /// Where the blocks of an object of `length` bytes lie.
+    /// Computes the block locations for an object of `length` bytes.
     pub(crate) fn new(head: &Head, head_bytes: u64, length: u64) -> Result<Self, VectorError> {
         let corrupt = |reason| VectorError::corrupt("head", reason);
         let (levels, graph_blocks) = head.graph.map_or((0, 0), |graph| (graph.levels - 1, head.rows.div_ceil(GRAPH_BLOCK_ROWS) as usize));
         let counts = [head.rows.div_ceil(head.code_block_rows) as usize, head.rows.div_ceil(head.full_block_rows) as usize, levels, graph_blocks];
         if counts.iter().sum::<usize>() != head.blocks.len() {
-            return Err(corrupt("it has another number of blocks than its rows need"));
+            return Err(corrupt("block count does not match the row count"));
         }
         let mut start = head_bytes;
         let blocks: Vec<(ByteRange, u32)> = head
@@ -44,7 +44,7 @@ impl Layout {
             })
             .collect();
         if start != length {
-            return Err(corrupt("its blocks end elsewhere than the object"));
+            return Err(corrupt("block sizes do not match the object size"));
         }
         let layout = Self { rows: head.rows, code_block_rows: head.code_block_rows, full_block_rows: head.full_block_rows, blocks, counts };
         let dimension = head.space.dimension();
@@ -54,7 +54,7 @@ impl Layout {
         let codes = (0..counts[0] as u32).all(|block| has_length(layout.code_range(block), layout.code_rows(block), code_row_bytes(dimension)));
         let full_bytes = full::row_bytes(head.precision, dimension);
         let full = (0..counts[1] as u32).all(|block| has_length(layout.full_range(block), layout.full_rows(block), full_bytes));
-        if codes && full { Ok(layout) } else { Err(corrupt("a block has another length than its rows need")) }
+        if codes && full { Ok(layout) } else { Err(corrupt("block length does not match its row count")) }
     }
 
     pub(crate) const fn code_block_of(&self, row: u32) -> u32 {
@@ -81,12 +81,12 @@ impl Layout {
 
     fn check(&self, section: usize, name: &str, block: u32, bytes: &[u8]) -> Result<(), VectorError> {
         let corrupt = |reason| VectorError::corrupt(format!("{name} {block}"), reason);
-        let (range, checksum) = self.block_of(section, block).ok_or_else(|| corrupt("there is no such block"))?;
+        let (range, checksum) = self.block_of(section, block).ok_or_else(|| corrupt("block out of range"))?;
         if range.end - range.start != bytes.len() as u64 {
-            return Err(corrupt("it has another length"));
+            return Err(corrupt("length mismatch"));
         }
         if crc32c::crc32c(bytes) != *checksum {
-            return Err(corrupt("its checksum differs"));
+            return Err(corrupt("checksum mismatch"));
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! The stored bytes of a vector index: `docs/formats/vectors.md`.
+//! The storage format of a vector index: `docs/formats/vectors.md`.
 
 mod cursor;
 mod graph;
@@ -12,24 +12,24 @@ pub(crate) use head::{HEAD_GUESS, Head, head_length};
 pub(crate) use layout::Layout;
 pub(crate) use write::write;
 
-/// A range of the index's object, from its first byte.
+/// A byte range relative to the start of the index's object.
 pub type ByteRange = std::ops::Range<u64>;
 
-/// The version that this program writes, and the newest that it reads.
+/// The format version that this binary writes, and the newest that it reads.
 pub(crate) const VERSION: u32 = 1;
 
 const MAGIC: [u8; 8] = *b"SLTVECTR";
 
-/// Bytes of a block of codes, about: few ranges for a scan of all.
+/// The approximate size of a code block, large enough that a full scan needs few ranges.
 const CODE_BLOCK_BYTES: usize = 256 << 10;
 
-/// Bytes of a block of full vectors, about: little that is not wanted comes along with a row.
+/// The approximate size of a full vector block, small enough that fetching one row reads little else.
 const FULL_BLOCK_BYTES: usize = 64 << 10;
 
-/// Rows of a block of the graph's lowest level.
+/// The number of rows per block of the graph's lowest level.
 const GRAPH_BLOCK_ROWS: u32 = 4_096;
 
-/// Rows of a block of about `bytes`: a power of two.
+/// Returns the number of rows, a power of two, in a block of about `bytes`.
 fn rows_for(bytes: usize, row_bytes: usize) -> u32 {
     let rows = (bytes / row_bytes).max(1) as u32;
     if rows.is_power_of_two() { rows } else { rows.next_power_of_two() / 2 }

@@ -1,4 +1,4 @@
-//! Puts head and blocks behind one another.
+//! Serializes the header and blocks.
 
 use super::graph::{encode_level, encode_lists};
 use super::head::{BlockRecord, GraphHead, Head};
@@ -8,7 +8,7 @@ use crate::full;
 use crate::graph::Graph;
 use crate::vectors::Vectors;
 
-/// The stored bytes of a set and, if there is one, its graph.
+/// Serializes a set and its graph, if any.
 pub(crate) fn write(set: &Vectors, graph: Option<&Graph>) -> Vec<u8> {
     let rows = set.len() as u32;
     let dimension = set.space().dimension();

@@ -1,9 +1,9 @@
-//! The backend that needs no device.
+//! The CPU backend.
 
 use crate::gpu::{Backend, GpuError};
 use crate::{CodeTable, Shortlist};
 
-/// Rows that stay in a core's L2 cache while all queries pass over them.
+/// The number of rows per tile, small enough to stay in a core's L2 cache while all queries scan them.
 const TILE_ROWS: u32 = 256;
 
 /// Searches on the calling thread.

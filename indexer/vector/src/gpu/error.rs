@@ -1,34 +1,34 @@
-//! Why a backend does not open or search.
+//! Backend errors.
 
 use siltstone_core::ErrorKind;
 
-/// Why a backend does not open or search.
+/// An error from opening a backend or searching with it.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum GpuError {
-    /// There is no backend of this name.
-    #[error("choose backend {0:?}: there are cuda and cpu")]
+    /// The backend name is unknown.
+    #[error("unknown backend {0:?}; expected cuda or cpu")]
     Backend(String),
-    /// The driver's library is missing, or lacks a function.
-    #[error("load NVIDIA's driver: {0}; run the worker on a node with a GPU, or choose the backend cpu")]
+    /// The driver library is missing or lacks a function.
+    #[error("failed to load the NVIDIA driver: {0}; run the worker on a node with a GPU, or use the cpu backend")]
     Driver(String),
-    /// The device is full.
-    #[error("allocate memory on the GPU: there is not enough")]
+    /// The device is out of memory.
+    #[error("failed to allocate GPU memory: out of memory")]
     OutOfMemory,
-    /// A call of the driver failed.
-    #[error("call {function}: CUDA error {code}")]
+    /// A driver call failed.
+    #[error("{function} failed with CUDA error {code}")]
     Call {
-        /// Which.
+        /// The driver function.
         function: &'static str,
         /// Its `CUresult`.
         code: u32,
     },
-    /// The batch or its outcome cannot be.
-    #[error("search a batch: {0}")]
+    /// The batch or its result is invalid.
+    #[error("failed to search a batch: {0}")]
     Batch(&'static str),
 }
 
 impl GpuError {
-    /// What the caller should do about it.
+    /// Returns the error category.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {

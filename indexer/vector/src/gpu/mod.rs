@@ -1,6 +1,6 @@
-//! Exact search in batches over int8 codes: what a worker of the GPU pool computes. Blocks; the caller chooses the thread.
+//! Batched exact search over int8 codes, as run by GPU pool workers. Calls block; the caller chooses the thread.
 //!
-//! What is deliberately not here: full vectors. A backend says which rows can be among the nearest, and the indexer scores those.
+//! Full vectors are not used here. A backend returns the candidates for the nearest rows, and the indexer scores them.
 
 mod cpu;
 mod cuda;
@@ -13,33 +13,33 @@ pub use error::GpuError;
 use crate::{CodeTable, Shortlist};
 use std::str::FromStr;
 
-/// Queries that share one pass over the codes at most.
+/// The maximum number of queries that share one pass over the codes.
 pub const BATCH_QUERIES_MAX: usize = 128;
 
-/// Something that compares codes. All backends leave the same rows on a shortlist.
+/// A backend that compares codes. All backends produce the same shortlists.
 pub trait Backend {
-    /// Offers each query every row of a table that matters to it. A backend may keep a copy of the table: one `key` always means the same codes.
+    /// Offers every relevant row of a table to each query. A backend may cache the table, so a `key` must always refer to the same codes.
     ///
     /// # Errors
-    /// [`GpuError`]. The shortlists are incomplete then.
+    /// After a [`GpuError`], the shortlists are incomplete.
     fn search(&mut self, key: u64, table: CodeTable<'_>, queries: &mut [Shortlist]) -> Result<(), GpuError>;
 }
 
-/// Which backend.
+/// The backend selection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum BackendKind {
     /// The first NVIDIA GPU.
     #[default]
     Cuda,
-    /// One core.
+    /// One CPU core.
     Cpu,
 }
 
 impl BackendKind {
-    /// Opens it for the calling thread.
+    /// Opens the backend for the calling thread.
     ///
     /// # Errors
-    /// [`GpuError`] where there is no driver or no device.
+    /// Fails if there is no driver or no device.
     pub fn open(self) -> Result<Box<dyn Backend>, GpuError> {
         Ok(match self {
             Self::Cuda => Box::new(CudaBackend::open("libcuda.so.1")?),

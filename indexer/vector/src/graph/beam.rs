@@ -1,4 +1,4 @@
-//! Searching one level: the best few are kept, the best that was not expanded is expanded next.
+//! Beam search on one level: keeps the best candidates, and expands the best unexpanded one next.
 
 use super::Layer;
 use super::scratch::Scratch;
@@ -9,10 +9,10 @@ use crate::top::{Scored, Top};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// Rows that are on their way from memory while one is compared.
+/// The number of rows prefetched ahead of the one being compared.
 const AHEAD: usize = 4;
 
-/// Goes to the best neighbour as long as there is a better one.
+/// Moves to the best neighbor until none is better.
 pub(super) fn greedy<K>(layer: &Layer, codes: &Codes, key: &K, start: u32) -> u32
 where
     K: Fn(u32) -> f32,
@@ -36,7 +36,7 @@ where
     }
 }
 
-/// Calls `found` with each neighbour of `slot` that was not seen before, and its key.
+/// Calls `found` with each unvisited neighbor of `slot` and its key.
 #[inline]
 fn expand<K, F>(layer: &Layer, codes: &Codes, key: &K, slot: u32, scratch: &mut Scratch, mut found: F)
 where
@@ -69,7 +69,7 @@ where
     scratch.see(start);
     scratch.visited += 1;
     scratch.keep(key(layer.row(start)), start, effort);
-    // All before this place are expanded.
+    // All candidates before this index are expanded.
     let mut next = 0;
     while let Some(found) = scratch.pool.get_mut(next) {
         if found.is_expanded {
@@ -87,8 +87,8 @@ where
     }
 }
 
-/// The `effort` best rows of level 0 that are selected, best first. Rows that are not selected lead on, but are not kept: where few are selected,
-/// the search goes far.
+/// Returns the `effort` best selected rows of level 0, best first. Unselected rows are followed but not kept, so a selective filter makes the
+/// search visit many rows.
 pub(super) fn filtered<K>(
     layer: &Layer,
     codes: &Codes,

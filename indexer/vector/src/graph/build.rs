@@ -1,7 +1,7 @@
-//! Building: batch by batch, each at most a fraction of what is there.
+//! Builds the graph in batches, each at most a fraction of the rows inserted so far.
 //!
-//! The rows of a batch look for their neighbours side by side in the graph as it was before the batch; then the links back to them are made,
-//! list by list. No list has a lock, and the graph does not depend on the number of threads.
+//! The rows of a batch search for neighbors in parallel, in the graph as it was before the batch. Then the back links are added list by list. No
+//! locks are needed, and the graph does not depend on the number of threads.
 
 use super::prune::Pruner;
 use super::scratch::Scratch;
@@ -11,34 +11,34 @@ use crate::kernels;
 use crate::space::Metric;
 use crate::top::Scored;
 
-/// How a graph is built.
+/// Options for building a graph.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct BuildOptions {
-    /// Neighbours of a row above level 0; level 0 has twice as many. From 4 to [`super::DEGREE_MAX`].
+    /// The number of neighbors per row above level 0; level 0 has twice as many. From 4 to [`super::DEGREE_MAX`].
     pub degree: usize,
-    /// Rows that a search for neighbours keeps.
+    /// The beam width of the neighbor search.
     pub effort: usize,
-    /// How far from each other neighbours are, as `Pruner::spread` has it.
+    /// The neighbor diversity factor; see `Pruner::spread`.
     pub spread: f32,
-    /// Threads.
+    /// The number of threads.
     pub threads: usize,
 }
 
 impl Default for BuildOptions {
-    /// The least that reaches a recall@10 of 0.98 on real lines with [`crate::plan::effort`]: logs come in clusters of hundreds of lines that are
-    /// nearly alike, and with fewer candidates or neighbours a cluster's links all stay inside of it.
+    /// The smallest settings that reach a recall@10 of 0.98 on real lines with [`crate::plan::effort`]. Logs form clusters of hundreds of nearly
+    /// identical lines, and with fewer candidates or neighbors all of a cluster's links stay inside it.
     fn default() -> Self {
         Self { degree: 32, effort: 400, spread: 1.4, threads: 1 }
     }
 }
 
-/// A batch is at most this part of the rows that are there already: rows of one batch do not see each other.
+/// A batch is at most the inserted rows divided by this, because rows of one batch do not see each other.
 const BATCH_PART: usize = 32;
 
-/// The largest batch: bounds what is in memory beside the graph.
+/// The maximum batch size, which bounds the memory used in addition to the graph.
 const BATCH_MAX: usize = 8_192;
 
-/// What a hash of a row's number begins with.
+/// The seed for hashing row numbers.
 const SEED: u64 = 0x5115_7057_0E00_0001;
 
 /// SplitMix64's output function.
@@ -49,7 +49,7 @@ fn hash(row: u32) -> u64 {
     z ^ z >> 31
 }
 
-/// A row's highest level: each level has one of `degree` rows of the one below.
+/// Returns a row's highest level. Each level has one in `degree` of the rows of the level below.
 fn level(row: u32, degree: usize) -> usize {
     let uniform = ((hash(row) >> 11) as f64 + 1.0) / (1_u64 << 53) as f64;
     ((-uniform.ln() / (degree as f64).ln()) as usize).min(LEVELS_MAX - 1)
@@ -62,7 +62,7 @@ struct NewLinks {
     links: Vec<u32>,
 }
 
-/// Builds the graph of all rows of `codes`, of which there must be one at least.
+/// Builds the graph over all rows of `codes`, which must not be empty.
 pub(crate) fn build(codes: &Codes, metric: Metric, options: &BuildOptions) -> Graph {
     let rows = codes.len() as u32;
     let degree = options.degree.clamp(4, super::DEGREE_MAX);
@@ -92,7 +92,7 @@ pub(crate) fn build(codes: &Codes, metric: Metric, options: &BuildOptions) -> Gr
     }
     let mut graph = builder.graph;
     reach::connect(&mut graph, codes, kernels::active(), metric);
-    // Stored lists ascend.
+    // Lists are stored in ascending order.
     for layer in &mut graph.layers {
         for slot in 0..layer.slots() as u32 {
             let mut links = layer.links(slot).to_vec();
@@ -130,7 +130,7 @@ impl Builder<'_> {
     fn insert(&mut self, batch: &[(Reversed, u64, u32)], scratches: &mut [Scratch]) {
         let this = &*self;
         let forward: Vec<NewLinks> = in_parallel(batch, scratches, |(level, _, row), scratch, made| this.find(*row, level.0, scratch, made));
-        // Links back: (level, whose list, who is new there).
+        // Back links: (level, owner of the list, new neighbor).
         let mut back: Vec<(usize, u32, u32)> = forward.iter().flat_map(|new| new.links.iter().map(|link| (new.level, *link, new.slot))).collect();
         back.sort_unstable();
         for new in &forward {
@@ -144,7 +144,7 @@ impl Builder<'_> {
         }
     }
 
-    /// The neighbours of a new row at each of its levels.
+    /// Finds the neighbors of a new row at each of its levels.
     fn find(&self, row: u32, highest: usize, scratch: &mut Scratch, made: &mut Vec<NewLinks>) {
         let (codes, kernels, metric) = (self.pruner.codes, self.pruner.kernels, self.pruner.metric);
         let key = |other: u32| codes.between(kernels, metric, row, other);
@@ -154,14 +154,14 @@ impl Builder<'_> {
             beam::all(layer, codes, &key, from, self.effort, scratch);
             let candidates: Vec<Scored> = scratch.pool.iter().map(|found| Scored { key: found.key, row: layer.row(found.slot) }).collect();
             start = candidates.first().map_or(start, |best| best.row);
-            // Half of the lowest level's room is left for links back.
+            // Half of the lowest level's capacity is reserved for back links.
             let room = if level == 0 { layer.degree / 2 } else { layer.degree };
             let links = self.pruner.choose(&candidates, room);
             made.push(NewLinks { level, slot, links: links.into_iter().filter_map(|row| layer.slot(row)).collect() });
         }
     }
 
-    /// The new list of a row that new ones link to.
+    /// Computes the updated list of a row that new rows link to.
     fn link_back(&self, group: &[(usize, u32, u32)]) -> Option<NewLinks> {
         let (level, slot, _) = *group.first()?;
         let layer = &self.graph.layers[level];
@@ -182,14 +182,14 @@ impl Builder<'_> {
     }
 }
 
-/// Applies `step` to all items, on as many threads as there are scratches; results in the order of items.
+/// Applies `step` to all items, with one thread per scratch buffer. Results are in item order.
 fn in_parallel<T, R, F>(items: &[T], scratches: &mut [Scratch], step: F) -> Vec<R>
 where
     T: Sync,
     R: Send,
     F: Fn(&T, &mut Scratch, &mut Vec<R>) + Sync,
 {
-    /// Below this a thread costs more than it does.
+    /// With fewer items, a thread costs more than it saves.
     const ITEMS_MIN: usize = 16;
     let run = |items: &[T], scratch: &mut Scratch| {
         let mut made = Vec::new();

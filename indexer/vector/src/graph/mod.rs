@@ -1,10 +1,10 @@
 //! A hierarchical navigable small-world graph (Malkov and Yashunin, arXiv 1603.09320) over the codes of a set of vectors.
 //!
-//! Lists of neighbours have a fixed room and end at the first [`NONE`]. Level 0 has all rows; a *slot* numbers the rows of a level above, ascending.
-//! A row's highest level and the order of insertion follow from a hash of its number, so equal vectors give an equal graph, however many threads
-//! build it.
+//! Neighbor lists have a fixed capacity and end at the first [`NONE`]. Level 0 has all rows; on higher levels, a *slot* is a row's index in
+//! ascending order. A row's highest level and the insertion order are derived from a hash of its number, so equal vectors produce an equal graph
+//! regardless of the thread count.
 //!
-//! Not done here: full vectors (what a search finds is scored anew from them), stored bytes, deletes: an index is written once.
+//! Not handled here: full vectors (search results are rescored from them), serialization, and deletes (an index is written once).
 
 mod beam;
 mod build;
@@ -21,26 +21,26 @@ use crate::filter::Selection;
 use crate::kernels::Kernels;
 use crate::top::Scored;
 
-/// No neighbour: ends a list.
+/// The marker that ends a neighbor list.
 pub(crate) const NONE: u32 = u32::MAX;
 
 /// The largest degree of the levels above 0; level 0 has twice as many.
 pub const DEGREE_MAX: usize = 256;
 
-/// Levels at most: with a degree of 2, level 31 has a row in 2^31.
+/// The maximum number of levels. With a degree of 2, level 31 has one row in 2^31.
 pub(crate) const LEVELS_MAX: usize = 32;
 
-/// The largest effort for which what is found is kept as a list.
+/// The largest effort for which candidates are kept in a sorted list.
 const LIST_EFFORT_MAX: usize = 1_024;
 
-/// One level's lists.
+/// The neighbor lists of one level.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Layer {
-    /// Room of a list.
+    /// The capacity of a list.
     pub(crate) degree: usize,
     /// The row of each slot; empty for level 0, where slots are rows.
     pub(crate) rows: Vec<u32>,
-    /// The lists of all slots, behind one another; neighbours are slots.
+    /// The concatenated lists of all slots. Neighbors are slots.
     pub(crate) links: Vec<u32>,
 }
 
@@ -68,7 +68,7 @@ impl Layer {
         if self.rows.is_empty() { slot } else { self.rows[slot as usize] }
     }
 
-    /// The slot of a row that the level has.
+    /// Returns the slot of a row, if it is on this level.
     pub(crate) fn slot(&self, row: u32) -> Option<u32> {
         if self.rows.is_empty() { Some(row) } else { self.rows.binary_search(&row).ok().map(|slot| slot as u32) }
     }
@@ -78,7 +78,7 @@ impl Layer {
     }
 }
 
-/// The graph: its levels, the lowest first, and where every search begins.
+/// The graph: its levels, lowest first, and the entry point.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Graph {
     pub(crate) layers: Vec<Layer>,
@@ -87,7 +87,7 @@ pub(crate) struct Graph {
 }
 
 impl Graph {
-    /// The `effort` best rows that a search finds, best first; of those that `selection` has, where it is given.
+    /// Returns the `effort` best rows that a search finds, best first, restricted to `selection` if given.
     pub(crate) fn search(
         &self,
         codes: &Codes,
@@ -100,7 +100,7 @@ impl Graph {
         let key = |row: u32| codes.estimate(kernels, query, row);
         let start = self.descend(codes, &key, 0);
         match selection {
-            // A list that is kept in order is quicker than two heaps only while it is short.
+            // A sorted list is faster than two heaps only while it is short.
             None if effort > LIST_EFFORT_MAX => {
                 let all = Selection::All { rows: self.layers[0].slots() as u32 };
                 beam::filtered(&self.layers[0], codes, &key, start, effort, &all, scratch)
@@ -113,14 +113,14 @@ impl Graph {
         }
     }
 
-    /// Walks greedily from the entry down to `level`; the slot there.
+    /// Descends greedily from the entry point to `level` and returns the slot there.
     fn descend<K>(&self, codes: &Codes, key: &K, level: usize) -> u32
     where
         K: Fn(u32) -> f32,
     {
         let mut row = self.entry;
         for layer in self.layers[(level + 1).min(self.layers.len())..].iter().rev() {
-            // The entry is in every level, and what a walk ends at is in all levels below.
+            // The entry point is on every level, and the row at which a walk ends is on all lower levels.
             let Some(slot) = layer.slot(row) else { continue };
             row = layer.row(beam::greedy(layer, codes, key, slot));
         }

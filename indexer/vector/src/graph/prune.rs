@@ -1,29 +1,29 @@
-//! Which of a row's candidates become its neighbours: near ones, but none that another neighbour is nearer to.
+//! Neighbor selection: picks near candidates, but skips those that are closer to an already selected neighbor.
 
 use crate::codes::Codes;
 use crate::kernels::Kernels;
 use crate::space::Metric;
 use crate::top::Scored;
 
-/// Chooses neighbours.
+/// Selects neighbors.
 #[derive(Clone, Copy)]
 pub(super) struct Pruner<'a> {
     pub(super) codes: &'a Codes,
     pub(super) kernels: &'static Kernels,
     pub(super) metric: Metric,
-    /// A neighbour shadows a candidate whose distance to it, times this, is below the candidate's own: above 1 keeps more long links.
+    /// A neighbor shadows a candidate if their distance times this is below the candidate's own distance. Values above 1 keep more long links.
     pub(super) spread: f32,
 }
 
 impl Pruner<'_> {
-    /// A key as something that can be scaled: not negative but for inner products, which have no least.
+    /// Shifts a key so that it can be scaled. The result is non-negative, except for inner products, which have no lower bound.
     #[inline]
     fn scalable(&self, key: f32) -> f32 {
         if self.metric == Metric::Cosine { 1.0 + key } else { key }
     }
 
-    /// At most `degree` of `candidates`, which are ordered best first, as rows. Rows left out for being shadowed fill up what room is left, nearest
-    /// first, up to half of it: among rows that are all alike every one shadows the others, and they would lose sight of each other.
+    /// Selects at most `degree` rows from `candidates`, which are sorted best first. Shadowed rows, nearest first, fill the list up to half its
+    /// capacity: otherwise nearly identical rows would all shadow each other and become disconnected.
     pub(super) fn choose(&self, candidates: &[Scored], degree: usize) -> Vec<u32> {
         let mut chosen: Vec<u32> = Vec::with_capacity(degree);
         let mut shadowed: Vec<u32> = Vec::new();

@@ -1,4 +1,4 @@
-//! Makes every row reachable: pruning can leave a row that no list names, and no search would ever find it.
+//! Makes every row reachable. Pruning can leave a row with no incoming links, which no search would find.
 
 use super::scratch::Scratch;
 use super::{Graph, beam};
@@ -6,10 +6,10 @@ use crate::codes::Codes;
 use crate::kernels::Kernels;
 use crate::space::Metric;
 
-/// Rows near a lost one that are looked at for room.
+/// The number of rows near an unreachable one that are checked for spare capacity.
 const NEAR: usize = 64;
 
-/// Gives each row of level 0 that cannot be reached from the entry a link from a near row that can.
+/// Links each unreachable row of level 0 from a nearby row that is reachable from the entry point.
 pub(super) fn connect(graph: &mut Graph, codes: &Codes, kernels: &Kernels, metric: Metric) {
     let rows = graph.layers[0].slots() as u32;
     let mut reached = vec![false; rows as usize];
@@ -23,12 +23,12 @@ pub(super) fn connect(graph: &mut Graph, codes: &Codes, kernels: &Kernels, metri
         }
         let key = |other: u32| codes.between(kernels, metric, row, other);
         let start = graph.descend(codes, &key, 0);
-        // The upper levels may lead to a row that is lost, too.
+        // The upper levels may also lead to an unreachable row.
         let start = if reached[start as usize] { start } else { graph.entry };
         beam::all(&graph.layers[0], codes, &key, start, NEAR, &mut scratch);
         let layer = &graph.layers[0];
         let with_room = scratch.pool.iter().map(|found| found.slot).find(|slot| reached[*slot as usize] && layer.links(*slot).len() < layer.degree);
-        // Where all near rows are full, any row with room will do: that it is found at all matters more than how soon.
+        // If all nearby rows are full, use any row with capacity: being reachable matters more than the path length.
         let from = with_room.or_else(|| (0..rows).find(|slot| reached[*slot as usize] && layer.links(*slot).len() < layer.degree));
         let Some(from) = from else { return };
         let mut links = layer.links(from).to_vec();
@@ -40,7 +40,7 @@ pub(super) fn connect(graph: &mut Graph, codes: &Codes, kernels: &Kernels, metri
     }
 }
 
-/// Marks what can be reached from the open rows.
+/// Marks all rows reachable from the open rows.
 fn spread(graph: &Graph, reached: &mut [bool], open: &mut Vec<u32>) {
     while let Some(row) = open.pop() {
         for link in graph.layers[0].links(row) {

@@ -1,8 +1,8 @@
-//! What one search needs beside the graph, used again by the next one.
+//! Reusable per-search buffers.
 
 use crate::top::Scored;
 
-/// A row that a search has found.
+/// A candidate in the search pool.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Found {
     pub(crate) key: f32,
@@ -16,18 +16,18 @@ impl Found {
     }
 }
 
-/// Room for a search.
+/// Scratch space for a search.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Scratch {
-    /// A bit a slot, all clear between searches; a bit and not a mark of four bytes: it stays in the nearest caches.
+    /// One bit per slot, cleared between searches. Bits rather than four-byte marks keep it in the fastest caches.
     seen: Vec<u64>,
-    /// Words of `seen` that are not clear.
+    /// The non-zero words of `seen`.
     touched: Vec<u32>,
     /// The best so far, best first.
     pub(crate) pool: Vec<Found>,
-    /// Neighbours to look at.
+    /// The neighbors to visit.
     pub(crate) fresh: Vec<u32>,
-    /// Slots that searches looked at.
+    /// The number of slots visited.
     pub(crate) visited: u64,
 }
 
@@ -42,7 +42,7 @@ impl Scratch {
         self.pool.clear();
     }
 
-    /// Whether the slot is seen for the first time.
+    /// Marks the slot as seen and returns whether it was new.
     #[inline]
     pub(super) fn see(&mut self, slot: u32) -> bool {
         let word = &mut self.seen[slot as usize / 64];
@@ -55,7 +55,7 @@ impl Scratch {
         is_new
     }
 
-    /// Puts a row into the pool of the `limit` best; its place, if it is among them.
+    /// Inserts a row into the pool of the `limit` best. Returns its index if it was kept.
     #[inline]
     pub(super) fn keep(&mut self, key: f32, slot: u32, limit: usize) -> Option<usize> {
         if self.pool.len() >= limit {

@@ -10,7 +10,7 @@ use crate::search::{self, CodeTable, Search};
 use crate::space::VectorSpace;
 use bytes::Bytes;
 
-/// Vectors that are compared one by one.
+/// An index that is searched by scanning all vectors.
 #[derive(Debug)]
 pub struct ExactIndex {
     pub(super) parts: Parts,

@@ -1,6 +1,6 @@
-//! One set from several indexes: its index is built anew from the stored vectors, so that many small ones merged are as good as one big one.
+//! Combines several indexes into one set. The index is rebuilt from the stored vectors, so merging many small indexes is as good as building one.
 //!
-//! Stored vectors are what was given, and building depends on nothing else: merged in the order of arrival, the bytes are those of one import.
+//! Vectors are stored losslessly and the build depends on nothing else, so merging in arrival order gives the same bytes as a single import.
 
 use super::VectorIndex;
 use crate::error::VectorError;
@@ -9,26 +9,27 @@ use crate::format::ByteRange;
 use crate::vectors::Vectors;
 use bytes::Bytes;
 
-/// An index that goes into a merge.
+/// An input to a merge.
 #[derive(Clone, Copy)]
 pub struct MergeInput<'a> {
     /// The index.
     pub index: &'a dyn VectorIndex,
-    /// The rows that are taken: those that are still alive.
+    /// The rows to keep: those that are not deleted.
     pub rows: Filter<'a>,
 }
 
-/// The vectors of all inputs, in their order, each input's rows ascending. `fetch` gets ranges of the input of that number; a block of full vectors
-/// is in memory at a time.
+/// Returns the vectors of all inputs in order, with each input's rows ascending. `fetch` is called with an input's index and a range in it. Only
+/// one block of full vectors is in memory at a time.
 ///
 /// # Errors
-/// [`VectorError::Spaces`] for inputs of two spaces (NS-1), [`VectorError::Request`] for none; else those of the inputs and of `fetch`.
+/// [`VectorError::Spaces`] if the inputs have different spaces (NS-1), [`VectorError::Request`] if there are none, or any error from the inputs
+/// or `fetch`.
 pub fn merge<E, F>(inputs: &[MergeInput<'_>], mut fetch: F) -> Result<Vectors, E>
 where
     F: FnMut(usize, &ByteRange) -> Result<Bytes, E>,
     E: From<VectorError>,
 {
-    let first = inputs.first().ok_or(VectorError::Request { reason: "a merge needs an index" })?;
+    let first = inputs.first().ok_or(VectorError::Request { reason: "a merge needs at least one index" })?;
     let space = first.index.space();
     if let Some(other) = inputs.iter().find(|input| input.index.space() != space) {
         return Err(VectorError::Spaces { left: space.to_string(), right: other.index.space().to_string() }.into());

@@ -1,4 +1,4 @@
-//! Indexes as they are opened: a trait, and the two kinds.
+//! Opened indexes: the trait and its two implementations.
 
 mod exact;
 mod hnsw;
@@ -22,61 +22,61 @@ use crate::vectors::Vectors;
 use crate::view::View;
 use bytes::Bytes;
 
-/// An opened vector index, which answers by steps: a search names the byte ranges that it needs and goes on with the bytes. What is in memory it
-/// does not name, so that an index that is all in memory is done in one step.
+/// An opened vector index that is searched in steps: a search requests the byte ranges it needs and continues once it has them. Data in memory is
+/// never requested, so a fully resident index finishes in one step.
 ///
-/// To ensure correctness:
-/// - a distance in an answer is that of the full vector, whatever found the row;
-/// - a search whose plan is exact finds what comparing every full vector would find, ties included;
-/// - bytes that were fetched are used only once their checksum was found right; nothing that they hold makes a search panic;
-/// - vectors of another space are never compared (NS-1).
+/// Implementations must guarantee that:
+/// - every distance in a result is computed from the full vector, however the row was found;
+/// - a search with an exact plan returns the same result as comparing every full vector, including ties;
+/// - fetched bytes are used only after their checksum is verified, and no content can make a search panic;
+/// - vectors from another space are never compared (NS-1).
 ///
-/// Legal edge cases: an index of no rows; a limit of 0; a filter whose rows the index does not have; a distance that nothing is below.
+/// Valid edge cases: an empty index; a limit of 0; a filter with rows that are not in the index; a distance threshold that no row is below.
 pub trait VectorIndex: Send + Sync {
-    /// What the vectors have in common.
+    /// Returns the vector space.
     fn space(&self) -> &VectorSpace;
 
-    /// How many rows there are, numbered from 0.
+    /// Returns the number of rows, which are numbered from 0.
     fn rows(&self) -> u32;
 
-    /// What the index has beside its vectors.
+    /// Returns the kind of index.
     fn kind(&self) -> IndexKind;
 
-    /// How full vectors are stored.
+    /// Returns the precision of the stored full vectors.
     fn precision(&self) -> Precision;
 
-    /// Bytes in memory.
+    /// Returns the memory usage in bytes.
     fn memory_bytes(&self) -> usize;
 
     /// The codes of all rows, if they are in memory.
     fn code_table(&self) -> Option<CodeTable<'_>>;
 
-    /// Plans a request and begins.
+    /// Plans a request and starts the search.
     ///
     /// # Errors
-    /// [`VectorError::Query`] for a vector that cannot be compared, [`VectorError::Request`] for what this index cannot do.
+    /// [`VectorError::Query`] for an invalid query vector, [`VectorError::Request`] for a request that this index cannot serve.
     fn search<'a>(&'a self, request: &Request<'_>) -> Result<Box<dyn Search + 'a>, VectorError>;
 
-    /// Where the vector of a row is, if it must be fetched.
+    /// Returns the byte range that holds a row's vector, if it must be fetched.
     fn vector_range(&self, row: u32) -> Option<ByteRange>;
 
-    /// The vector of a row; `fetched` are the bytes of [`VectorIndex::vector_range`], where it named some.
+    /// Returns a row's vector. `fetched` holds the bytes of [`VectorIndex::vector_range`], if that returned a range.
     ///
     /// # Errors
-    /// [`VectorError::Request`] for a row that is not there, [`VectorError::Corrupt`] and [`VectorError::Fetched`] for wrong bytes.
+    /// [`VectorError::Request`] if the row does not exist; [`VectorError::Corrupt`] or [`VectorError::Fetched`] for wrong bytes.
     fn vector(&self, row: u32, fetched: Option<&Bytes>) -> Result<Vec<f32>, VectorError>;
 }
 
-/// Rows from which on there is a graph: below, a scan takes no longer than a walk of the usual effort, and its answers are exact.
+/// The minimum number of rows for building a graph. Below it, a scan is as fast as a default graph search, and exact.
 pub const GRAPH_ROWS_MIN: usize = 10_000;
 
-/// The stored bytes of an index without a graph.
+/// Serializes an index without a graph.
 #[must_use]
 pub fn write_exact(set: &Vectors) -> Vec<u8> {
     format::write(set, None)
 }
 
-/// The stored bytes of an index with a graph; without one where there is no row.
+/// Serializes an index with a graph, or without one if the set is empty.
 #[must_use]
 pub fn write_hnsw(set: &Vectors, options: &BuildOptions) -> Vec<u8> {
     if set.is_empty() {
@@ -85,7 +85,7 @@ pub fn write_hnsw(set: &Vectors, options: &BuildOptions) -> Vec<u8> {
     format::write(set, Some(&graph::build(set.codes(), set.space().metric(), options)))
 }
 
-/// The stored bytes of the kind of index that pays for so many rows.
+/// Serializes the kind of index that suits the number of rows.
 #[must_use]
 pub fn write(set: &Vectors, options: &BuildOptions) -> Vec<u8> {
     if set.len() < GRAPH_ROWS_MIN { write_exact(set) } else { write_hnsw(set, options) }
@@ -98,10 +98,10 @@ impl Vectors {
         CodeTable(self.codes())
     }
 
-    /// Searches vectors that no index has yet: exactly, in one go.
+    /// Searches unindexed vectors exactly, in one step.
     ///
     /// # Errors
-    /// Those of [`VectorIndex::search`].
+    /// The same as [`VectorIndex::search`].
     pub fn search(&self, request: &Request<'_>) -> Result<Answer, VectorError> {
         let mut search = search::begin(View::of_vectors(self), None, request)?;
         search::run(search.as_mut(), |_| Err(VectorError::Fetched { reason: "all vectors are in memory" }))

@@ -1,4 +1,4 @@
-//! Opening, by steps as a search: the head, then what shall be in memory.
+//! Opens an index in steps, like a search: first the header, then the parts that stay in memory.
 
 use super::parts::Parts;
 use super::{ExactIndex, HnswIndex, VectorIndex};
@@ -10,12 +10,12 @@ use crate::search::{STEP_BYTES_MAX, Scratches, append_codes};
 use crate::view::check_fetched;
 use bytes::Bytes;
 
-/// What shall be in memory beside the head. A graph always is, and with it the codes.
+/// The parts of an index to keep in memory in addition to the header. If there is a graph, it and the codes are always loaded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Residence {
-    /// Codes: some 1.03 bytes an element.
+    /// Codes: about 1.03 bytes per element.
     pub codes: bool,
-    /// Full vectors: 2 or 4 bytes an element.
+    /// Full vectors: 2 or 4 bytes per element.
     pub full: bool,
 }
 
@@ -24,13 +24,13 @@ impl Residence {
     pub const ALL: Self = Self { codes: true, full: true };
     /// Full vectors are fetched for the rows that are scored.
     pub const CODES: Self = Self { codes: true, full: false };
-    /// Nothing but a graph, if there is one.
+    /// Only the graph, if there is one.
     pub const HEAD: Self = Self { codes: false, full: false };
 }
 
-/// What opening wants next.
+/// The next step in opening an index.
 pub enum OpenStep {
-    /// The bytes of these ranges of the object, each as one byte string, in this order.
+    /// Fetch these ranges of the object, one buffer per range, in this order.
     Fetch(Vec<ByteRange>),
     /// The index is open.
     Done(Box<dyn VectorIndex>),
@@ -59,7 +59,7 @@ enum Block {
     Graph(u32),
 }
 
-/// Blocks that are being read.
+/// The state of loading blocks.
 struct Loading {
     head: Head,
     layout: Layout,
@@ -67,7 +67,7 @@ struct Loading {
     full: Option<Vec<Bytes>>,
     layers: Vec<Layer>,
     blocks: Vec<Block>,
-    /// Blocks before this are read; those up to the next are named.
+    /// Blocks before `done` have been read; those from there to `until` are requested.
     done: usize,
     until: usize,
 }
@@ -79,19 +79,19 @@ impl Open {
         Self { length, residence, named: Vec::new(), state: State::Begin }
     }
 
-    /// Goes on. The first call brings nothing; each later one the bytes that the step before named.
+    /// Advances by one step. Pass no bytes on the first call, and then the bytes that the previous step requested.
     ///
     /// # Errors
-    /// [`VectorError::Corrupt`] and [`VectorError::Version`] for bytes that cannot be read, [`VectorError::Fetched`] for others than were named.
+    /// [`VectorError::Corrupt`] or [`VectorError::Version`] for unreadable data, [`VectorError::Fetched`] if the bytes are not those requested.
     pub fn advance(&mut self, fetched: &[Bytes]) -> Result<OpenStep, VectorError> {
         check_fetched(&self.named, fetched)?;
         match std::mem::replace(&mut self.state, State::Over) {
             State::Begin => Ok(self.fetch_head(self.length.min(HEAD_GUESS))),
             State::Head => {
-                let [bytes] = fetched else { return Err(VectorError::Fetched { reason: "one byte string must be brought" }) };
+                let [bytes] = fetched else { return Err(VectorError::Fetched { reason: "expected exactly one buffer" }) };
                 let head_bytes = head_length(bytes)?;
                 if head_bytes > self.length {
-                    return Err(VectorError::corrupt("head", "it is longer than the object"));
+                    return Err(VectorError::corrupt("head", "longer than the object"));
                 }
                 if head_bytes > bytes.len() as u64 {
                     return Ok(self.fetch_head(head_bytes));
@@ -104,7 +104,7 @@ impl Open {
                 loading.read(fetched)?;
                 self.load(*loading)
             }
-            State::Over => Err(VectorError::Fetched { reason: "the index is open, or could not be" }),
+            State::Over => Err(VectorError::Fetched { reason: "opening has already finished or failed" }),
         }
     }
 
@@ -153,12 +153,12 @@ impl Loading {
         }
     }
 
-    /// The next blocks, up to a step's bytes.
+    /// Returns the ranges of the next blocks, up to the size limit of a step.
     fn name(&mut self) -> Result<Vec<ByteRange>, VectorError> {
         let mut ranges = Vec::new();
         let mut bytes = 0;
         while let Some(block) = self.blocks.get(self.until) {
-            let range = self.range(*block).ok_or_else(|| VectorError::corrupt("head", "a block is missing"))?;
+            let range = self.range(*block).ok_or_else(|| VectorError::corrupt("head", "missing block"))?;
             bytes += range.end - range.start;
             if bytes > STEP_BYTES_MAX && !ranges.is_empty() {
                 break;
@@ -175,7 +175,7 @@ impl Loading {
                 Block::Codes(block) => {
                     self.layout.check_codes(block, bytes)?;
                     let rows = self.layout.code_rows(block).len();
-                    let codes = self.codes.as_mut().ok_or_else(|| VectorError::corrupt("codes", "they were not asked for"))?;
+                    let codes = self.codes.as_mut().ok_or_else(|| VectorError::corrupt("codes", "codes were not requested"))?;
                     append_codes(self.head.space.metric(), rows, block, bytes, codes)?;
                 }
                 Block::Full(block) => {
@@ -189,7 +189,7 @@ impl Loading {
                 }
                 Block::Graph(block) => {
                     self.layout.check_graph(block, bytes)?;
-                    let base = self.layers.first_mut().ok_or_else(|| VectorError::corrupt("graph", "there is none"))?;
+                    let base = self.layers.first_mut().ok_or_else(|| VectorError::corrupt("graph", "the index has no graph"))?;
                     decode_base(&format!("graph {block}"), bytes, base, self.layout.graph_rows(block))?;
                 }
             }
@@ -203,18 +203,18 @@ impl Loading {
         let parts = Parts { space, rows, precision, layout: self.layout, codes: self.codes, full: self.full };
         let Some(head) = graph else { return Ok(Box::new(ExactIndex { parts })) };
         let graph = Graph { layers: self.layers, entry: head.entry };
-        // A walk goes down from the entry, level by level.
+        // A search descends from the entry point through every level.
         if graph.layers.iter().any(|layer| layer.slot(head.entry).is_none()) {
-            return Err(VectorError::corrupt("head", "the graph's entry is not in every level"));
+            return Err(VectorError::corrupt("head", "graph entry point is not on every level"));
         }
         Ok(Box::new(HnswIndex { parts, graph, scratches: Scratches::default() }))
     }
 }
 
-/// Opens an index whose bytes are all at hand.
+/// Opens an index from bytes that are all in memory.
 ///
 /// # Errors
-/// Those of [`Open::advance`].
+/// The same as [`Open::advance`].
 pub fn open_bytes(bytes: &Bytes, residence: Residence) -> Result<Box<dyn VectorIndex>, VectorError> {
     let mut open = Open::new(bytes.len() as u64, residence);
     let mut fetched = Vec::new();

@@ -1,4 +1,4 @@
-//! What both kinds of index have: vectors, in memory or to be fetched.
+//! The vector storage shared by both kinds of index, either in memory or fetched on demand.
 
 use crate::codes::Codes;
 use crate::error::VectorError;
@@ -47,14 +47,14 @@ impl Parts {
             full::decode(self.precision, bytes, &mut vector);
             return Ok(vector);
         }
-        let fetched = fetched.ok_or(VectorError::Fetched { reason: "the bytes of the row's block must be brought" })?;
+        let fetched = fetched.ok_or(VectorError::Fetched { reason: "the bytes of the row's block are required" })?;
         let named: Vec<ByteRange> = self.vector_range(row).into_iter().collect();
         check_fetched(&named, std::slice::from_ref(fetched))?;
         let block = self.layout.full_block_of(row);
         self.layout.check_full(block, fetched)?;
         let row_bytes = full::row_bytes(self.precision, self.space.dimension());
         let at = (row - self.layout.full_rows(block).start) as usize * row_bytes;
-        let bytes = fetched.get(at..at + row_bytes).ok_or_else(|| VectorError::corrupt("full", "a row is missing"))?;
+        let bytes = fetched.get(at..at + row_bytes).ok_or_else(|| VectorError::corrupt("full", "missing row"))?;
         full::decode(self.precision, bytes, &mut vector);
         Ok(vector)
     }

@@ -1,4 +1,4 @@
-//! Kernels for AVX-512: four registers are the lanes of a sum; with VNNI a register holds 64 codes.
+//! Kernels for AVX-512. The lanes of a sum span four registers; with VNNI, a register holds 64 codes.
 
 use super::{Kernels, LANES, Lanes, Level, reduce};
 use std::arch::x86_64::*;
@@ -7,7 +7,7 @@ pub(super) static KERNELS: Kernels = Kernels { level: Level::Avx512, dot_codes, 
 
 pub(super) static KERNELS_VNNI: Kernels = Kernels { level: Level::Avx512Vnni, dot_codes: dot_codes_vnni, dot_f32, dot_f16, l2_f32, l2_f16 };
 
-/// Elements of a register.
+/// Elements per register.
 const WIDTH: usize = 16;
 const REGISTERS: usize = LANES / WIDTH;
 
@@ -34,7 +34,7 @@ fn load_codes(codes: &Lanes) -> __m512i {
     unsafe { _mm512_load_si512(codes.0.as_ptr().cast()) }
 }
 
-/// The instruction multiplies unsigned by signed bytes: `a` is shifted up by 128, and 128 times the sum of `b` is taken off again.
+/// The instruction multiplies unsigned by signed bytes, so `a` is offset by 128, and 128 times the sum of `b` is subtracted afterwards.
 #[target_feature(enable = "avx512f,avx512bw,avx512vnni")]
 fn dot_codes_vnni(a: &[Lanes], b: &[Lanes]) -> i32 {
     let shift = _mm512_set1_epi8(-128);

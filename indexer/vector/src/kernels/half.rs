@@ -1,26 +1,26 @@
-//! Half precision (IEEE 754 binary16) to and from single precision, without the CPU's help.
+//! Software conversion between half precision (IEEE 754 binary16) and single precision.
 
-/// The value of a half: exact, as every half is a single.
+/// Converts an f16 to an f32, which is always exact.
 #[inline]
 pub(crate) fn single_of(half: u16) -> f32 {
     let sign = u32::from(half & 0x8000) << 16;
     let exponent = u32::from(half >> 10 & 0x1f);
     let fraction = u32::from(half & 0x3ff);
     match exponent {
-        // Zero, or a subnormal: a whole number of 2^-24.
+        // Zero or a subnormal: an integer multiple of 2^-24.
         0 => f32::from_bits(sign | (fraction as f32 * f32::from_bits((127 - 24) << 23)).to_bits()),
         31 => f32::from_bits(sign | 0xff << 23 | fraction << 13),
         _ => f32::from_bits(sign | (exponent + 127 - 15) << 23 | fraction << 13),
     }
 }
 
-/// The half that has exactly this value, if there is one. Infinities and NaN have none here: no vector holds them.
+/// Converts to f16 if the value is exactly representable. Infinities and NaN return `None`; vectors never contain them.
 #[inline]
 pub(crate) fn half_of(single: f32) -> Option<u16> {
     let bits = single.to_bits();
     let sign = (bits >> 16 & 0x8000) as u16;
     let magnitude = f32::from_bits(bits & 0x7fff_ffff);
-    // Below the smallest normal half, 2^-14, halves are whole numbers of 2^-24; the product is exact.
+    // Below the smallest normal f16, 2^-14, values are integer multiples of 2^-24. The product is exact.
     if magnitude < f32::from_bits((127 - 14) << 23) {
         let steps = magnitude * f32::from_bits((127 + 24) << 23);
         return (steps.fract() == 0.0).then_some(sign | steps as u16);

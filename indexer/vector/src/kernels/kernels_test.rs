@@ -1,4 +1,4 @@
-//! Every vector kernel against its plain twin.
+//! Tests every SIMD kernel against its scalar counterpart.
 
 use super::{CODE_LANES, Kernels, Lanes, Level, force_level, half_of};
 use proptest::collection::vec;
@@ -18,7 +18,7 @@ fn dimension() -> impl Strategy<Value = usize> {
     prop_oneof![1..200_usize, Just(384), Just(64), Just(63), Just(65)]
 }
 
-/// Halves, so that both precisions hold them.
+/// Generates values that are exact in both f16 and f32.
 fn pair() -> impl Strategy<Value = (Vec<f32>, Vec<f32>)> {
     let element = || (-2_000..2_000_i32).prop_map(|step| step as f32 / 1_024.0);
     dimension().prop_flat_map(move |dimension| (vec(element(), dimension), vec(element(), dimension)))

@@ -1,10 +1,10 @@
-//! The inner loops over vectors, once for each instruction set, chosen at run time.
+//! The inner loops over vectors, implemented per instruction set and selected at run time.
 //!
-//! Codes are bytes, a row padded with zeros to [`CODE_LANES`]; their dot products are whole numbers and the same at every level. Full vectors are
-//! little-endian bytes as they lie in the file; their sums go over [`LANES`] lanes (element `i` to lane `i % LANES`, each step one fused multiply
-//! and add, lanes added as `reduce` does), so that a score has the same bits on every CPU (RK-1).
+//! Codes are bytes, with each row zero-padded to [`CODE_LANES`]. Their dot products are integers and identical at every level. Full vectors are
+//! little-endian bytes as stored in the file. Their sums use [`LANES`] lanes (element `i` goes to lane `i % LANES`, each step is one fused
+//! multiply-add, and lanes are added as in `reduce`), so a score is bit-identical on every CPU (RK-1).
 //!
-//! Not done here: metrics, scales and rows. A kernel knows two slices, no more.
+//! Not handled here: metrics, scales and rows. A kernel only sees two slices.
 
 #[cfg(target_arch = "x86_64")]
 mod avx2;
@@ -22,7 +22,7 @@ pub(crate) use half::{half_of, single_of};
 use crate::error::VectorError;
 use std::sync::atomic::{AtomicU8, Ordering};
 
-/// Bytes of an AVX-512 register: rows of codes are padded to a multiple of it, so that kernels have no tails.
+/// The size of an AVX-512 register. Rows of codes are padded to a multiple of it, so that kernels need no tail handling.
 pub const CODE_LANES: usize = 64;
 
 /// A register's worth of codes, aligned so that a load never crosses a cache line.
@@ -35,10 +35,10 @@ impl Lanes {
     pub const ZERO: Self = Self([0; CODE_LANES]);
 }
 
-/// Lanes of a sum over a full vector: four AVX-512 registers, so that no step waits for the one before.
+/// The number of lanes in a sum over a full vector: four AVX-512 registers, so that no step waits for the previous one.
 pub const LANES: usize = 64;
 
-/// An instruction set that kernels exist for, from the plainest to the best.
+/// An instruction set with kernels, ordered from the most basic to the best.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[repr(u8)]
 pub enum Level {
@@ -53,7 +53,7 @@ pub enum Level {
 }
 
 impl Level {
-    /// Every level there is, the plainest first.
+    /// All levels, the most basic first.
     pub const ALL: [Self; 4] = [Self::Scalar, Self::Avx2, Self::Avx512, Self::Avx512Vnni];
 
     /// A short name for logs and test output.
@@ -67,7 +67,7 @@ impl Level {
         }
     }
 
-    /// The levels that this CPU has, the plainest first.
+    /// Returns the levels that this CPU supports, the most basic first.
     pub fn available() -> impl Iterator<Item = Self> {
         Self::ALL.into_iter().filter(|level| level.is_available())
     }
@@ -108,7 +108,7 @@ impl Level {
     }
 }
 
-/// One instruction set's kernels. Only to be had through [`Kernels::at`] and [`active`], which check the CPU.
+/// The kernels for one instruction set. Only available through [`Kernels::at`] and [`active`], which check the CPU.
 pub struct Kernels {
     level: Level,
     dot_codes: unsafe fn(&[Lanes], &[Lanes]) -> i32,
@@ -121,11 +121,11 @@ pub struct Kernels {
 /// The level in use, 0 until the first use.
 static ACTIVE: AtomicU8 = AtomicU8::new(0);
 
-/// The kernels in use: the best that this CPU has, unless [`force_level`] chose others.
+/// Returns the active kernels: the best that this CPU supports, unless overridden by [`force_level`].
 #[inline]
 #[must_use]
 pub fn active() -> &'static Kernels {
-    // Relaxed: every table gives the same answers, so it does not matter when another thread sees a change.
+    // Relaxed: all tables give the same results, so it does not matter when another thread sees a change.
     match ACTIVE.load(Ordering::Relaxed) {
         0 => choose(),
         level => Level::ALL[usize::from(level) - 1].kernels(),
@@ -158,7 +158,7 @@ impl Kernels {
         level.is_available().then(|| level.kernels())
     }
 
-    /// Which instruction set these are for.
+    /// Returns the instruction set of these kernels.
     #[must_use]
     pub fn level(&self) -> Level {
         self.level
@@ -166,22 +166,22 @@ impl Kernels {
 
     /// The dot product of two rows of codes. No code is −128, so sums of up to [`crate::DIMENSION_MAX`] products fit.
     ///
-    /// Rows of two lengths are compared as far as both go.
+    /// If the rows differ in length, only the common prefix is used.
     #[inline]
     #[must_use]
     pub fn dot_codes(&self, a: &[Lanes], b: &[Lanes]) -> i32 {
-        // SAFETY: a table is given out only where the CPU has its instructions (`at`, `choose`, `force_level`).
+        // SAFETY: a table is only handed out if the CPU supports its instructions (`at`, `choose`, `force_level`).
         unsafe { (self.dot_codes)(a, b) }
     }
 
     /// The dot product of a query and a row of little-endian f32.
     ///
     /// # Panics
-    /// When the row has another dimension.
+    /// If the dimensions differ.
     #[inline]
     #[must_use]
     pub fn dot_f32(&self, query: &[f32], row: &[u8]) -> f32 {
-        assert!(row.len() == query.len() * 4, "a row has the query's dimension");
+        assert!(row.len() == query.len() * 4, "the row must have the query's dimension");
         // SAFETY: as in `dot_codes`.
         unsafe { (self.dot_f32)(query, row) }
     }
@@ -189,11 +189,11 @@ impl Kernels {
     /// The dot product of a query and a row of little-endian f16.
     ///
     /// # Panics
-    /// When the row has another dimension.
+    /// If the dimensions differ.
     #[inline]
     #[must_use]
     pub fn dot_f16(&self, query: &[f32], row: &[u8]) -> f32 {
-        assert!(row.len() == query.len() * 2, "a row has the query's dimension");
+        assert!(row.len() == query.len() * 2, "the row must have the query's dimension");
         // SAFETY: as in `dot_codes`.
         unsafe { (self.dot_f16)(query, row) }
     }
@@ -201,11 +201,11 @@ impl Kernels {
     /// The squared Euclidean distance of a query and a row of little-endian f32.
     ///
     /// # Panics
-    /// When the row has another dimension.
+    /// If the dimensions differ.
     #[inline]
     #[must_use]
     pub fn l2_f32(&self, query: &[f32], row: &[u8]) -> f32 {
-        assert!(row.len() == query.len() * 4, "a row has the query's dimension");
+        assert!(row.len() == query.len() * 4, "the row must have the query's dimension");
         // SAFETY: as in `dot_codes`.
         unsafe { (self.l2_f32)(query, row) }
     }
@@ -213,17 +213,17 @@ impl Kernels {
     /// The squared Euclidean distance of a query and a row of little-endian f16.
     ///
     /// # Panics
-    /// When the row has another dimension.
+    /// If the dimensions differ.
     #[inline]
     #[must_use]
     pub fn l2_f16(&self, query: &[f32], row: &[u8]) -> f32 {
-        assert!(row.len() == query.len() * 2, "a row has the query's dimension");
+        assert!(row.len() == query.len() * 2, "the row must have the query's dimension");
         // SAFETY: as in `dot_codes`.
         unsafe { (self.l2_f16)(query, row) }
     }
 }
 
-/// The sum of all lanes: halves are folded onto each other until one lane is left.
+/// Sums all lanes by repeatedly adding the upper half to the lower half.
 #[inline]
 fn reduce(mut lanes: [f32; LANES]) -> f32 {
     let mut width = LANES / 2;
@@ -236,7 +236,7 @@ fn reduce(mut lanes: [f32; LANES]) -> f32 {
     lanes[0]
 }
 
-/// Asks the CPU to load the row that begins at `row` into its cache. Changes no result.
+/// Prefetches a row into the CPU cache. Does not affect results.
 #[inline]
 pub(crate) fn prefetch(row: &[Lanes]) {
     #[cfg(target_arch = "x86_64")]

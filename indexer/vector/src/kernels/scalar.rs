@@ -1,4 +1,4 @@
-//! Kernels in plain Rust: what every other level must equal, bit by bit.
+//! Kernels in plain Rust. Every other level must match them bit for bit.
 
 use super::{Kernels, LANES, Lanes, Level, reduce, single_of};
 

@@ -1,23 +1,23 @@
-//! Which rows can still be in the answer, from codes alone.
+//! Prunes rows using only their codes.
 //!
-//! Codes give a key and how far the true one can be from it. A row whose key is certainly above the n-th smallest upper bound is out; a row that
-//! is certainly below the asked distance is counted without a look at its full vector. What is left is scored.
+//! Codes give an estimated key and an error bound. A row whose key is certainly above the n-th smallest upper bound is dropped. A row that is
+//! certainly within the requested distance is counted without reading its full vector. The rest are scored.
 
 use crate::codes::{CodedQuery, Term};
 use crate::space::Metric;
 use crate::top::{Scored, Top};
 
-/// A row whose full vector must be looked at.
+/// A row whose full vector must be scored.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) struct Candidate {
     pub(super) row: u32,
-    /// The true key is not below this.
+    /// A lower bound on the true key.
     pub(super) low: f32,
-    /// Whether the row counts only if its distance is below the one that was asked.
+    /// Whether counting this row depends on its exact distance being below the requested one.
     pub(super) is_open: bool,
 }
 
-/// The distance that was asked, as a key with its margin.
+/// The requested distance threshold, as a key with a margin.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Within {
     pub(super) distance: f32,
@@ -28,19 +28,19 @@ pub(super) struct Within {
 impl Within {
     pub(super) fn new(metric: Metric, distance: f32) -> Self {
         let key = metric.key(distance);
-        // Rounding of the key and of the distance that decides in the end.
+        // Allows for rounding in the key and in the final distance.
         let margin = 1e-6 * (1.0 + key.abs());
         Self { distance, surely: key - margin, never: key + margin }
     }
 
-    /// Whether no key from `low` on can be of such a distance.
+    /// Returns whether all keys from `low` up are outside the threshold.
     #[inline]
     pub(super) fn excludes(&self, low: f32) -> bool {
         low > self.never
     }
 }
 
-/// Gathers candidates.
+/// Collects candidates.
 #[derive(Clone, Debug)]
 pub(super) struct Bounds {
     within: Option<Within>,
@@ -49,13 +49,13 @@ pub(super) struct Bounds {
     /// The smallest upper bounds.
     highs: Top,
     candidates: Vec<Candidate>,
-    /// Candidates above which the list is thinned out.
+    /// The candidate count above which the list is pruned.
     thin_above: usize,
-    /// Rows that match for certain.
+    /// The number of rows that certainly match.
     pub(super) certain: u64,
 }
 
-/// Candidates that are never thinned out.
+/// The list is never pruned below this size.
 const CANDIDATES_MIN: usize = 4_096;
 
 impl Bounds {
@@ -63,7 +63,7 @@ impl Bounds {
         Self { within, count, limit, highs: Top::new(limit), candidates: Vec::new(), thin_above: CANDIDATES_MIN, certain: 0 }
     }
 
-    /// Takes a row with the dot product of its codes.
+    /// Offers a row with the dot product of its codes.
     #[inline]
     pub(super) fn offer(&mut self, query: &CodedQuery, row: u32, dot: i32, term: &Term) {
         let (key, slack) = (query.estimate(dot, term), query.slack(term));
@@ -87,7 +87,7 @@ impl Bounds {
         }
     }
 
-    /// Where nothing is counted, no row with a higher lower bound is taken any more.
+    /// Returns the largest lower bound that is still accepted when not counting.
     pub(super) fn low_max(&self) -> f32 {
         self.highs.bound().min(self.within.map_or(f32::INFINITY, |within| within.never))
     }

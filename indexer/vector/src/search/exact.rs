@@ -1,4 +1,4 @@
-//! Exact search: codes rule out most rows, full vectors decide. The answer is the one that full vectors alone would give.
+//! Exact search: codes rule out most rows, and full vectors decide the rest. The result is the same as with full vectors alone.
 
 use super::bounds::{Bounds, Candidate, Within};
 use super::rescore::Rescore;
@@ -13,7 +13,7 @@ use crate::request::{Answer, Request, Work};
 use crate::view::{View, check_fetched};
 use bytes::Bytes;
 
-/// Up to this many rows codes are no help: their full vectors are compared at once.
+/// Up to this many rows, codes do not help and the full vectors are compared directly.
 const DIRECT_ROWS_MAX: u64 = 64;
 
 /// An exact search.
@@ -22,7 +22,7 @@ pub(crate) struct ExactSearch<'a> {
     query: CodedQuery,
     selection: Selection,
     limit: usize,
-    /// A count that needs no look at vectors.
+    /// Whether the count is simply the size of the filter.
     counts_all: bool,
     count: bool,
     within: Option<Within>,
@@ -33,7 +33,7 @@ pub(crate) struct ExactSearch<'a> {
 
 enum Phase {
     Start,
-    /// Blocks of codes are being fetched; blocks before the second number are named.
+    /// Code blocks are being fetched. The last field is the next block to request.
     Scan(Box<Bounds>, Vec<u32>, Vec<ByteRange>, u32),
     Rescore(Box<Rescore>, u64),
     Over,
@@ -61,7 +61,7 @@ impl<'a> ExactSearch<'a> {
         let kernels = kernels::active();
         let mut offer = |row: u32| bounds.offer(&self.query, row, kernels.dot_codes(&self.query.codes, codes.row(row)), codes.term(row));
         match &self.selection {
-            // Apart from the general case, so that the loop has nothing but the comparison.
+            // Separate from the general case, so that the loop contains only the comparison.
             Selection::All { rows } => (0..*rows).for_each(&mut offer),
             selection => selection.iter().for_each(&mut offer),
         }
@@ -74,7 +74,7 @@ impl<'a> ExactSearch<'a> {
         Phase::Rescore(Box::new(Rescore::new(candidates, self.within, self.limit)), certain)
     }
 
-    /// Whether the blocks of full vectors that the rows lie in have fewer bytes than their blocks of codes.
+    /// Returns whether the selected rows' full vector blocks are no larger than their code blocks.
     fn is_full_less(&self) -> bool {
         let Some(layout) = self.view.layout else { return false };
         let (mut full, mut codes) = (0, 0);
@@ -93,13 +93,13 @@ impl<'a> ExactSearch<'a> {
         full <= codes
     }
 
-    /// Names the next blocks of codes that hold selected rows.
+    /// Returns the next code blocks that hold selected rows.
     fn name_codes(&self, mut next: u32) -> Result<(Vec<u32>, Vec<ByteRange>, u32), VectorError> {
         let layout = self.view.layout()?;
         let (mut blocks, mut ranges, mut bytes) = (Vec::new(), Vec::new(), 0);
         while next < layout.code_blocks().end {
             if self.selection.range(layout.code_rows(next)).next().is_some() {
-                let range = layout.code_range(next).ok_or_else(|| VectorError::corrupt("codes", "a block is missing"))?;
+                let range = layout.code_range(next).ok_or_else(|| VectorError::corrupt("codes", "missing block"))?;
                 let length = range.end - range.start;
                 if bytes + length > STEP_BYTES_MAX && bytes > 0 {
                     break;
@@ -128,7 +128,7 @@ impl<'a> ExactSearch<'a> {
     }
 }
 
-/// Reads a block of codes whose checksum is right.
+/// Decodes a code block whose checksum has been verified.
 pub(crate) fn read_codes(view: &View<'_>, block: u32, bytes: &[u8], codes: &mut Codes) -> Result<(), VectorError> {
     let rows = view.layout()?.code_rows(block);
     let rows = (rows.end - rows.start) as usize;
@@ -136,16 +136,16 @@ pub(crate) fn read_codes(view: &View<'_>, block: u32, bytes: &[u8], codes: &mut 
     append_codes(view.space.metric(), rows, block, bytes, codes)
 }
 
-/// Appends the rows of a block of codes whose length and checksum are right.
+/// Appends the rows of a code block whose length and checksum have been verified.
 pub(crate) fn append_codes(metric: crate::Metric, rows: usize, block: u32, bytes: &[u8], codes: &mut Codes) -> Result<(), VectorError> {
     let corrupt = |reason| VectorError::corrupt(format!("codes {block}"), reason);
-    let terms = bytes.len().checked_sub(rows * TERM_BYTES).ok_or_else(|| corrupt("its bytes end early"))?;
+    let terms = bytes.len().checked_sub(rows * TERM_BYTES).ok_or_else(|| corrupt("unexpected end of data"))?;
     let (rows_of_codes, terms) = bytes.split_at(terms);
     if rows == 0 {
         return Ok(());
     }
     for (row, term) in rows_of_codes.chunks_exact(rows_of_codes.len() / rows).zip(terms.as_chunks::<TERM_BYTES>().0) {
-        let term = Term::from_bytes(term, metric).ok_or_else(|| corrupt("a row's scale or length cannot be"))?;
+        let term = Term::from_bytes(term, metric).ok_or_else(|| corrupt("invalid scale or length"))?;
         codes.push_stored(row, term);
     }
     Ok(())
@@ -188,7 +188,7 @@ impl Search for ExactSearch<'_> {
                     let count = counted.or(self.counts_all.then(|| self.selection.count()));
                     return Ok(Step::Done(Answer { hits: rescore.finish(&self.query), count, plan: self.plan.clone(), work: self.work }));
                 }
-                Phase::Over => return Err(VectorError::Fetched { reason: "the search is over" }),
+                Phase::Over => return Err(VectorError::Fetched { reason: "the search has already finished" }),
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Search of a graph: it finds rows by their codes, full vectors order them.
+//! Graph search: candidates are found by their codes and ranked by their full vectors.
 
 use super::bounds::{Candidate, Within};
 use super::rescore::Rescore;
@@ -15,7 +15,7 @@ use crate::view::{View, check_fetched};
 use bytes::Bytes;
 use std::sync::Mutex;
 
-/// What a graph's searches share: scratches of past ones, as many as ever ran at once.
+/// A pool of scratch buffers shared by a graph's searches. It grows to the peak number of concurrent searches.
 #[derive(Debug, Default)]
 pub(crate) struct Scratches(Mutex<Vec<Scratch>>);
 
@@ -32,7 +32,7 @@ impl Scratches {
     }
 }
 
-/// A search of a graph.
+/// A graph search.
 pub(crate) struct HnswSearch<'a> {
     view: View<'a>,
     query: CodedQuery,
@@ -43,7 +43,7 @@ pub(crate) struct HnswSearch<'a> {
     has_begun: bool,
 }
 
-/// The graph's part of an index.
+/// The graph-related parts of an index.
 #[derive(Clone, Copy)]
 pub(crate) struct GraphView<'a> {
     pub(crate) graph: &'a Graph,
@@ -52,7 +52,7 @@ pub(crate) struct GraphView<'a> {
 }
 
 impl<'a> HnswSearch<'a> {
-    /// Walks the graph at once: it is in memory. `effort_before_check` is for [`Strategy::GraphThenCheck`].
+    /// Traverses the graph immediately, since it is in memory. `effort_before_check` applies to [`Strategy::GraphThenCheck`].
     pub(crate) fn new(
         view: View<'a>,
         graph: GraphView<'a>,
@@ -74,7 +74,7 @@ impl<'a> HnswSearch<'a> {
                 found = walk(effort_before_check, None);
                 found.retain(|scored| selection.contains(scored.row));
             }
-            // The check may have left too few.
+            // Post-filtering may have left too few rows.
             if !is_all && found.len() < wanted {
                 found = walk(effort, Some(&selection.to_bits(view.rows)));
             }
@@ -92,7 +92,7 @@ impl<'a> HnswSearch<'a> {
 
 impl Search for HnswSearch<'_> {
     fn advance(&mut self, fetched: &[Bytes]) -> Result<Step, VectorError> {
-        let Some(mut rescore) = self.rescore.take() else { return Err(VectorError::Fetched { reason: "the search is over" }) };
+        let Some(mut rescore) = self.rescore.take() else { return Err(VectorError::Fetched { reason: "the search has already finished" }) };
         if !self.has_begun {
             check_fetched(&[], fetched)?;
             self.has_begun = true;
@@ -109,12 +109,12 @@ impl Search for HnswSearch<'_> {
     }
 }
 
-/// Plans a request and begins the search that the plan names.
+/// Plans a request and starts the chosen search.
 pub(crate) fn begin<'a>(view: View<'a>, graph: Option<GraphView<'a>>, request: &Request<'_>) -> Result<Box<dyn Search + 'a>, VectorError> {
     use crate::plan::{PlanInput, effort, effort_before_check, plan};
     let query = crate::vectors::coded_query(view.space, request.vector)?;
     if request.within.is_some_and(f32::is_nan) {
-        return Err(VectorError::Request { reason: "a distance that is no number has nothing below it" });
+        return Err(VectorError::Request { reason: "the distance threshold is NaN" });
     }
     let selection = Selection::new(request.filter, view.rows);
     let input = PlanInput {
@@ -129,12 +129,12 @@ pub(crate) fn begin<'a>(view: View<'a>, graph: Option<GraphView<'a>>, request: &
     let mut plan = plan(&input);
     if let Some(strategy) = request.strategy.filter(|_| plan.strategy != Strategy::Empty) {
         if !strategy.is_exact() && graph.is_none() {
-            return Err(VectorError::Request { reason: "a graph was asked for, and this index has none" });
+            return Err(VectorError::Request { reason: "a graph search was requested, but this index has no graph" });
         }
         if !strategy.is_exact() && request.count {
-            return Err(VectorError::Request { reason: "a graph was asked for, and a count must be exact" });
+            return Err(VectorError::Request { reason: "a graph search was requested, but a count must be exact" });
         }
-        plan.reason = format!("asked for; else {} ({})", plan.strategy, plan.reason);
+        plan.reason = format!("forced by the request; the planner chose {} ({})", plan.strategy, plan.reason);
         plan.strategy = strategy;
     }
     match graph {

@@ -1,4 +1,4 @@
-//! Searches as state machines: each names byte ranges, or is done; the caller does the I/O.
+//! Searches as state machines: each step requests byte ranges or returns the result. The caller does the I/O.
 
 mod bounds;
 mod exact;
@@ -16,31 +16,31 @@ use crate::format::ByteRange;
 use crate::request::Answer;
 use bytes::Bytes;
 
-/// Bytes that one step names at most, but for a single block: bounds what a search holds.
+/// The maximum number of bytes that one step requests, unless a single block is larger. This bounds a search's memory.
 pub(crate) const STEP_BYTES_MAX: u64 = 8 << 20;
 
-/// What a search wants next.
+/// The next step of a search.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Step {
-    /// The bytes of these ranges of the index's object, each as one byte string, in this order. They ascend, and touch where blocks do.
+    /// Fetch these ranges of the index's object, one buffer per range, in this order. They are ascending, and adjacent where their blocks are.
     Fetch(Vec<ByteRange>),
-    /// The answer. The search is over.
+    /// The final result.
     Done(Answer),
 }
 
-/// A search that is under way.
+/// A search in progress.
 pub trait Search: Send {
-    /// Goes on. The first call brings nothing; each later one the bytes that the step before named.
+    /// Advances by one step. Pass no bytes on the first call, and then the bytes that the previous step requested.
     ///
     /// # Errors
-    /// [`VectorError::Corrupt`] for bytes whose checksum differs, [`VectorError::Fetched`] for others than were named or a search that is over.
+    /// [`VectorError::Corrupt`] on a checksum mismatch; [`VectorError::Fetched`] if the bytes are not those requested or the search has finished.
     fn advance(&mut self, fetched: &[Bytes]) -> Result<Step, VectorError>;
 }
 
 /// Runs a search, fetching with `fetch`.
 ///
 /// # Errors
-/// Those of the search and of `fetch`.
+/// Any error from the search or from `fetch`.
 pub fn run<E, F>(search: &mut dyn Search, mut fetch: F) -> Result<Answer, E>
 where
     F: FnMut(&ByteRange) -> Result<Bytes, E>,

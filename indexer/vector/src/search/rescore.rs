@@ -1,4 +1,4 @@
-//! Scores candidates by their full vectors, the most promising first, until no other can enter.
+//! Scores candidates by their full vectors, most promising first, until no other can enter the result.
 
 use super::STEP_BYTES_MAX;
 use super::bounds::{Candidate, Within};
@@ -12,17 +12,17 @@ use crate::top::{Scored, Top};
 use crate::view::{View, check_fetched};
 use bytes::Bytes;
 
-/// Candidates that are fetched at once at most: after them fewer may be left.
+/// The maximum number of candidates fetched per step. Scoring them may rule out others.
 const STEP_ROWS_MAX: usize = 4_096;
 
-/// Scoring that is under way.
+/// Rescoring in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Rescore {
-    /// By rising lower bound.
+    /// Sorted by ascending lower bound.
     candidates: Vec<Candidate>,
-    /// Candidates before this are done.
+    /// Candidates before this index have been processed.
     done: usize,
-    /// Those up to this are being fetched, of these blocks.
+    /// Candidates up to this index are being fetched, from `blocks`.
     until: usize,
     blocks: Vec<u32>,
     named: Vec<ByteRange>,
@@ -50,12 +50,12 @@ impl Rescore {
         }
     }
 
-    /// The ranges that are needed next; none when all is scored.
+    /// Scores the fetched rows and returns the next ranges to fetch; empty when done.
     pub(super) fn advance(&mut self, view: &View<'_>, query: &CodedQuery, fetched: &[Bytes]) -> Result<Vec<ByteRange>, VectorError> {
         self.bytes_fetched += check_fetched(&self.named, fetched)?;
         if view.has_full() {
             self.until = self.candidates.len();
-            self.score(query, view, |row| view.full_row(row).ok_or_else(|| VectorError::corrupt("full", "a row is missing")))?;
+            self.score(query, view, |row| view.full_row(row).ok_or_else(|| VectorError::corrupt("full", "missing row")))?;
             return Ok(Vec::new());
         }
         let layout = view.layout()?;
@@ -68,13 +68,13 @@ impl Rescore {
             let index = blocks.binary_search(&(row / layout.full_block_rows())).ok();
             let at = (row % layout.full_block_rows()) as usize * row_bytes;
             let bytes = index.and_then(|index| fetched.get(index)).and_then(|bytes| bytes.get(at..at + row_bytes));
-            bytes.ok_or_else(|| VectorError::corrupt("full", "a row is missing"))
+            bytes.ok_or_else(|| VectorError::corrupt("full", "missing row"))
         })?;
         self.name(view)?;
         Ok(self.named.clone())
     }
 
-    /// Whether a candidate can matter.
+    /// Returns whether a candidate can still affect the result.
     #[inline]
     fn matters(&self, candidate: &Candidate) -> bool {
         candidate.is_open || candidate.low <= self.top.bound()
@@ -127,12 +127,12 @@ impl Rescore {
         self.named = self
             .blocks
             .iter()
-            .map(|block| layout.full_range(*block).ok_or_else(|| VectorError::corrupt("full", "a row lies past the last block")))
+            .map(|block| layout.full_range(*block).ok_or_else(|| VectorError::corrupt("full", "row beyond the last block")))
             .collect::<Result<_, _>>()?;
         Ok(())
     }
 
-    /// The hits, best first; distances that keys tell apart and f32 does not are equal.
+    /// Returns the hits, best first. Different keys that round to the same f32 distance count as ties.
     pub(super) fn finish(self, query: &CodedQuery) -> Vec<Hit> {
         let distances = self.top.into_sorted().into_iter().map(|scored| Hit { row: scored.row, distance: query.metric.distance(scored.key) });
         let mut hits: Vec<Hit> = distances.collect();

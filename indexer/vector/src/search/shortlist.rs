@@ -1,6 +1,6 @@
-//! The first half of an exact search, for whoever compares codes in batches or on another device: which rows can be among the nearest.
+//! The first phase of an exact search, for callers that compare codes in batches or on another device: finds the candidates for the nearest rows.
 //!
-//! The outcome does not depend on the order in which rows are offered, nor on whether rows beyond the [`Cutoff`] are offered at all.
+//! The result does not depend on the order in which rows are offered, or on whether rows beyond the [`Cutoff`] are offered.
 
 use super::bounds::{Bounds, Within};
 use crate::codes::{CodedQuery, Codes};
@@ -9,7 +9,7 @@ use crate::kernels::{self, Lanes};
 use crate::space::{Metric, VectorSpace};
 use std::ops::Range;
 
-/// What a device may round otherwise, many times over: keys lie between −2 and 2, and a few operations make one.
+/// A generous margin for a device's rounding differences. Keys range from −2 to 2 and take only a few operations to compute.
 const DEVICE_ROUNDING: f32 = 1e-5;
 
 /// The codes of all rows of an index.
@@ -17,7 +17,7 @@ const DEVICE_ROUNDING: f32 = 1e-5;
 pub struct CodeTable<'a>(pub(crate) &'a Codes);
 
 impl<'a> CodeTable<'a> {
-    /// How many rows there are.
+    /// Returns the number of rows.
     #[must_use]
     pub fn rows(self) -> u32 {
         self.0.len() as u32
@@ -29,7 +29,7 @@ impl<'a> CodeTable<'a> {
         self.0.row(row)
     }
 
-    /// What a row's codes are multiplied by, and the length of what coding lost.
+    /// Returns a row's scale and the length of its quantization error.
     #[must_use]
     pub fn scale_and_error(self, row: u32) -> [f32; 2] {
         let term = self.0.term(row);
@@ -42,13 +42,13 @@ impl<'a> CodeTable<'a> {
 pub struct Cutoff {
     /// The query's scale.
     pub scale: f32,
-    /// How much a row's error counts.
+    /// The weight of a row's error.
     pub error_factor: f32,
-    /// It rises as nearer rows are found.
+    /// The threshold, which rises as nearer rows are found.
     pub least: f32,
 }
 
-/// A query by cosine, and the rows so far whose error bound reaches its nearest ones.
+/// A cosine query, and the rows so far that may be among its nearest given their error bounds.
 #[derive(Clone, Debug)]
 pub struct Shortlist {
     query: CodedQuery,
@@ -57,13 +57,14 @@ pub struct Shortlist {
 }
 
 impl Shortlist {
-    /// For the `limit` nearest rows below a distance. A filter has a bit a row, the lowest first; rows past its end are left out.
+    /// Creates a shortlist for the `limit` nearest rows below a distance. The filter has one bit per row, lowest first; rows past its end are
+    /// excluded.
     ///
     /// # Errors
-    /// [`VectorError::Query`] for a vector that cannot be compared, [`VectorError::Request`] for another metric.
+    /// [`VectorError::Query`] for an invalid query vector, [`VectorError::Request`] for a metric other than cosine.
     pub fn new(space: &VectorSpace, vector: &[f32], limit: usize, within: Option<f32>, filter: Option<Vec<u8>>) -> Result<Self, VectorError> {
         if space.metric() != Metric::Cosine {
-            return Err(VectorError::Request { reason: "batches are searched by cosine only" });
+            return Err(VectorError::Request { reason: "batch search only supports the cosine metric" });
         }
         let bounds = Bounds::new(within.map(|distance| Within::new(Metric::Cosine, distance)), false, limit);
         Ok(Self { query: crate::vectors::coded_query(space, vector)?, filter, bounds })
@@ -81,20 +82,20 @@ impl Shortlist {
         self.filter.as_deref()
     }
 
-    /// Which rows still matter.
+    /// Returns the current cutoff for relevant rows.
     #[must_use]
     pub fn cutoff(&self) -> Cutoff {
         let least = -self.bounds.low_max() - self.query.slack(&Default::default()) - DEVICE_ROUNDING;
         Cutoff { scale: self.query.term.scale, error_factor: 1.0 + self.query.term.error, least }
     }
 
-    /// Takes a row that the filter leaves, once, with the dot product of its codes and the query's.
+    /// Offers a row with the dot product of its codes and the query's. The row must pass the filter and be offered only once.
     #[inline]
     pub fn offer(&mut self, table: CodeTable<'_>, row: u32, dot: i32) {
         self.bounds.offer(&self.query, row, dot, table.0.term(row));
     }
 
-    /// Compares and offers those of some rows that the filter leaves.
+    /// Compares and offers the rows of a range that pass the filter.
     pub fn scan(&mut self, table: CodeTable<'_>, rows: Range<u32>) {
         let kernels = kernels::active();
         for row in rows {
@@ -104,7 +105,7 @@ impl Shortlist {
         }
     }
 
-    /// The rows whose full vectors decide, ascending.
+    /// Returns the candidates to score by their full vectors, in ascending order.
     #[must_use]
     pub fn finish(self) -> Vec<u32> {
         let mut rows: Vec<u32> = self.bounds.finish().0.iter().map(|candidate| candidate.row).collect();

@@ -1,4 +1,4 @@
-//! What the tests share: made vectors, and a referee that compares every vector in f64.
+//! Shared test helpers: synthetic vectors, and an oracle that compares every vector in f64.
 
 use bytes::Bytes;
 use siltstone_core::NamespaceId;
@@ -16,7 +16,7 @@ pub(crate) fn set(dimension: usize, metric: Metric, vectors: &[Vec<f32>]) -> Vec
     set
 }
 
-/// Numbers from a seed: SplitMix64.
+/// A seeded random number generator: SplitMix64.
 pub(crate) struct Random(pub(crate) u64);
 
 impl Random {
@@ -33,7 +33,7 @@ impl Random {
         (self.next() >> 40) as f32 / (1_u64 << 23) as f32 - 1.0
     }
 
-    /// Vectors in clusters, of which some are equal and some nearly so, as logs have them.
+    /// Generates clustered vectors, some equal and some nearly equal, as in real logs.
     pub(crate) fn vectors(&mut self, count: usize, dimension: usize) -> Vec<Vec<f32>> {
         let centres: Vec<Vec<f32>> = (0..count.div_ceil(20)).map(|_| (0..dimension).map(|_| self.signed()).collect()).collect();
         (0..count)

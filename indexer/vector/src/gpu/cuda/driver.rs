@@ -1,6 +1,6 @@
-//! The few functions of the CUDA driver API that the backend needs, looked up at run time: nothing of NVIDIA's is linked.
+//! The few CUDA driver API functions that the backend needs. They are loaded at run time, so no NVIDIA library is linked.
 //!
-//! A context is current on one thread, so nothing here is `Send`. Driver and context stay until the process ends.
+//! A context is current on one thread, so nothing here is `Send`. The driver and the context are kept until the process exits.
 
 use crate::gpu::GpuError;
 use libloading::Library;
@@ -14,7 +14,7 @@ const CUDA_ERROR_OUT_OF_MEMORY: u32 = 2;
 
 type Handle = *mut c_void;
 
-/// Calls a function by its name. The caller vouches for the types of its parameters, as `cuda.h` declares them.
+/// Calls a driver function by name. The caller must give the parameter types as `cuda.h` declares them.
 macro_rules! call {
     ($library:expr, $function:ident($($argument:expr => $type:ty),*)) => {
         match $library.get::<unsafe extern "C" fn($($type),*) -> u32>(stringify!($function)) {
@@ -41,7 +41,7 @@ pub(super) struct Device {
 impl Device {
     pub(super) fn open(driver: &str, ptx: &CStr, name: &CStr) -> Result<Rc<Self>, GpuError> {
         let (mut device, mut context, mut module, mut kernel) = (0, null_mut(), null_mut(), null_mut());
-        // SAFETY: the library is a CUDA driver; the types are those of cuda.h; pointers are to live variables and to texts that end with NUL.
+        // SAFETY: the library is a CUDA driver; the types are those of cuda.h; pointers refer to live variables and NUL-terminated strings.
         unsafe {
             let library = ManuallyDrop::new(Library::new(driver).map_err(|error| GpuError::Driver(with_causes(&error)))?);
             call!(library, cuInit(0 => u32))?;
@@ -61,10 +61,10 @@ impl Device {
         Ok(Buffer { device: self.clone(), address, len })
     }
 
-    /// Starts the kernel. The next copy waits for it.
+    /// Launches the kernel. The next copy waits for it to finish.
     ///
     /// # Safety
-    /// The kernel's parameters are these buffers and then these numbers, and with them it stays within the buffers.
+    /// The kernel's parameters must be these buffers followed by these numbers, and must keep its accesses within the buffers.
     pub(super) unsafe fn launch(&self, blocks: u32, threads: u32, buffers: &[&Buffer], numbers: &mut [u32]) -> Result<(), GpuError> {
         let mut addresses: Vec<u64> = buffers.iter().map(|buffer| buffer.address).collect();
         let mut arguments: Vec<Handle> = addresses.iter_mut().map(|address| from_mut(address).cast()).collect();
@@ -87,7 +87,7 @@ pub(super) struct Buffer {
 }
 
 impl Buffer {
-    /// Copies bytes to its start. It grows where it must.
+    /// Copies bytes to the start of the buffer, growing it if necessary.
     pub(super) fn write(&mut self, bytes: &[u8]) -> Result<(), GpuError> {
         if bytes.is_empty() {
             return Ok(());
@@ -95,16 +95,16 @@ impl Buffer {
         if bytes.len() > self.len {
             *self = self.device.allocate(bytes.len())?;
         }
-        // SAFETY: the types are those of cuda.h, and both sides have so many bytes.
+        // SAFETY: the types are those of cuda.h, and both buffers hold at least this many bytes.
         unsafe { call!(self.device.library, cuMemcpyHtoD_v2(self.address => u64, bytes.as_ptr() => *const u8, bytes.len() => usize)) }
     }
 
-    /// Its first words.
+    /// Reads the first `count` words.
     pub(super) fn read(&self, count: usize) -> Result<Vec<u32>, GpuError> {
         let (mut words, len) = (vec![0; count], count * size_of::<u32>());
-        assert!(len <= self.len, "no more is read than a buffer has");
+        assert!(len <= self.len, "read exceeds the buffer size");
         if count > 0 {
-            // SAFETY: the types are those of cuda.h, and both sides have so many bytes.
+            // SAFETY: the types are those of cuda.h, and both buffers hold at least this many bytes.
             unsafe { call!(self.device.library, cuMemcpyDtoH_v2(words.as_mut_ptr() => *mut u32, self.address => u64, len => usize)) }?;
         }
         Ok(words)
@@ -113,7 +113,7 @@ impl Buffer {
 
 impl Drop for Buffer {
     fn drop(&mut self) {
-        // SAFETY: the address is of this device, and is freed once. If the device is broken, the next search says so.
+        // SAFETY: the address belongs to this device and is freed once. If the device has failed, the next search reports it.
         let _ = unsafe { call!(self.device.library, cuMemFree_v2(self.address => u64)) };
     }
 }

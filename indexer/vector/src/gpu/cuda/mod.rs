@@ -1,6 +1,6 @@
-//! The CUDA backend. The kernel (`kernels/scan.cu`) only drops rows beyond each query's cutoff; the rest goes to the same code as on the CPU.
+//! The CUDA backend. The kernel (`kernels/scan.cu`) only drops rows beyond each query's cutoff; the rest go through the same code as on the CPU.
 //!
-//! A table is searched in growing steps, and cutoffs rise after each. So a few launches do, and few rows leave the device.
+//! A table is searched in growing steps, and the cutoffs rise after each. This needs few launches and copies few rows off the device.
 
 mod driver;
 
@@ -15,25 +15,25 @@ use std::rc::Rc;
 
 const PTX: &str = include_str!("../../../cuda/scan.ptx");
 
-// As in the kernel.
+// These must match the kernel.
 const QUERY_GROUP: u32 = 16;
 const NO_FILTER: u32 = u32::MAX;
 const WORD_BYTES: usize = 16;
 const MATCH_WORDS: usize = 3;
 
 const BLOCK_THREADS: u32 = 256;
-/// All rows of the first step match, since nothing is known yet.
+/// All rows of the first step match, because there is no cutoff yet.
 const STEP_ROWS_MIN: u32 = 256;
-/// With a full batch, the count of matches fits 32 bits.
+/// Keeps the match count of a full batch within 32 bits.
 const STEP_ROWS_MAX: u32 = 1 << 24;
 const STEP_GROWTH: u32 = 16;
-/// More than the smallest step can give. A step that gives more is repeated with fewer rows.
+/// Larger than the smallest step can produce. A step that exceeds it is repeated with fewer rows.
 const MATCHES_MAX: u32 = 1 << 18;
 
-/// Searches on an NVIDIA GPU, and keeps as many tables there as fit.
+/// Searches on an NVIDIA GPU, and caches as many tables on it as fit.
 pub struct CudaBackend {
     device: Rc<Device>,
-    /// The one that was used last comes last.
+    /// In LRU order, most recently used last.
     tables: VecDeque<Table>,
     query_codes: Buffer,
     queries: Buffer,
@@ -51,7 +51,7 @@ struct Table {
 }
 
 impl CudaBackend {
-    /// Loads the driver's library by its name or path, and the kernel onto the first device.
+    /// Loads the driver library by name or path, and loads the kernel onto the first device.
     pub fn open(driver: &str) -> Result<Self, GpuError> {
         let device = Device::open(driver, &CString::new(PTX).expect("PTX is text"), c"scan")?;
         Ok(Self {
@@ -65,7 +65,7 @@ impl CudaBackend {
         })
     }
 
-    /// Drops the tables that were used longest ago until something fits.
+    /// Retries an allocation, evicting the least recently used tables until it fits.
     fn making_room<T>(&mut self, attempt: impl Fn(&mut Self) -> Result<T, GpuError>) -> Result<T, GpuError> {
         loop {
             match attempt(self) {
@@ -91,16 +91,16 @@ impl CudaBackend {
         Ok(Table { key, rows, words: count as u32, codes: self.upload(codes.as_flattened())?, terms: self.upload(&terms)? })
     }
 
-    /// Returns where each query's filter begins.
+    /// Uploads a batch and returns the offset of each query's filter.
     fn upload_batch(&mut self, resident: &Table, queries: &[Shortlist]) -> Result<Vec<u32>, GpuError> {
         if queries.iter().any(|query| words(query.codes()).count() != resident.words as usize) {
-            return Err(GpuError::Batch("a query has another dimension than the table"));
+            return Err(GpuError::Batch("a query's dimension differs from the table's"));
         }
         let (mut filters, mut starts) = (Vec::new(), vec![NO_FILTER; queries.len()]);
         for (query, start) in queries.iter().zip(&mut starts) {
             if let Some(bits) = query.filter() {
                 *start = filters.len() as u32;
-                let end = start.checked_add(resident.rows.div_ceil(8)).ok_or(GpuError::Batch("its filters take more than 4 GiB"))?;
+                let end = start.checked_add(resident.rows.div_ceil(8)).ok_or(GpuError::Batch("the filters exceed 4 GiB"))?;
                 filters.extend_from_slice(bits);
                 filters.resize(end as usize, 0);
             }
@@ -118,21 +118,21 @@ impl CudaBackend {
             let count = self.launch(resident, queries, &filter_starts, &rows)?;
             if count > MATCHES_MAX {
                 if step == STEP_ROWS_MIN {
-                    return Err(GpuError::Batch("the device found more rows than it was given"));
+                    return Err(GpuError::Batch("the device returned more rows than it was given"));
                 }
                 (step, growth) = (STEP_ROWS_MIN.max(rows.len() as u32 / 4), 2);
                 continue;
             }
             for [query, row, dot] in self.matches.read(count as usize * MATCH_WORDS)?.as_chunks::<MATCH_WORDS>().0 {
                 let query = queries.get_mut(*query as usize).filter(|_| rows.contains(row));
-                query.ok_or(GpuError::Batch("the device found a row that it was not given"))?.offer(table, *row, dot.cast_signed());
+                query.ok_or(GpuError::Batch("the device returned a row outside the scanned range"))?.offer(table, *row, dot.cast_signed());
             }
             (start, step) = (rows.end, STEP_ROWS_MAX.min(step * growth));
         }
         Ok(())
     }
 
-    /// Returns how many matches there are.
+    /// Runs the kernel and returns the number of matches.
     fn launch(&mut self, resident: &Table, queries: &[Shortlist], filter_starts: &[u32], rows: &Range<u32>) -> Result<u32, GpuError> {
         let fields = queries.iter().zip(filter_starts).flat_map(|(query, filter)| {
             let Cutoff { scale, error_factor, least } = query.cutoff();
@@ -144,7 +144,7 @@ impl CudaBackend {
         let blocks = (rows.len() as u32).div_ceil(BLOCK_THREADS) * count.div_ceil(QUERY_GROUP);
         let buffers = [&resident.codes, &resident.terms, &self.query_codes, &self.queries, &self.filters, &self.match_count, &self.matches];
         let mut numbers = [resident.rows, resident.words, count, rows.start, rows.end, MATCHES_MAX];
-        // SAFETY: these are the parameters of `scan`. The rows are the table's, and `upload_batch` has made codes and filters of the table's size.
+        // SAFETY: these are the parameters of `scan`. The rows are within the table, and `upload_batch` sized the codes and filters for it.
         unsafe { self.device.launch(blocks, BLOCK_THREADS, &buffers, &mut numbers) }?;
         Ok(self.match_count.read(1)?[0])
     }
