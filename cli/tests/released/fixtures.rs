@@ -61,6 +61,6 @@ pub fn unpack(release: &Path, name: &str) -> TempDir {
 }
 
 pub fn pack(dir: &Path, release: &Path, name: &str) {
-    let plain = ["--create", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0", "--use-compress-binary=gzip -9n"];
+    let plain = ["--create", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0", "--use-compress-program=gzip -9n"];
     tar(&plain, dir, &release.join(format!("{name}.tar.gz")));
 }
