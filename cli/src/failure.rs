@@ -30,7 +30,6 @@ impl Failure {
         let message = flags::told(status.message(), trailer(CODE_TRAILER), trailer(FIELD_TRAILER));
         match status.code() {
             Code::InvalidArgument => Self::usage(message),
-            Code::Unauthenticated | Code::PermissionDenied => Self::failed(format!("request rejected: {message}")),
             Code::Unavailable => Self::failed(format!("the server is unavailable: {message}")),
             code => Self::failed(if message.is_empty() { format!("the server returned {code}") } else { message }),
         }

@@ -52,12 +52,12 @@ mod tests {
         assert_eq!(flags_of("start_ns,end_ns"), [("start_ns", "--since"), ("end_ns", "--until")]);
         assert_eq!(flags_of("query"), [], "it has no flag");
         assert_eq!(flags_of(""), []);
-        let message = "search vectors: the nearest come first; leave out `order` and `collapse_patterns`";
-        let expected = "search vectors: the nearest come first; leave out --order and --collapse";
+        let message = "invalid vector search: results are ordered by distance; omit `order` and `collapse_patterns`";
+        let expected = "invalid vector search: results are ordered by distance; omit --order and --collapse";
         assert_eq!(told(message, "vector_and_order", "order,collapse_patterns"), expected);
         assert_eq!(told("search `order` 17", "query", "query"), "search `order` 17", "a word of the query is no field");
-        let unknown = told("rank by model x: it is not known", "unknown_model", "model");
-        assert_eq!(unknown, "rank by model x: it is not known; `siltstone model list` shows those that are");
+        let unknown = told("semantic search failed: unknown model x", "unknown_model", "model");
+        assert_eq!(unknown, "semantic search failed: unknown model x; `siltstone model list` shows the available models");
         assert_eq!(told("from an older server: leave out --order", "", ""), "from an older server: leave out --order");
     }
 

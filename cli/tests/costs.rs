@@ -56,7 +56,7 @@ fn every_format_adds_up_and_a_team_sees_only_its_own() {
         |settings: &Value, who: [&str; 2]| server.cli(&["cost", "--settings", &written(folder.path(), "settings", settings), who[0], who[1]]);
     let free = json!({"teams": {"shop": "retail, \"web\""}, "prices": {"source": "a gift", "asOf": "2026-01-31", "cpuCoreHour": "0",
         "memoryGibHour": "0", "volumeGibMonth": "0", "storageGibMonth": "0", "thousandGets": "0", "thousandPuts": "0"}});
-    assert!(text(&configure(&free, SHOP).stderr).contains("not allowed"));
+    assert!(text(&configure(&free, SHOP).stderr).contains("permission denied"));
     assert_eq!(configure(&json!({"prices": {"cpuCoreHour": "-1"}}), ADMIN).status.code(), Some(2));
     assert!(text(&configure(&free, ADMIN).stdout).contains("a gift"));
     wait_until("both price lists have held", || report(&server, &ADMIN)["prices"].as_array().unwrap().len() == 2);
@@ -76,8 +76,8 @@ fn every_format_adds_up_and_a_team_sees_only_its_own() {
 
     let own = report(&server, &SHOP);
     assert!(sum(&own, &[]) > 0 && own["rows"].as_array().unwrap().iter().all(|row| row["namespace"] == "shop"), "{own}");
-    assert!(text(&server.cli(&["cost", "-n", "bank", SHOP[0], SHOP[1]]).stderr).contains("not allowed"));
-    assert!(text(&server.cli(&["cost"]).stderr).contains("not allowed"));
+    assert!(text(&server.cli(&["cost", "-n", "bank", SHOP[0], SHOP[1]]).stderr).contains("permission denied"));
+    assert!(text(&server.cli(&["cost"]).stderr).contains("authentication failed"));
 }
 
 #[test]

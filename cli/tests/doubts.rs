@@ -109,7 +109,7 @@ fn a_server_that_takes_connections_and_never_answers_is_given_up() {
     let addr = silent.local_addr().unwrap().to_string();
     let output = cli_with(&["count", "--namespace", "shop", "x", "--server", &addr], None, None);
     assert_eq!(output.status.code(), Some(1));
-    assert!(text(&output.stderr).contains("has not answered within"), "{}", text(&output.stderr));
+    assert!(text(&output.stderr).contains("no response within"), "{}", text(&output.stderr));
 }
 
 #[test]
@@ -214,7 +214,7 @@ fn a_failed_import_still_prints_its_object_and_every_number_counts_accepted_entr
         assert!(import(&server, &["--format", "text", "--namespace", "shop", "--source-id", "pipe"], b"piped\n").status.success());
     }
     let piped = import(&server, &["--format", "text", "--namespace", "shop", "--source-id", "pipe"], b"piped\n");
-    assert!(text(&piped.stdout).contains("an earlier import under this source id"), "{}", text(&piped.stdout));
+    assert!(text(&piped.stdout).contains("already imported under this source id"), "{}", text(&piped.stdout));
 }
 
 #[test]
@@ -304,5 +304,5 @@ fn answers_for_people_say_their_units_and_hide_nothing() {
     let explained = server.ok(&["explain", "--namespace", "shop", "\"user\":\"a\u{1b}[2Jb\""]);
     assert!(!explained.contains('\u{1b}') && explained.contains("\\u{1b}"), "{explained}");
     let long = server.cli(&["count", "--namespace", "shop", "*", "--since", "400000d"]);
-    assert!(long.status.code() == Some(2) && text(&long.stderr).contains("too long a duration"), "{}", text(&long.stderr));
+    assert!(long.status.code() == Some(2) && text(&long.stderr).contains("exceeds the maximum duration"), "{}", text(&long.stderr));
 }

@@ -141,7 +141,7 @@ async fn what_cannot_be_is_said_and_fields_stand_beside_each_other() {
     let list = list.to_str().unwrap();
     let line = cli_with(&["import", "-", "--format", "text", "-n", "shop"], Some(server.grpc), Some(b"no vector here\n"));
     assert!(line.status.success());
-    assert!(error(&server, &["search", "-n", "shop", "--vector", list]).contains("no entry of these namespaces has a vector"));
+    assert!(error(&server, &["search", "-n", "shop", "--vector", list]).contains("no entry in these namespaces has a vector"));
 
     let mut ingest = IngestClient::connect(format!("http://{}", server.grpc)).await.unwrap();
     let vector = |field: &str, values: &[f32]| Vector { field: field.into(), values: values.to_vec() };
@@ -157,17 +157,17 @@ async fn what_cannot_be_is_said_and_fields_stand_beside_each_other() {
     let answer = ingest.write(WriteRequest { entries, flush: true, ..WriteRequest::default() }).await.unwrap().into_inner();
     let reasons: Vec<_> = answer.refusals.iter().map(|refusal| (refusal.index, refusal.reason.as_str())).collect();
     assert_eq!(reasons, [(1, "vector_dimension"), (2, "vector_zero"), (3, "vector_not_finite"), (4, "vector_length")]);
-    assert!(answer.refusals[0].message.contains("has 2 numbers, those of this namespace have 3"), "{}", answer.refusals[0].message);
+    assert!(answer.refusals[0].message.contains("has 2 dimensions, but the field has 3 in this namespace"), "{}", answer.refusals[0].message);
 
     for (args, part) in [
         (&["--vector", list][..], "several vector fields, choose one: image, text"),
-        (&["--vector", list, "--vector-field", "image"], "has 3 numbers, those of the field \"image\" in \"shop\" have 2"),
-        (&["--vector", list, "--vector-field", "sound"], "has a vector field \"sound\"; there are image, text"),
-        (&["--like", "00000000000007ff"], "no entry of these namespaces has the address 00000000000007ff"),
+        (&["--vector", list, "--vector-field", "image"], "has 3 dimensions, but field \"image\" in \"shop\" has 2"),
+        (&["--vector", list, "--vector-field", "sound"], "has a vector field \"sound\"; available fields: image, text"),
+        (&["--like", "00000000000007ff"], "no entry in these namespaces has the address 00000000000007ff"),
         (&["--like", "xyz"], "16 hexadecimal digits"),
-        (&["--within", "0.5"], "goes with --vector FILE or --like ADDRESS"),
-        (&["--vector", list, "--vector-field", "text", "--order", "newest"], "leave out --order"),
-        (&["near:\"x\"", "--vector", list, "--vector-field", "text"], "near: is an order of its own"),
+        (&["--within", "0.5"], "requires --vector FILE or --like ADDRESS"),
+        (&["--vector", list, "--vector-field", "text", "--order", "newest"], "omit --order"),
+        (&["near:\"x\"", "--vector", list, "--vector-field", "text"], "cannot be combined with near:"),
     ] {
         let args: Vec<&str> = ["search", "-n", "shop"].iter().chain(args).copied().collect();
         let message = error(&server, &args);
@@ -196,8 +196,8 @@ fn vectors_that_cannot_be_are_refused_at_import_with_what_is_wrong() {
     let args = vectors::write_import(folder.path(), &lines, &bad);
     let args: Vec<&str> = args.iter().map(String::as_str).filter(|arg| *arg != "--strict").collect();
     let said = server.ok(&args);
-    assert!(said.contains("imported 1 entry") && said.contains("refused 4 entries") && said.contains("invalid_vector"), "{said}");
-    for (line, reason) in [(2, "position 1 is NaN or infinite"), (3, "no direction"), (4, "position 0 is NaN or infinite"), (5, "its length")] {
+    assert!(said.contains("imported 1 entry") && said.contains("rejected 4 entries") && said.contains("invalid_vector"), "{said}");
+    for (line, reason) in [(2, "position 1 is NaN or infinite"), (3, "zero vector"), (4, "position 0 is NaN or infinite"), (5, "its squared norm")] {
         let of_line = said.lines().find(|text| text.contains(&format!("line {line}, "))).unwrap_or_else(|| panic!("{line}: {said}"));
         assert!(of_line.contains("invalid_vector") && of_line.contains(reason), "{of_line}");
     }
@@ -206,7 +206,7 @@ fn vectors_that_cannot_be_are_refused_at_import_with_what_is_wrong() {
     let output = server.cli(&args.iter().map(String::as_str).collect::<Vec<_>>());
     let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert!(
-        !output.status.success() && said.contains("vector_dimension") && said.contains("has 2 numbers, those of this namespace have 3"),
+        !output.status.success() && said.contains("vector_dimension") && said.contains("has 2 dimensions, but the field has 3 in this namespace"),
         "{said}"
     );
     assert_eq!(count(&server, &["*"]), 1);
@@ -253,13 +253,13 @@ async fn a_damaged_index_costs_no_answer_and_whoever_asks_is_told() {
     let output = server.cli(&args);
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!((output.status.success(), String::from_utf8(output.stdout).unwrap()), (true, sound.clone()), "{said}");
-    assert!(said.starts_with("degraded: read vector index ") && said.contains("compared one by one, until it is built anew"), "{said}");
+    assert!(said.starts_with("degraded: failed to read vector index ") && said.contains("compared one by one, until it is rebuilt"), "{said}");
     // The index is rebuilt automatically.
     settle(&server).await;
     let output = server.cli(&args);
     assert_eq!((String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap()), (sound, String::new()));
     let status = server.cli(&["status"]);
-    assert!(String::from_utf8_lossy(&status.stderr).contains("problem: read vector index "), "{}", String::from_utf8_lossy(&status.stderr));
+    assert!(String::from_utf8_lossy(&status.stderr).contains("problem: failed to read vector index "), "{}", String::from_utf8_lossy(&status.stderr));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -137,7 +137,7 @@ async fn without_its_group_an_indexer_answers_questions_refuses_entries_and_says
     let begun = Instant::now();
     let status = loop {
         let status = indexer.ok(&["status", "-o", "json"]);
-        if status.contains("the metadata group is not heard") {
+        if status.contains("the metadata group is not responding") {
             break status;
         }
         assert!(begun.elapsed() < PATIENCE, "{status}");
@@ -183,11 +183,11 @@ async fn a_process_waits_for_its_group_and_says_so_and_ends_when_it_is_told_to()
         Process(command.arg(data.path()).stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap())
     };
     let mut waiting = start();
-    support::wait_until("it says what it waits for", || ready(http).contains("it waits for the metadata group"));
+    support::wait_until("it says what it waits for", || ready(http).contains("waiting for the metadata group"));
     assert!(ready(http).starts_with("HTTP/1.1 503 ") && ready(http).contains(&group.addresses()[..15]), "{}", ready(http));
     let mut ingest = IngestClient::connect(format!("http://{grpc}")).await.unwrap();
     let refused = ingest.write(WriteRequest::default()).await.unwrap_err();
-    assert!(refused.code() == tonic::Code::Unavailable && refused.message().contains("it waits for the metadata group"), "{refused}");
+    assert!(refused.code() == tonic::Code::Unavailable && refused.message().contains("waiting for the metadata group"), "{refused}");
     let begun = Instant::now();
     Command::new("kill").args(["-TERM", &waiting.0.id().to_string()]).status().unwrap();
     assert_eq!(waiting.0.wait().unwrap().code(), Some(0));

@@ -23,7 +23,7 @@ fn a_run_sends_what_it_says_and_ends_at_the_knee() {
     };
 
     let drawn = load(&["--writes", &writes], "-n shop -n bank --steps 1");
-    assert!(drawn.status.success() && text(&drawn.stdout).contains('█') && text(&drawn.stdout).contains("writes a second"), "{drawn:?}");
+    assert!(drawn.status.success() && text(&drawn.stdout).contains('█') && text(&drawn.stdout).contains("writes per second"), "{drawn:?}");
 
     let mixed = load(&["--reads", &reads, "--writes", &writes], "-n shop --write-rate 8 --steps 3 --p99 1m -o json");
     let report: Value = serde_json::from_slice(&mixed.stdout).unwrap();

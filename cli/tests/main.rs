@@ -1,9 +1,9 @@
 //! A single test binary for the crate, because every additional one would link all dependencies again.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 #[path = "../../crates/tls/tests/support/authority.rs"]
-#[allow(dead_code, unreachable_pub, reason = "it is for several tests")]
+#[allow(dead_code, unreachable_pub, reason = "shared by the tests of several crates")]
 mod authority;
 mod changes;
 mod costs;

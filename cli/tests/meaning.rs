@@ -153,7 +153,7 @@ fn a_second_model_fills_while_the_first_serves_and_takes_over_when_told() {
     let unknown = server.cli(&["search", "-n", "shop", "near:x", "--model", "nobody+p1"]);
     assert!(!unknown.status.success() && String::from_utf8_lossy(&unknown.stderr).contains("nobody+p1"));
     let refused = server.cli(&["model", "remove", &built_in]);
-    assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("serves"), "the model that serves stays");
+    assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("is serving"), "the model that serves stays");
     server.ok(&["model", "use", &id]);
     let second = rows(&server, &["near:\"database refuses connections\"", "--limit", "1"]);
     assert_ne!(second[0]["similarity"], first[0]["similarity"], "scores are the second model's");
@@ -163,7 +163,7 @@ fn a_second_model_fills_while_the_first_serves_and_takes_over_when_told() {
     let server = Server::start(data.path(), &[]);
     assert_eq!(rows(&server, &["near:\"database refuses connections\"", "--limit", "1"]), second, "also after a kill");
 
-    for (path, wanted) in [("/nowhere/at/all", "cannot be read"), ("relative", "absolute path"), ("", "absolute path")] {
+    for (path, wanted) in [("/nowhere/at/all", "cannot read"), ("relative", "absolute path"), ("", "absolute path")] {
         let output = server.cli(&["model", "add", path]);
         assert_eq!(output.status.code(), Some(2), "{path}");
         assert!(String::from_utf8_lossy(&output.stderr).contains(wanted), "{}", String::from_utf8_lossy(&output.stderr));
@@ -193,7 +193,7 @@ fn a_model_whose_files_are_gone_stops_no_other() {
     assert!(found[0]["similarity"].is_number(), "the model that serves goes on: {found:?}");
     assert!(server.ok(&["model", "list"]).contains("filling"));
     let status = server.cli(&["status"]);
-    assert!(String::from_utf8_lossy(&status.stderr).contains("cannot be read"), "{}", String::from_utf8_lossy(&status.stderr));
+    assert!(String::from_utf8_lossy(&status.stderr).contains("cannot read"), "{}", String::from_utf8_lossy(&status.stderr));
 
     // The model is added again with its files restored. Patterns that it had embedded before must not be skipped.
     server.ok(&["model", "remove", &id]);
@@ -226,11 +226,11 @@ fn damaged_cut_and_foreign_models_are_refused_when_added_and_noticed_when_loaded
     not_finite[last..].copy_from_slice(&f32::NAN.to_le_bytes());
     let other_architecture = String::from_utf8(sound("config.json")).unwrap().replace("\"bert\"", "\"roberta\"");
     for (file, bytes, wanted) in [
-        ("model.safetensors", weights[..weights.len() / 2].to_vec(), "model.safetensors: it is damaged, cut off, or no safetensors file"),
-        ("model.safetensors", b"PK\x03\x04 another file".to_vec(), "model.safetensors: it is damaged, cut off, or no safetensors file"),
-        ("model.safetensors", not_finite, "a number that is not finite: the file is damaged"),
-        ("tokenizer.json", sound("tokenizer.json")[..500].to_vec(), "tokenizer.json: it is no JSON"),
-        ("config.json", other_architecture.into_bytes(), "the model is of type \"roberta\", and only \"bert\" is supported"),
+        ("model.safetensors", weights[..weights.len() / 2].to_vec(), "model.safetensors: corrupt, truncated, or not a safetensors file"),
+        ("model.safetensors", b"PK\x03\x04 another file".to_vec(), "model.safetensors: corrupt, truncated, or not a safetensors file"),
+        ("model.safetensors", not_finite, "a value that is not finite: the file is corrupt"),
+        ("tokenizer.json", sound("tokenizer.json")[..500].to_vec(), "tokenizer.json: invalid JSON"),
+        ("config.json", other_architecture.into_bytes(), "unsupported model type \"roberta\": only \"bert\" is supported"),
     ] {
         restore();
         std::fs::write(folder.join(file), bytes).unwrap();
@@ -250,7 +250,7 @@ fn damaged_cut_and_foreign_models_are_refused_when_added_and_noticed_when_loaded
     let server = Server::start(data.path(), &[]);
     let refused = server.cli(&["search", "-n", "shop", "near:\"database trouble\"", "--model", &id]);
     let said = String::from_utf8(refused.stderr).unwrap();
-    assert!(!refused.status.success() && said.contains("the files there are the model tiny-") && said.contains(&id), "{said}");
+    assert!(!refused.status.success() && said.contains("the files contain model tiny-") && said.contains(&id), "{said}");
     assert!(rows(&server, &["near:\"database trouble\"", "--limit", "1"])[0]["similarity"].is_number(), "the one that serves goes on");
 }
 

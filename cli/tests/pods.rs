@@ -59,8 +59,8 @@ fn a_cluster_starts_by_variables_alone_and_its_indexers_share_the_work() {
 fn an_indexer_has_no_group_inside() {
     for (variables, wrong) in [
         (vec![("SILTSTONE_METADATA", "")], "--group"),
-        (vec![("SILTSTONE_METADATA", "127.0.0.1:1"), ("SILTSTONE_ROLES", "metadata,search")], "the group runs elsewhere"),
-        (vec![("SILTSTONE_METADATA", "127.0.0.1:1"), ("SILTSTONE_ROLES", "find")], "is none of them"),
+        (vec![("SILTSTONE_METADATA", "127.0.0.1:1"), ("SILTSTONE_ROLES", "metadata,search")], "cannot have the metadata role"),
+        (vec![("SILTSTONE_METADATA", "127.0.0.1:1"), ("SILTSTONE_ROLES", "find")], "unknown role"),
     ] {
         let mut command = Command::new(SILTSTONE);
         command.args(["indexer", "--data", "unused", "--store", "unused"]).envs(variables.iter().copied()).stdin(Stdio::null());

@@ -70,7 +70,7 @@ async fn what_is_older_than_the_retention_goes_with_its_bytes_and_the_rest_stays
     assert!(server.ok(&["retention"]).lines().nth(1).unwrap().split_whitespace().eq(["*", "forever", "all"]));
 
     let said = server.cli(&["retention", "-n", "shop", "36h"]);
-    assert!(said.status.success() && text(&said.stderr).contains("kept for 36h"), "{}", text(&said.stderr));
+    assert!(said.status.success() && text(&said.stderr).contains("retained for 36h"), "{}", text(&said.stderr));
     wait_until("the oldest two days go", || count(&server, "*") == LINES);
     assert_eq!((count(&server, "refused"), count(&server, "declined"), count(&server, "placed")), (0, 0, LINES));
     let patterns = server.ok(&["patterns", "-n", "shop", "-o", "json"]);
@@ -112,10 +112,10 @@ fn only_who_administers_a_namespace_says_how_long_its_entries_are_kept_and_nobod
     for (args, reason) in [
         (&["-n", "bank", "30d", "--token", ANN][..], "does not administer namespace \"bank\""),
         (&["30d", "--token", ANN], "does not administer"),
-        (&["-n", "shop", "5m", "--token", ANN], "1h at least"),
-        (&["-n", "shop", "soon", "--token", ANN], "whole number"),
-        (&["-n", "No Name", "30d", "--token", ROOT], "no name that a namespace can have"),
-        (&["", "--token", ROOT], "it is empty"),
+        (&["-n", "shop", "5m", "--token", ANN], "the minimum is 1h"),
+        (&["-n", "shop", "soon", "--token", ANN], "expected an integer"),
+        (&["-n", "No Name", "30d", "--token", ROOT], "not a valid namespace name"),
+        (&["", "--token", ROOT], "the value is empty"),
     ] {
         let (code, text) = said(args);
         assert!(code != 0 && text.contains(reason), "{args:?}: {text}");

@@ -111,7 +111,7 @@ async fn what_senders_repeat_while_the_store_is_frozen_and_killed_is_there_once(
     seaweed.freeze().unwrap();
     let known = until_ready_says(server.http, "HTTP/1.1 503 ").await;
     println!("the outage is known after {known:?}");
-    assert!(ready(server.http).contains("the object store has not answered"), "{}", ready(server.http));
+    assert!(ready(server.http).contains("the object store has not responded"), "{}", ready(server.http));
     // Longer than a sender's timeout.
     tokio::time::sleep(ATTEMPT).await;
     seaweed.thaw().unwrap();

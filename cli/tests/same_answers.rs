@@ -272,7 +272,7 @@ async fn same_walls(asked: &Asked) {
     let status = asked.client().search(authorized(READER, message)).await.unwrap_err();
     assert_eq!((status.code(), status.metadata().get("siltstone-field").unwrap().to_str().unwrap()), (Code::PermissionDenied, "namespaces"));
     let output = asked.cli(READER, &["search", "*", "--namespace", "shop", "--namespace", "bank"]).await;
-    assert!(output.status.code() == Some(1) && text(&output.stderr).contains("not allowed"), "{}", text(&output.stderr));
+    assert!(output.status.code() == Some(1) && text(&output.stderr).contains("permission denied"), "{}", text(&output.stderr));
 }
 
 /// Errors name request fields in the API, and flags in the CLI.
@@ -280,7 +280,7 @@ async fn same_errors(asked: &Asked) {
     let request = SearchAsk { order: Order::Newest, ..SearchAsk::from(ask(&["shop"], "near:x")) };
     let error = asked.answers.search(&asked.scope(WRITER).await, request).await.unwrap_err();
     assert_eq!((error.kind(), error.fields()), (ErrorKind::InvalidInput, &["order"][..]));
-    assert!(error.to_string().ends_with("leave out `order`"), "{error}");
+    assert!(error.to_string().ends_with("omit `order`"), "{error}");
     let newest = siltstone_proto::v1::Order::Newest.into();
     let message = SearchRequest { spec: Some(spec(&["shop"], "near:x")), order: newest, ..SearchRequest::default() };
     let status = asked.client().search(authorized(WRITER, message)).await.unwrap_err();
@@ -288,8 +288,8 @@ async fn same_errors(asked: &Asked) {
     let trailers = ["siltstone-code", "siltstone-field"].map(|name| status.metadata().get(name).unwrap().to_str().unwrap());
     assert_eq!(trailers, [error.code(), "order"]);
     for (args, part) in [
-        (&["search", "near:x", "--order", "newest"][..], "leave out --order"),
-        (&["search", "x", "--since", "now", "--until", "1h"], "--since must lie before --until"),
+        (&["search", "near:x", "--order", "newest"][..], "omit --order"),
+        (&["search", "x", "--since", "now", "--until", "1h"], "--since must be before --until"),
         (&["search", "x", "--collapse", "pattern"], "`siltstone patterns`"),
         (&["count", "near:x"], "`siltstone patterns --near`"),
         (&["search", "near:x", "--model", "nobody+p1"], "`siltstone model list`"),

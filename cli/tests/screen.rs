@@ -113,7 +113,7 @@ fn a_tail_goes_on_behind_a_restart_and_misses_nothing() {
     tail.0.kill().unwrap();
     let mut told = String::new();
     tail.0.stderr.take().unwrap().read_to_string(&mut told).unwrap();
-    assert_eq!(told.matches("the server is away").count(), 1, "{told}");
+    assert_eq!(told.matches("the server is unavailable").count(), 1, "{told}");
     assert_eq!(shown.iter().count(), 0, "each line is there once");
     reader.join().unwrap().unwrap();
 }

@@ -39,16 +39,16 @@ async fn whoever_is_not_understood_or_not_trusted_is_told_the_flag() {
     let several = format!("{https},{}", process.grpc);
     let output = status(several.clone(), &["--ca", ca, "--token-file", token]).await;
     assert!(output.status.success(), "{}", text(&output.stderr));
-    assert!(refused(several, &["--ca", wrong]).await.contains("authority that is not trusted here"));
+    assert!(refused(several, &["--ca", wrong]).await.contains("signed by an untrusted CA"));
     let told = refused(https.clone(), &["--ca", wrong]).await;
-    assert!(told.contains("authority that is not trusted here") && told.contains("--ca FILE"), "{told}");
+    assert!(told.contains("signed by an untrusted CA") && told.contains("--ca FILE"), "{told}");
     let told = refused(process.grpc.to_string(), &[]).await;
-    assert!(told.contains("TLS is spoken there") && told.contains("https://"), "{told}");
+    assert!(told.contains("the server requires TLS") && told.contains("https://"), "{told}");
     let told = refused(https, &["--ca", token]).await;
-    assert!(told.contains(token) && told.contains("no certificate in PEM") && told.contains("--ca"), "{told}");
+    assert!(told.contains(token) && told.contains("no PEM certificate found") && told.contains("--ca"), "{told}");
     process.shutdown().await;
 
     let plain = Server::start(&data.path().join("plain"), &[]);
     let told = refused(format!("https://{}", plain.grpc), &["--ca", ca]).await;
-    assert!(told.contains("does not speak TLS"), "{told}");
+    assert!(told.contains("does not use TLS"), "{told}");
 }

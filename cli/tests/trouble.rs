@@ -205,13 +205,13 @@ fn tokens_decide_what_a_caller_sees() {
     let imported = run(&["import", "-", "--format", "text", "--namespace", "shop", "--token", "writer-writer-writer"], b"hello\n");
     assert!(imported.status.success(), "{}", text(&imported.stderr));
     assert!(run(&["count", "--namespace", "shop", "hello", "--token", "reader-reader-reader"], b"").status.success());
-    for args in [
-        ["count", "--namespace", "bank", "hello", "--token", "reader-reader-reader"],
-        ["count", "--namespace", "shop", "hello", "--token", "nobody-nobody-nobody"],
+    for (args, cause) in [
+        (["count", "--namespace", "bank", "hello", "--token", "reader-reader-reader"], "permission denied"),
+        (["count", "--namespace", "shop", "hello", "--token", "nobody-nobody-nobody"], "authentication failed"),
     ] {
         let output = run(&args, b"");
         assert_eq!(output.status.code(), Some(1), "{args:?}");
-        assert!(text(&output.stderr).contains("not allowed"), "{}", text(&output.stderr));
+        assert!(text(&output.stderr).contains(cause), "{}", text(&output.stderr));
     }
     assert_eq!(run(&["count", "--namespace", "shop", "hello"], b"").status.code(), Some(1), "no token, no answer");
 }

@@ -1,4 +1,4 @@
-// Calls to api/v1, with the token of this tab. Addresses are relative, so a proxy may put the page under any path.
+// Requests to api/v1, with this tab's token. URLs are relative, so a proxy can serve the UI under any path.
 
 /**
  * @typedef {{elapsed_ms: number, view_age_ms: number, hints: string[], degraded: string[]}} Info
@@ -23,7 +23,7 @@
 export const TOKEN_KEY = "siltstone-token";
 
 export class ApiError extends Error {
-  /** @param {string} message @param {number} status 0 where no answer came */
+  /** @param {string} message @param {number} status 0 if there was no response */
   constructor(message, status) {
     super(message);
     this.status = status;
@@ -36,11 +36,11 @@ async function send(endpoint, params, signal) {
   const headers = { "content-type": "application/json", ...(token && { authorization: `Bearer ${token}` }) };
   const response = await fetch(`api/v1/${endpoint}`, { method: "POST", body: JSON.stringify(params), headers, signal }).catch(() => {
     signal?.throwIfAborted();
-    throw new ApiError("The server can't be reached.", 0);
+    throw new ApiError("The server is unreachable.", 0);
   });
   if (response.ok) return response;
   const body = await response.json().catch(() => ({}));
-  throw new ApiError(body.error ?? body.message ?? `The server answered ${response.status} ${response.statusText}.`, response.status);
+  throw new ApiError(body.error ?? body.message ?? `The server returned ${response.status} ${response.statusText}.`, response.status);
 }
 
 /** @type {<E extends keyof Answers>(endpoint: E, params: Params, signal?: AbortSignal) => Promise<Answers[E]>} */
@@ -51,7 +51,7 @@ export async function ask(endpoint, params, signal) {
 }
 
 /**
- * Frames of a live tail, until the server ends it.
+ * Yields the frames of a live tail until the server ends it.
  * @param {Params} params
  * @param {AbortSignal} signal
  * @returns {AsyncGenerator<{rows: Row[], dropped: number}>}

@@ -1,4 +1,4 @@
-// From the address to the screen, and from controls and keys to the address.
+// Renders the page from the URL, and updates the URL from controls and keyboard shortcuts.
 
 import { ApiError, TOKEN_KEY, ask } from "./api.js";
 import { attachCompletion } from "./complete.js";
@@ -7,7 +7,7 @@ import { drawHistogram, markRollouts, shownRange, zoomOut } from "./histogram.js
 import { current, filterOf, go, isNear, isQuestion, linkTo, terms, toggledMeaning } from "./state.js";
 import { tell, viewOf } from "./views.js";
 
-// With more namespaces a first visit shows the largest alone: it must not read a whole cluster.
+// With more namespaces than this, a first visit shows only the largest, to avoid scanning a whole cluster.
 const FIRST_NAMESPACES_MAX = 20;
 
 const HOUR_MS = 3_600_000;
@@ -18,12 +18,12 @@ const FIELDS = /** @type {const} */ (["namespace", "query", "since", "until"]);
 const tabs = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("nav button"))];
 let loading = new AbortController();
 
-/** Fills in what the address leaves open. Without a time: the last hour, or the last day of logs that ended earlier. @param {AbortSignal} signal */
+/** Fills in URL defaults. The time range is the last hour, or the last day of data if that ended earlier. @param {AbortSignal} signal */
 async function completeAddress(signal) {
   const state = current();
   if (!state.namespace) {
     const { namespaces } = await ask("namespaces", {}, signal);
-    if (!namespaces.length) throw new Error("There are no logs that you may read yet. To add some: siltstone import FILE --namespace NAME");
+    if (!namespaces.length) throw new Error("There are no logs yet that you have permission to read. To import some: siltstone import FILE --namespace NAME");
     state.namespace = namespaces.length > FIRST_NAMESPACES_MAX ? namespaces[0].name : "*";
   }
   if (!new URLSearchParams(location.search).has("since")) {
@@ -31,7 +31,7 @@ async function completeAddress(signal) {
     const endMs = (Math.floor(Date.parse(rows[0]?.timestamp) / 60_000) + 1) * 60_000;
     if (endMs < Date.now() - HOUR_MS + 60_000) Object.assign(state, { since: isoTime(endMs - 24 * HOUR_MS), until: isoTime(endMs) });
   }
-  // Search alone reads a question as one. Spelled out, it means the same in all views.
+  // Only the search endpoint recognizes questions. Rewriting one as near: gives it the same meaning in all views.
   if (isQuestion(state.query)) state.query = toggledMeaning(state.query);
   history.replaceState(null, "", linkTo(state));
 }
@@ -64,14 +64,14 @@ async function render() {
   byId("results").ariaBusy = "false";
 }
 
-/** What was shown before goes: it is not the answer to this question. @param {Error} error */
+/** Shows an error and clears the previous results, which belong to another query. @param {Error} error */
 function showError(error) {
   byId("results").replaceChildren();
   byId("overview").hidden = true;
   byId("error").textContent = visible(error.message);
   tell("");
   if (error instanceof ApiError && error.status === 401) {
-    byId("refusal").textContent = sessionStorage.getItem(TOKEN_KEY) ? "This token is not accepted. It is wrong, or has expired." : "";
+    byId("refusal").textContent = sessionStorage.getItem(TOKEN_KEY) ? "This token is invalid or has expired." : "";
     sessionStorage.removeItem(TOKEN_KEY);
     dialog("sign-in").showModal();
   }
@@ -82,19 +82,19 @@ const typed = () => Object.fromEntries(FIELDS.map((name) => [name, input(name).v
 function toggleMeaning() {
   const query = toggledMeaning(input("query").value);
   if (query !== input("query").value) return go({ ...typed(), query, view: "lines" });
-  tell("Describe in plain words what you look for, then press Shift+Enter.");
+  tell("Describe what you are looking for in plain words, then press Shift+Enter.");
   input("query").focus();
 }
 
-/** With absolute times, so that it shows the same tomorrow. */
+/** Copies a link with absolute times, so that it shows the same results later. */
 async function copyLink() {
   const { view, since, until } = current();
   const isAbsolute = (/** @type {string} */ time) => /^\d{4}-/.test(time);
   const pinned = view === "tail" ? {} : { ...shownRange(), ...(isAbsolute(since) && { since }), ...(isAbsolute(until) && { until }) };
   const { href } = new URL(linkTo(pinned), location.href);
-  // Browsers have no clipboard for pages without TLS.
+  // The clipboard API is unavailable on pages without TLS.
   const isCopied = await navigator.clipboard?.writeText(href).then(() => true, () => false);
-  tell(isCopied ? "The link is copied." : `Copy this link: ${href}`);
+  tell(isCopied ? "Link copied." : `Copy this link: ${href}`);
 }
 
 /** @param {number} step */
@@ -127,7 +127,7 @@ document.onkeydown = (event) => {
 
 byId("search").onsubmit = (event) => {
   event.preventDefault();
-  // "15m ago" means until now, whatever range was dragged before.
+  // A relative start such as "15m" implies "until now", regardless of any previously selected range.
   const { since, until } = typed();
   go({ ...typed(), ...(since !== current().since && /^\d+[a-z]$/.test(since) && current().until.startsWith(until) && { until: "" }) });
 };

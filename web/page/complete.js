@@ -1,4 +1,4 @@
-// Completes what is being typed: namespaces, names of fields, their most frequent values, and times.
+// Autocompletion for namespaces, field names, their most frequent values, and times.
 
 import { ask } from "./api.js";
 import { grouped, html, input } from "./dom.js";
@@ -12,12 +12,12 @@ const KEPT_MS = 30_000;
 /** @type {Map<string, Promise<any>>} */
 const kept = new Map();
 
-/** Asks once for all keystrokes of a word. @type {typeof ask} */
+/** Caches responses, so that typing a word sends one request. @type {typeof ask} */
 function askOnce(endpoint, params) {
   const key = JSON.stringify([endpoint, params]);
   const answer = kept.get(key) ?? ask(endpoint, params);
   const expire = () => setTimeout(() => kept.delete(key), KEPT_MS);
-  // A field with too many values is refused only after they were counted, so a refusal is kept too.
+  // A field with too many values is rejected only after an expensive count, so cache rejections too.
   if (!kept.has(key)) answer.then(expire, (error) => (error.status === 400 ? expire() : kept.delete(key)));
   kept.set(key, answer);
   return answer;
@@ -37,16 +37,16 @@ async function queryOptions(typed) {
 /** @type {(typed: string) => Promise<Option[]>} */
 async function namespaceOptions(typed) {
   const { namespaces } = await askOnce("namespaces", {});
-  // Who clicks on a whole name looks for another one.
+  // A user who clicks on a complete name wants to choose another one.
   const part = namespaces.some(({ name }) => name === typed) ? "" : typed.replaceAll("*", "");
   const all = part ? [] : [{ text: "*", note: `all ${grouped(namespaces.length)}` }];
   return [...all, ...namespaces.filter(({ name }) => name.includes(part)).map(({ name }) => ({ text: name }))];
 }
 
 /**
- * Makes a combobox of a field.
+ * Turns an input into a combobox.
  * @param {HTMLInputElement} field
- * @param {RegExp} word what is completed of the text before the cursor
+ * @param {RegExp} word matches the part of the text before the cursor to complete
  * @param {(typed: string) => Promise<Option[]>} optionsOf
  */
 function attach(field, word, optionsOf) {
@@ -74,7 +74,7 @@ function attach(field, word, optionsOf) {
     show([]);
     const [end, asked] = [field.selectionStart ?? 0, round];
     const typed = field.value.slice(0, end).match(word)?.[0] ?? "";
-    // Whatever is wrong is told by the search itself.
+    // Ignore errors: the search itself reports them.
     const options = needsWord && !typed ? [] : await optionsOf(typed).catch(() => []);
     if (asked !== round) return;
     show(options.slice(0, OPTIONS_MAX).map(({ text, note = "" }, at) => {
@@ -110,6 +110,6 @@ function attach(field, word, optionsOf) {
 export function attachCompletion() {
   attach(input("query"), /[^\s(-][^\s(]*$/, queryOptions);
   attach(input("namespace"), /[^\s,]*$/, namespaceOptions);
-  const times = [...["5m", "15m", "1h", "6h", "24h", "7d"].map((text) => ({ text, note: "ago" })), { text: "", note: "the beginning" }];
+  const times = [...["5m", "15m", "1h", "6h", "24h", "7d"].map((text) => ({ text, note: "ago" })), { text: "", note: "all time" }];
   attach(input("since"), /.*/, async () => times);
 }

@@ -1,6 +1,6 @@
-// Makes elements and texts. Strings only ever become text nodes.
+// DOM and formatting helpers. Strings are only ever inserted as text nodes.
 
-// Control characters, and those that are invisible or turn the direction of what follows.
+// Control, invisible and bidirectional characters.
 const DECEPTIVE = /[\0-\x08\x0b-\x1f\x7f-\x9f\xad\u061c\u180e\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff]/g;
 
 /** @param {string} text */
@@ -42,14 +42,14 @@ export const grouped = (count) => String(count).replace(/\B(?=(\d{3})+$)/g, ",")
 /** @type {(count: number, one: string, many?: string) => string} */
 export const counted = (count, one, many = `${one}s`) => `${grouped(count)} ${count === 1 ? one : many}`;
 
-/** A time to the second, as the server reads it. @param {number} timeMs */
+/** Formats a time to the second, in a form that the server parses. @param {number} timeMs */
 export const isoTime = (timeMs) => new Date(timeMs).toISOString().slice(0, 19);
 
 /** Month, day and time of an ISO time. @param {string} time */
 export const shortTime = (time, end = 19) => time.slice(5, end).replace("T", " ");
 
 /**
- * Bars of width 1 that stand on those `below`, as one path. Up is negative.
+ * Draws bars of width 1, stacked on `below`, as one path. Up is negative.
  * @param {number[]} heights
  * @param {number[]} below
  */

@@ -1,15 +1,15 @@
-// Entries over time by level, and the choice of a time range by pointer or keys.
+// The histogram of entries by level, and time range selection by pointer or keyboard.
 
 import { barsPath, button, byId, counted, grouped, html, isoTime, shortTime, svg } from "./dom.js";
 import { go, narrowed } from "./state.js";
 
-// From the bottom up: errors stand on the axis, where their heights can be compared.
+// Stacking order from the bottom. Errors are on the axis, so that their heights can be compared.
 const LEVELS = ["fatal", "error", "warn", "info", "debug", "trace", "unspecified"];
 
-// Of 100. A single error among a million lines is still seen.
+// In percent. Keeps a single error among a million lines visible.
 const BAR_HEIGHT_MIN = 1;
 
-const HINT = "Drag across the bars to choose a time.";
+const HINT = "Drag across the bars to select a time range.";
 
 const chart = byId("chart");
 const selection = svg("rect", { class: "selection", y: "-106", height: "106" });
@@ -27,7 +27,7 @@ const timeOf = (bucket) => isoTime(Math.max(0, startMs + bucket * stepMs));
 
 const selected = () => [Math.min(anchor, cursor), Math.max(anchor, cursor) + 1];
 
-/** The time that is drawn, if any. */
+/** The displayed time range, if any. */
 export const shownRange = () => (buckets ? { since: timeOf(0), until: timeOf(buckets) } : undefined);
 
 export function zoomOut() {
@@ -85,7 +85,7 @@ function select(bucket, isExtending) {
   selection.setAttribute("width", String(to - from));
   const counts = series.map(([level, counts]) => `${grouped(sum(counts.slice(from, to)))} ${level}`).filter((text) => !text.startsWith("0"));
   chart.ariaValueNow = String(cursor);
-  byId("readout").textContent = chart.ariaValueText = `${shortTime(timeOf(from))} to ${shortTime(timeOf(to))}: ${counts.join(", ") || "nothing"}`;
+  byId("readout").textContent = chart.ariaValueText = `${shortTime(timeOf(from))} to ${shortTime(timeOf(to))}: ${counts.join(", ") || "no entries"}`;
 }
 
 function zoomIn() {

@@ -1,4 +1,4 @@
-// One item of each list: an entry that opens to its fields and context, a pattern, a rollout.
+// List items: an entry that expands to show its fields and context, a pattern, and a rollout.
 
 import { ask } from "./api.js";
 import { barsPath, button, grouped, html, shortTime, svg } from "./dom.js";
@@ -6,7 +6,7 @@ import { condition, go, linkTo, narrowed } from "./state.js";
 
 /** @import {Change, Rollout, Row} from "./api.js" */
 
-// More than a closed row shows. A line may have a megabyte.
+// More than a collapsed row can show. A line can be a megabyte long.
 const MESSAGE_LENGTH_MAX = 600;
 
 /** @param {string} severity */
@@ -26,7 +26,7 @@ function line(tag, row, ...columns) {
 
 /** @param {Row} row */
 export function rowItem(row) {
-  const alike = row.pattern_count ? [html("span", { class: "count", title: "entries of this pattern" }, `×${grouped(row.pattern_count)}`)] : [];
+  const alike = row.pattern_count ? [html("span", { class: "count", title: "entries with this pattern" }, `×${grouped(row.pattern_count)}`)] : [];
   const details = html("details", {}, line("summary", row, source(row), ...alike));
   details.addEventListener("toggle", () => details.append(detail(row)), { once: true });
   return html("li", {}, details);
@@ -37,10 +37,10 @@ function detail(row) {
   const { namespace, deployment, pod, container, address, timestamp } = row;
   const tags = Object.entries({ namespace, deployment, pod, container }).filter(([, value]) => value);
   const fields = [...tags, ...Object.entries({ ...row.fields, ...row.attributes })].flatMap(([name, value], at) => {
-    // In quotes, a field of the line is not taken for the tag or keyword of that name.
+    // Quote the name, so that a field of the line is not mistaken for a reserved field.
     const reserved = /^(body|container|deployment|namespace|near|pattern|pod|severity|timestamp)(?=:)/;
     const term = condition(name, String(value)).replace(reserved, at < tags.length ? "$1" : '"$1"');
-    const filters = [["+", "", "Only"], ["−", "-", "Without"]].map(([sign, prefix, verb]) => {
+    const filters = [["+", "", "Only"], ["−", "-", "Exclude"]].map(([sign, prefix, verb]) => {
       const title = `${verb} this ${name}`;
       return button(sign, () => go({ query: narrowed(prefix + term) }), { title, "aria-label": title });
     });
@@ -54,7 +54,7 @@ function detail(row) {
     ({ before, after }) => context.replaceChildren(...before.map((other) => line("div", other)), own, ...after.map((other) => line("div", other))),
     (error) => context.replaceChildren(error.message),
   );
-  const parts = [html("pre", {}, row.body), html("dl", {}, ...fields), html("h2", {}, "Before and after, in this container"), context];
+  const parts = [html("pre", {}, row.body), html("dl", {}, ...fields), html("h2", {}, "Surrounding lines from this container"), context];
   return html("div", { class: "detail" }, ...parts);
 }
 
@@ -78,7 +78,7 @@ function badgeText({ change, factor }) {
 
 /**
  * @param {Change} change
- * @param {string} baseline where the lines of a pattern that is gone begin
+ * @param {string} baseline the start time for showing the lines of a pattern that disappeared
  * @param {boolean} hasTime
  */
 export function patternItem(change, baseline, hasTime) {

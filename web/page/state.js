@@ -1,4 +1,4 @@
-// What the page shows is all in its address, so a link reproduces it and Back undoes a step.
+// All page state is in the URL, so a link reproduces the view and Back undoes a step.
 
 const DEFAULTS = { view: "lines", namespace: "", query: "", since: "1h", until: "" };
 
@@ -28,22 +28,22 @@ const quoted = (text) => `"${text.replace(/["\\]/g, "\\$&")}"`;
 /** @param {string} name */
 export const fieldName = (name) => (/^[a-z_@][\w./@-]*$/i.test(name) ? name : quoted(name));
 
-/** A value without quotes also finds the number. @type {(name: string, value: string) => string} */
+/** Builds a field filter. An unquoted value also matches the number. @type {(name: string, value: string) => string} */
 export const condition = (name, value) => `${fieldName(name)}:${/^[\w.@+-]+$/.test(value) ? value : quoted(value)}`;
 
-/** The parts of a query between its spaces; quotes and brackets hold together. @param {string} query */
+/** Splits a query at spaces, except inside quotes and brackets. @param {string} query */
 export const terms = (query) => [...(query.match(/(?:"(?:\\.|[^"\\])*"?|:\([^)]*\)|:[[{][^\]}]*[\]}]|[^\s"])+/g) ?? [])];
 
 /** @param {string} term */
 export const isNear = (term) => term.startsWith("near:");
 
-/** As `question_words` of the query language decides it. @param {string} query */
+/** Mirrors `question_words` in the query crate. @param {string} query */
 export function isQuestion(query) {
   const isPlain = /^[\p{L}\p{N}',./_\s-]+\??$/u.test(query) && !/(^|\s)(-|(AND|OR|NOT)\b)/.test(query);
   return isPlain && /^(how|what|who|why)\b\S*\s+\S+\s+\S|\S\s+[^\s?]+\s*\?$/i.test(query);
 }
 
-/** What a query lets through. What ranks by meaning lets everything through. @param {string} query */
+/** The filter part of a query. A near: term only ranks, so it is removed. @param {string} query */
 export const filterOf = (query) => terms(query).filter((term) => !isNear(term)).join(" ");
 
 /** The query with one more condition. @param {string} more */
@@ -53,7 +53,7 @@ export function narrowed(more, query = current().query) {
   return (all.at(-1) === more ? all : [...all, more]).join(" ");
 }
 
-/** Words become a description, and back. Conditions on fields stay. @param {string} query */
+/** Converts keywords to a near: term and back, keeping field filters. @param {string} query */
 export function toggledMeaning(query) {
   const parts = terms(query);
   if (parts.some(isNear)) return parts.map((term) => (isNear(term) ? term.slice(5).replace(/^"|"$/g, "").replace(/\\(.)/g, "$1") : term)).join(" ");

@@ -1,4 +1,4 @@
-// What stands below the histogram: lines, patterns, changes, or the live tail.
+// The views below the histogram: lines, patterns, changes, or the live tail.
 
 import { ApiError, ask, tail } from "./api.js";
 import { button, byId, counted, grouped, html, shortTime, visible } from "./dom.js";
@@ -13,23 +13,23 @@ const PATTERNS_MAX = 1000;
 const TAIL_ROWS_MAX = 500;
 const RECONNECT_MS = 2000;
 
-// Longer than an election of the metadata group takes.
+// Longer than a leader election in the metadata group.
 const OLD_VIEW_MS = 10_000;
 
 const results = byId("results");
 
 /** @param {string} text @param {import("./api.js").Info} [info] */
 export function tell(text, info) {
-  const stale = info && info.view_age_ms >= OLD_VIEW_MS ? ["The server has lost its metadata group: the newest entries are missing."] : [];
+  const stale = info && info.view_age_ms >= OLD_VIEW_MS ? ["The server has lost contact with the metadata group: the newest entries are missing."] : [];
   const told = visible(info ? [`${text} · ${Math.ceil(info.elapsed_ms)} ms`, ...info.hints, ...info.degraded, ...stale].join("\n") : text);
-  // A screen reader reads it out each time that it is set.
+  // Avoid redundant updates, because a screen reader announces each one.
   if (byId("status").textContent !== told) byId("status").textContent = told;
 }
 
 /** @param {HTMLElement[]} items */
 const list = (items) => html("ul", { class: "card" }, ...items);
 
-/** A button that loads further items, and leaves the focus on the first of them. @param {() => Promise<unknown>} load */
+/** A button that loads more items and focuses the first new one. @param {() => Promise<unknown>} load */
 function moreButton(load) {
   const rows = () => /** @type {NodeListOf<HTMLElement>} */ (results.querySelectorAll("summary, a.row"));
   const more = button("Show more", () => {
@@ -55,8 +55,8 @@ async function lines({ namespace, query, since, until }, signal) {
     if (next_page) results.append(moreButton(() => load(next_page)));
     const count = shown.children.length;
     if (!count && (since || until)) results.append(button("Search all time", () => go({ since: "", until: "" })));
-    const order = rows[0]?.pattern_count ? "one a pattern, the most alike first" : "the newest first";
-    tell(count ? `${counted(count, "line")}, ${order}` : "No line matches", info);
+    const order = rows[0]?.pattern_count ? "one per pattern, most similar first" : "newest first";
+    tell(count ? `${counted(count, "line")}, ${order}` : "No matching lines", info);
   }
   await load();
 }
@@ -69,7 +69,7 @@ const patterns = (all, limit = PATTERNS_FIRST) => async (state, signal) => {
   results.replaceChildren(list(all ? [] : rollouts.map(rolloutItem)), list(changes.map((change) => patternItem(change, answer.since, !all))));
   if (limit < Math.min(total, PATTERNS_MAX)) results.append(moreButton(() => patterns(all, Math.min(4 * limit, PATTERNS_MAX))(state, signal)));
   const [from, to] = [shortTime(answer.since), shortTime(answer.new_since)];
-  const found = all ? `${counted(total, "pattern")}, the most frequent first` : `${counted(total, "change")}, the most surprising first`;
+  const found = all ? `${counted(total, "pattern")}, most frequent first` : `${counted(total, "change")}, most surprising first`;
   const hasBaseline = Date.parse(answer.new_since) - Date.parse(answer.since) > 1;
   tell(hasBaseline ? `${found} · compared with ${from} to ${to}` : found, answer.info);
   return rollouts;
@@ -86,15 +86,15 @@ async function liveTail({ namespace, query }, signal) {
     if (shown.querySelector("[open]")) return tell("Paused while a line is open");
     shown.prepend(...waiting.splice(0).reverse().map(rowItem));
     while (shown.children.length > TAIL_ROWS_MAX) shown.lastChild?.remove();
-    tell(`Live, the newest first · open a line to pause${skipped ? ` · ${grouped(skipped)} skipped` : ""}`);
+    tell(`Live, newest first · open a line to pause${skipped ? ` · ${grouped(skipped)} skipped` : ""}`);
   }
   shown.addEventListener("toggle", show, true);
   results.replaceChildren(shown);
   for (;;) {
-    let [reason, isBacklog] = ["The server has ended the tail.", true];
+    let [reason, isBacklog] = ["The server closed the stream.", true];
     try {
       for await (const { rows, dropped } of tail({ namespace, query: filterOf(query), backlog: PAGE_ROWS }, signal)) {
-        // After a break the list begins anew, so it has no gap that nobody sees.
+        // Clear the list after a reconnect, so that it has no hidden gap.
         if (isBacklog) shown.replaceChildren();
         waiting = isBacklog ? rows : waiting.concat(rows);
         skipped += dropped + waiting.splice(0, waiting.length - TAIL_ROWS_MAX).length;
@@ -105,7 +105,7 @@ async function liveTail({ namespace, query }, signal) {
       if (signal.aborted || (error instanceof ApiError && [400, 401, 403].includes(error.status))) throw error;
       reason = error instanceof ApiError ? error.message : "The connection was lost.";
     }
-    tell(`${reason} Connecting again…`);
+    tell(`${reason} Reconnecting…`);
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
   }
 }

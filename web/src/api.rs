@@ -1,4 +1,4 @@
-//! The endpoints of `/api/v1`: parameters in, JSON out. `docs/http-api.md` has an example of each.
+//! The endpoints of `/api/v1`: parameters in, JSON out. `docs/reference/http-api.md` has an example of each.
 
 use crate::WebError;
 use crate::backend::Backend;
@@ -12,12 +12,12 @@ use siltstone_render::{changes_json, count_json, message_of, pattern_json, patte
 
 const LIMIT_DEFAULT: u32 = 20;
 
-/// Rows, patterns or values of one answer.
+/// Maximum number of rows, patterns or values per response.
 const LIMIT_MAX: u32 = 1_000;
 
 type Answered = Result<Value, WebError>;
 
-/// Answers at any endpoint but `tail`.
+/// Handles every endpoint except `tail`.
 pub(crate) async fn answer(endpoint: &str, backend: &Backend, params: &Params) -> Answered {
     match endpoint {
         "search" => search(backend, params).await,
@@ -36,7 +36,7 @@ pub(crate) async fn answer(endpoint: &str, backend: &Backend, params: &Params) -
     }
 }
 
-/// What is asked, at an endpoint that takes some more parameters.
+/// Builds the query specification for an endpoint that also accepts the parameters in `more`.
 fn spec_of(params: &Params, more: &[&str]) -> Result<Option<QuerySpec>, WebError> {
     params.refuse_others(&[Params::OF_SPEC, more].concat())?;
     params.spec()
@@ -49,12 +49,12 @@ fn with_info(mut answer: Value, info: Option<AnswerInfo>) -> Value {
             hints.push(unknown);
         }
     }
-    hints.extend((patterns_waiting > 0).then(|| format!("{patterns_waiting} patterns have no vector yet and rank by words alone")));
+    hints.extend((patterns_waiting > 0).then(|| format!("{patterns_waiting} patterns have no vector yet and can only be ranked by keywords")));
     answer["info"] = json!({"view": view, "view_age_ms": view_age_ms, "elapsed_ms": elapsed_ms, "hints": hints, "degraded": degraded});
     answer
 }
 
-/// As the command line prints them, with the message and the fields of the line beside the body.
+/// Renders rows like the CLI, with the line's message and fields added.
 fn rows_json(rows: &[Row]) -> Value {
     let rows = rows.iter().map(|row| {
         let mut object = row_json(row);
@@ -66,12 +66,12 @@ fn rows_json(rows: &[Row]) -> Value {
 }
 
 async fn search(backend: &Backend, params: &Params) -> Answered {
-    // The token holds the time of the first page, so that `since=15m` means the same on all.
+    // The page token includes the time of the first page, so that `since=15m` means the same on every page.
     let (now_ns, page) = match params.text("page") {
         None => (params.now_ns, ""),
         Some(token) => {
             let parts = token.split_once('_').and_then(|(now_ns, page)| Some((now_ns.parse().ok()?, page)));
-            parts.ok_or_else(|| WebError::parameter("page", "it is the next_page of the answer before"))?
+            parts.ok_or_else(|| WebError::parameter("page", "expected the next_page value of the previous response"))?
         }
     };
     let mut params = params.clone();
@@ -82,7 +82,7 @@ async fn search(backend: &Backend, params: &Params) -> Answered {
         None | Some("newest") => Order::Newest,
         Some("oldest") => Order::Oldest,
         Some("best") => Order::Best,
-        Some(_) => return Err(WebError::parameter("order", "it is newest, oldest or best")),
+        Some(_) => return Err(WebError::parameter("order", "expected newest, oldest or best")),
     };
     let request = v1::SearchRequest {
         spec,
@@ -149,7 +149,7 @@ async fn context(backend: &Backend, params: &Params) -> Answered {
     const NAMES: [&str; 7] = ["namespace", "deployment", "pod", "container", "address", "timestamp", "limit"];
     params.refuse_others(&NAMES)?;
     let [namespace, deployment, pod, container, address, ..] = NAMES.map(|name| params.text(name).unwrap_or_default().to_owned());
-    let missing = |name| WebError::parameter(name, "give it as the row of a search has it");
+    let missing = |name| WebError::parameter(name, "use the value from a search result row");
     let address = u64::from_str_radix(&address, 16).map_err(|_| missing("address"))?;
     let timestamp_ns = params.time_ns("timestamp")?.ok_or_else(|| missing("timestamp"))?;
     let (row, limit) = (Row { namespace, deployment, pod, container, address, timestamp_ns, ..Row::default() }, params.limit(5, LIMIT_MAX)?);
@@ -178,7 +178,7 @@ async fn namespaces(backend: &Backend, params: &Params) -> Answered {
     Ok(json!({"namespaces": namespaces.iter().map(|namespace| json!({"name": namespace.name, "entries": namespace.rows})).collect::<Value>()}))
 }
 
-/// Rows as they arrive. What ends them is the last thing told.
+/// Streams rows as they arrive. If the stream fails, the error is the last item.
 pub(crate) async fn tail(backend: &Backend, params: &Params) -> Result<impl Stream<Item = Value> + use<>, WebError> {
     let request = v1::TailRequest { spec: spec_of(params, &["backlog"])?, backlog: params.parsed("backlog")?.unwrap_or(0).min(LIMIT_MAX) };
     Ok(backend.search().tail(request).await?.into_inner().map(|frame| match frame {

@@ -1,4 +1,4 @@
-//! The gRPC services, as one caller meets them.
+//! Access to the gRPC services on behalf of one caller.
 
 use axum::Router;
 use axum::body::Body;
@@ -14,7 +14,7 @@ use tonic::metadata::MetadataMap;
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
 
-/// An answer is in memory several times while it becomes JSON.
+/// Maximum gRPC response size. A response is copied several times while it is converted to JSON.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// Cheap to clone.
@@ -24,7 +24,7 @@ pub(crate) struct Backend {
     credentials: Credentials,
 }
 
-/// The headers that say who calls.
+/// The headers that identify the caller.
 #[derive(Clone, Default)]
 pub(crate) struct Credentials(HeaderMap);
 
@@ -38,12 +38,12 @@ impl Interceptor for Credentials {
 }
 
 impl Backend {
-    /// For a caller without credentials.
+    /// Creates a backend without credentials.
     pub(crate) fn new(grpc: Router) -> Self {
         Self { grpc, credentials: Credentials::default() }
     }
 
-    /// For whoever sent these headers.
+    /// Returns a backend with the credentials from these headers.
     pub(crate) fn as_caller(&self, headers: &HeaderMap) -> Self {
         let passed_on = headers.iter().filter(|(name, _)| *name == header::AUTHORIZATION || *name == NARROW_HEADER);
         Self { grpc: self.grpc.clone(), credentials: Credentials(passed_on.map(|(name, value)| (name.clone(), value.clone())).collect()) }
@@ -62,7 +62,7 @@ impl Backend {
     }
 }
 
-/// Services that pass each call on to a client's server, with the client's token.
+/// Builds services that forward each request to a client's server, with the client's token.
 pub(crate) fn proxy(client: &Client) -> Router {
     let client = client.clone();
     Router::new().fallback(move |request: Request| async move {

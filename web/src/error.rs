@@ -1,4 +1,4 @@
-//! Why there is no answer.
+//! Errors of the HTTP API.
 
 use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use siltstone_client::CODE_TRAILER;
 use tonic::{Code, Status};
 
-/// Fields of gRPC messages that parameters have other names for.
+/// gRPC field names and the HTTP parameters that correspond to them.
 const RENAMED: [(&str, &str); 6] = [
     ("`namespaces`", "`namespace`"),
     ("`start_ns`", "`since`"),
@@ -17,33 +17,33 @@ const RENAMED: [(&str, &str); 6] = [
     ("`max_cost_micros`", "`max_cost`"),
 ];
 
-/// Why there is no answer.
+/// An error of the HTTP API or the MCP server.
 #[derive(Debug, thiserror::Error)]
 pub enum WebError {
-    /// A parameter is unknown, missing or not understood.
-    #[error("read `{name}`: {reason}")]
+    /// A parameter is unknown, missing or invalid.
+    #[error("invalid parameter `{name}`: {reason}")]
     Parameter {
-        /// Which.
+        /// The parameter name.
         name: String,
-        /// What is wrong.
+        /// The problem.
         reason: String,
     },
-    /// Nothing has this name.
-    #[error("find {name:?}: there are {known}")]
+    /// The endpoint does not exist.
+    #[error("unknown endpoint {name:?}; the endpoints are {known}")]
     NotFound {
-        /// What was asked for.
+        /// The requested name.
         name: String,
-        /// What there is.
+        /// The valid names.
         known: String,
     },
-    /// The request may come from a page of another site.
-    #[error("answer a request for or from {site:?}: without tokens this server answers only as localhost or 127.0.0.1")]
+    /// The request may be cross-site.
+    #[error("rejected a request with host or origin {site:?}: without tokens, this server only accepts localhost or 127.0.0.1")]
     OtherSite {
         /// Its `Host` or `Origin`.
         site: String,
     },
-    /// The protocol is not spoken.
-    #[error("serve MCP: {0}")]
+    /// The MCP server failed or is not built in.
+    #[error("failed to serve MCP: {0}")]
     Mcp(String),
     /// The gRPC call failed.
     #[error("{}", RENAMED.iter().fold(.0.message().to_owned(), |message, (field, name)| message.replace(field, name)))]
@@ -55,7 +55,7 @@ impl WebError {
         Self::Parameter { name: name.to_owned(), reason: reason.to_string() }
     }
 
-    /// What the caller should do about it, in HTTP's terms.
+    /// Returns the HTTP status code.
     fn status(&self) -> StatusCode {
         match self {
             Self::Parameter { .. } => StatusCode::BAD_REQUEST,

@@ -1,4 +1,4 @@
-//! From HTTP requests to the endpoints, and back.
+//! HTTP routing and request handling for the API endpoints.
 
 use crate::backend::Backend;
 use crate::params::Params;
@@ -18,13 +18,13 @@ use std::net::IpAddr;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// A query has at most 64 KiB, and its escapes take more.
+/// A query has at most 64 KiB, but escaping makes it larger.
 const BODY_BYTES_MAX: usize = 128 << 10;
 
-/// A body is read before its sender is known.
+/// The timeout for reading a body, which happens before the sender is authenticated.
 const BODY_WAIT: Duration = Duration::from_secs(10);
 
-/// Proxies end a response that is silent for a minute.
+/// Proxies close a response that is idle for a minute.
 const HEARTBEAT: Duration = Duration::from_secs(20);
 
 pub(crate) fn routes(backend: Backend) -> Router {
@@ -33,13 +33,13 @@ pub(crate) fn routes(backend: Backend) -> Router {
 
 pub(crate) async fn read_body(body: Body) -> Result<axum::body::Bytes, WebError> {
     let read = timeout(BODY_WAIT, to_bytes(body, BODY_BYTES_MAX)).await.ok().and_then(Result::ok);
-    read.ok_or_else(|| WebError::parameter("body", format!("it may have {BODY_BYTES_MAX} bytes, and take {BODY_WAIT:?}")))
+    read.ok_or_else(|| WebError::parameter("body", format!("it must be at most {BODY_BYTES_MAX} bytes and arrive within {BODY_WAIT:?}")))
 }
 
 async fn answer(State(backend): State<Backend>, Path(endpoint): Path<String>, request: Request) -> Result<impl IntoResponse, WebError> {
     let (backend, mut params) = (backend.as_caller(request.headers()), Params::new(SystemClock.now_ns()));
     params.add_form(request.uri().query().unwrap_or_default().as_bytes());
-    // By its first byte: `curl -d` calls everything a form.
+    // Detect JSON by its first byte, because `curl -d` labels everything as a form.
     match read_body(request.into_body()).await?.trim_ascii() {
         object @ [b'{', ..] => params.add_json(&serde_json::from_slice(object).map_err(|error| WebError::parameter("body", error))?),
         form => params.add_form(form),
@@ -51,7 +51,7 @@ async fn answer(State(backend): State<Backend>, Path(endpoint): Path<String>, re
     Ok(([(header::CACHE_CONTROL, "no-store"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")], response))
 }
 
-/// An object a line, and an empty line while nothing comes.
+/// Streams one JSON object per line, with an empty line as a heartbeat.
 fn lines(frames: impl Stream<Item = Value> + Send + 'static) -> Response {
     let lines = futures::stream::unfold(frames.boxed(), |mut frames| async {
         let line = match timeout(HEARTBEAT, frames.next()).await {
@@ -63,7 +63,7 @@ fn lines(frames: impl Stream<Item = Value> + Send + 'static) -> Response {
     ([("content-type", "application/x-ndjson"), ("x-accel-buffering", "no")], Body::from_stream(lines)).into_response()
 }
 
-/// A site that points its name at 127.0.0.1 (DNS rebinding) still has that name in `Host`; one that calls across sites has it in `Origin`.
+/// Rejects cross-site requests. With DNS rebinding, the attacker's name is still in `Host`; a cross-origin request has it in `Origin`.
 pub(crate) async fn refuse_other_sites(request: Request, next: Next) -> Result<Response, WebError> {
     for name in [header::HOST, header::ORIGIN] {
         if let Some(site) = request.headers().get(name).filter(|site| !is_local(site.as_bytes())) {

@@ -1,7 +1,7 @@
-//! The web page, JSON over HTTP and MCP: a gateway to the gRPC API.
+//! The web UI, the JSON HTTP API and MCP, as a gateway to the gRPC API.
 //!
-//! Each request becomes gRPC calls with its caller's credentials, to the services of the same process or to a server elsewhere. So rights, limits and
-//! metrics are those of gRPC. What is deliberately not here: any state, any right of its own, and any call that writes.
+//! Each request is turned into gRPC calls with the caller's credentials, either in-process or to a remote server. Permissions, limits and metrics
+//! are therefore those of gRPC. This crate has no state and no permissions of its own, and never writes.
 
 mod api;
 mod backend;
@@ -23,21 +23,19 @@ use backend::Backend;
 use siltstone_client::Client;
 use tokio::net::TcpListener;
 
-/// All routes, before gRPC services that ask for a token.
+/// Returns all routes, for gRPC services that require a token.
 pub fn routes(grpc: Router) -> Router {
     let backend = Backend::new(grpc);
     page::routes().merge(http::routes(backend.clone())).merge(mcp::routes(backend))
 }
 
-/// The same where no token is asked for: pages of other sites must not get at the logs through the user's browser.
+/// Returns all routes for a server without authentication. They reject cross-site requests, so that other sites cannot read logs through the
+/// user's browser.
 pub fn local_routes(grpc: Router) -> Router {
     routes(grpc).route_layer(axum::middleware::from_fn(http::refuse_other_sites))
 }
 
-/// Serves all routes to this machine, with the rights of a client.
-///
-/// # Errors
-/// When the listener fails.
+/// Serves all routes to local callers with the permissions of a client, until the listener fails.
 pub async fn serve_locally(listener: TcpListener, client: &Client) -> std::io::Result<()> {
     axum::serve(listener, local_routes(backend::proxy(client))).await
 }

@@ -1,10 +1,10 @@
-//! The files of the page, as they stand in `web/page`. They hold no data, so they take no token.
+//! The static files of the web UI, embedded from `web/page`. They contain no data, so they require no token.
 
 use axum::Router;
 use axum::http::header;
 use axum::routing::get;
 
-/// The browser itself refuses other hosts, inline code, and any string that would be parsed as HTML.
+/// The content security policy. It makes the browser block other hosts, inline code, and any string that would be parsed as HTML.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; \
                       form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
 
@@ -33,8 +33,8 @@ pub(crate) fn routes() -> Router {
             (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
             (header::CACHE_CONTROL, "no-cache"),
         ];
-        // Exporters that were given the address without a path post here.
-        let elsewhere = (axum::http::StatusCode::NOT_FOUND, "this is the web page: OpenTelemetry's logs are taken at /v1/logs\n");
+        // Exporters configured with the address but no path post here.
+        let elsewhere = (axum::http::StatusCode::NOT_FOUND, "this is the web UI; send OpenTelemetry logs to /v1/logs\n");
         routes.route(path, get((headers, content)).fallback(elsewhere))
     })
 }

@@ -1,4 +1,4 @@
-//! The parameters of a request, from an address, a form or a JSON object. They are written as the command line's flags are.
+//! Request parameters from a query string, a form or a JSON object. Values use the same formats as the CLI flags.
 
 use crate::WebError;
 use serde_json::{Map, Value};
@@ -8,17 +8,17 @@ use std::fmt::Display;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// Values by name. An empty one counts as left out.
+/// Parameter values by name. An empty value counts as absent.
 #[derive(Clone, Debug)]
 pub(crate) struct Params {
-    /// The items of a list share their name: copies of a long one would make gigabytes of a small request.
+    /// List items share their name, because copying a long name for each could turn a small request into gigabytes.
     pairs: Vec<(Arc<str>, String)>,
-    /// What relative times count from.
+    /// The reference time for relative times.
     pub(crate) now_ns: i64,
 }
 
 impl Params {
-    /// What [`spec`](Self::spec) reads.
+    /// The parameters that [`spec`](Self::spec) reads.
     pub(crate) const OF_SPEC: &[&str] = &["namespace", "query", "since", "until", "min_commit", "max_cost"];
 
     pub(crate) const fn new(now_ns: i64) -> Self {
@@ -29,7 +29,7 @@ impl Params {
         self.pairs.extend(form_urlencoded::parse(form).map(|(name, value)| (name.into(), value.into_owned())));
     }
 
-    /// A list is the same name several times.
+    /// Adds the members of a JSON object. An array is treated as a repeated parameter.
     pub(crate) fn add_json(&mut self, object: &Map<String, Value>) {
         for (name, value) in object {
             let name = Arc::<str>::from(name.as_str());
@@ -38,15 +38,15 @@ impl Params {
         }
     }
 
-    /// A misspelled filter that was passed over would give a wrong answer.
+    /// Rejects unknown parameters, because ignoring a misspelled filter would give a wrong result.
     pub(crate) fn refuse_others(&self, known: &[&str]) -> Result<(), WebError> {
         match self.pairs.iter().find(|(name, _)| !known.contains(&name.as_ref())) {
-            Some((name, _)) => Err(WebError::parameter(name, format!("there is no such parameter here, only [{}]", known.join(", ")))),
+            Some((name, _)) => Err(WebError::parameter(name, format!("unknown parameter; expected one of [{}]", known.join(", ")))),
             None => Ok(()),
         }
     }
 
-    /// The last value of a name.
+    /// Returns the last value of a parameter.
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
         self.pairs.iter().rfind(|(other, value)| **other == *name && !value.is_empty()).map(|(_, value)| value.as_str())
     }
@@ -55,22 +55,22 @@ impl Params {
         self.text(name).map(|text| text.parse().map_err(|error| WebError::parameter(name, format!("{text:?}: {error}")))).transpose()
     }
 
-    /// A number from 1 to `most`.
+    /// Returns `limit`, which must be from 1 to `most`.
     pub(crate) fn limit(&self, default: u32, most: u32) -> Result<u32, WebError> {
         let limit = self.parsed("limit").ok().map(|limit| limit.unwrap_or(default)).filter(|limit| (1..=most).contains(limit));
-        limit.ok_or_else(|| WebError::parameter("limit", format!("it is a number from 1 to {most}")))
+        limit.ok_or_else(|| WebError::parameter("limit", format!("expected a number from 1 to {most}")))
     }
 
     pub(crate) fn time_ns(&self, name: &str) -> Result<Option<i64>, WebError> {
-        let told = |error| WebError::parameter(name, format!("{error}; write 15m, 21:10 or 2026-01-31T08:00:00Z"));
+        let told = |error| WebError::parameter(name, format!("{error}; use 15m, 21:10 or 2026-01-31T08:00:00Z"));
         self.text(name).map(|text| siltstone_query::parse_time(text, self.now_ns).map_err(told)).transpose()
     }
 
-    /// 0 where the server is to choose.
+    /// Returns the step, or 0 to let the server choose.
     pub(crate) fn step_ns(&self) -> Result<i64, WebError> {
         let Some(text) = self.text("step") else { return Ok(0) };
         let step_ns = siltstone_query::parse_time(text, 0).ok().and_then(i64::checked_neg).filter(|step_ns| *step_ns > 0 && !text.contains(':'));
-        step_ns.ok_or_else(|| WebError::parameter("step", "it is a duration such as 30s, 5m or 1h"))
+        step_ns.ok_or_else(|| WebError::parameter("step", "expected a duration such as 30s, 5m or 1h"))
     }
 
     pub(crate) fn spec(&self) -> Result<Option<QuerySpec>, WebError> {

@@ -1,4 +1,4 @@
-"""One server with the demo's logs for all tests. Those that write have namespaces of their own."""
+"""One server with the demo's logs for all tests. Tests that write use their own namespaces."""
 
 import json
 from collections.abc import Iterator

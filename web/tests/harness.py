@@ -18,13 +18,13 @@ from playwright.sync_api import Browser, sync_playwright
 PROGRAM = os.path.abspath(os.environ.get("SILTSTONE_PROGRAM", "target/release/siltstone"))
 CHROMIUM = shutil.which(os.environ.get("SILTSTONE_CHROMIUM", "chromium"))
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("SILTSTONE_")} | {"AWS_EC2_METADATA_DISABLED": "true"}
-# A loaded machine may take its time; nothing passes by waiting this long.
+# A generous timeout for busy machines. No passing test waits this long.
 PATIENCE_S = 60
 
 ADMIN = "admin-admin-admin-admin"
-# Reads shop and payments.
+# Has read permission for shop and payments.
 TEAM = "team-team-team-team-team"
-# The demo's last incident lies in it.
+# The hour that contains the demo's last incident.
 HOUR = {"since": "2026-05-31T21:00:00Z", "until": "2026-05-31T22:00:00Z"}
 
 
@@ -35,7 +35,7 @@ def run(*arguments: object, stdin: str = "") -> str:
 
 
 def write_demo(data: Path, lines: int) -> str:
-    """Fills a data directory, and gives the query string of the address that the demo ends with."""
+    """Fills a data directory, and returns the query string of the URL that the demo prints last."""
     return urllib.parse.urlsplit(run("demo", "--once", "--lines", lines, "--listen", "127.0.0.1:0", "--data", data).split()[-1]).query
 
 
@@ -78,5 +78,5 @@ def serving(data: Path, *flags: str) -> Iterator[Server]:
 @contextmanager
 def chromium() -> Iterator[Browser]:
     with sync_playwright() as playwright:
-        # No name is looked up, so nothing but this machine is reached.
+        # Name resolution is disabled, so the browser can reach only this machine.
         yield playwright.chromium.launch(executable_path=CHROMIUM, args=["--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"])

@@ -1,4 +1,4 @@
-"""The JSON API and the command line, against counts of the sample file."""
+"""Tests the JSON API and the CLI against counts computed from the sample file."""
 
 import json
 import re
@@ -111,16 +111,16 @@ def test_a_glob_tells_nothing_of_other_namespaces(server: Server) -> None:
     assert list(json.loads(server.cli("count", "-n", "p*", "-o", "json", token=TEAM))["by_namespace"]) == ["payments"]
     assert {namespace["name"] for namespace in server.send("/api/v1/namespaces", TEAM)[1]["namespaces"]} == {"shop", "payments"}
     hidden, absent = (str(server.send(f"/api/v1/count?namespace={glob}*", TEAM)).replace(glob, "") for glob in ("plat", "zzz"))
-    assert hidden == absent and "none that you may read" in hidden
+    assert hidden == absent and "no namespace that you can read" in hidden
 
 
 @pytest.mark.parametrize(("path", "cause"), [
     ("search?qeury=x", "`qeury`"),
-    ("search?query=(x", "never closed"),
+    ("search?query=(x", "unclosed parenthesis"),
     ("search?limit=1001", "from 1 to 1000"),
     ("search?page=7_x", "`page`"),
     ("count?since=soon", "`since`"),
-    ("count?since=1h&until=2h", "`since` must lie before `until`"),
+    ("count?since=1h&until=2h", "`since` must be before `until`"),
     ("count?max_cost=0", "`max_cost`"),
     ("histogram?step=21:00", "`step`"),
     ("changes?new_since=2h&since=1h", "`new_since`"),
@@ -138,7 +138,7 @@ def test_a_server_without_tokens_answers_no_other_site(tmp_path: Path) -> None:
 
 
 def test_the_examples_of_the_manual_have_the_fields_that_it_shows(server: Server) -> None:
-    manual = (Path(__file__).parents[2] / "docs/http-api.md").read_text()
+    manual = (Path(__file__).parents[2] / "docs/reference/http-api.md").read_text()
     examples = re.findall(r"^    curl (?:-N )?\$API/(\w+)(.*)\n((?:    [^c].*\n)+)", manual, re.MULTILINE)
     assert {endpoint for endpoint, _, _ in examples} >= set(ENDPOINTS)
     for endpoint, flags, shown in examples:

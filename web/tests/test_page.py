@@ -1,4 +1,4 @@
-"""The page in Chromium. Pictures of each screen are left in target/screenshots."""
+"""Tests the web UI in Chromium. Screenshots are saved in target/screenshots."""
 
 import re
 import sys
@@ -14,7 +14,7 @@ from playwright.sync_api import Browser, Page, expect
 AXE = Path(sys.prefix) / "node_modules/axe-core/axe.min.js"
 SCREENSHOTS = Path(__file__).parents[2] / "target/screenshots"
 
-# Controls and columns that leave the screen, lose some of their width, or lie on a sibling.
+# Finds controls and columns that are off screen, clipped, or overlapping a sibling.
 MISPLACED = """() => [...document.querySelectorAll("button, .field, .row > :not(svg), #axis > *, dt, dd")].filter((element) => {
   const [box, next] = [element, element.nextElementSibling].map((one) => one?.getBoundingClientRect());
   const overlaps = next?.width && box.right > next.left + 1 && box.left < next.right - 1 && box.bottom > next.top + 1;
@@ -27,14 +27,14 @@ expect.set_options(timeout=PATIENCE_S * 1000)
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Browser]:
     if not CHROMIUM:
-        pytest.skip("there is no chromium")
+        pytest.skip("chromium not found")
     with chromium() as browser:
         yield browser
 
 
 @pytest.fixture
 def page(browser: Browser, server: Server) -> Iterator[Page]:
-    """Signed in. Whatever a test does, no script fails, nothing breaks the page's policy, and no other host is asked."""
+    """A signed-in page. Fails the test on any script error, content security policy violation or request to another host."""
     with browser.new_context(base_url=server.url, permissions=["clipboard-read", "clipboard-write"]) as context:
         page = context.new_page()
         page.set_default_timeout(PATIENCE_S * 1000)
@@ -114,7 +114,7 @@ def test_a_time_is_dragged_and_back_and_a_link_bring_the_view_again(page: Page, 
     expect_total(page, server)
     lines = page.locator("summary").all_text_contents()
     page.get_by_role("button", name="Copy link").click()
-    expect(page.get_by_role("status")).to_have_text("The link is copied.")
+    expect(page.get_by_role("status")).to_have_text("Link copied.")
     page.go_back()
     expect_total(page, server)
     for key in ["h", "Home", "ArrowRight", "Shift+ArrowRight", "Enter"]:
@@ -132,7 +132,7 @@ def test_patterns_mark_what_is_new_and_one_key_searches_by_meaning(page: Page) -
     expect(page.get_by_role("link").filter(has_text="no free connection").first.locator(".badge")).to_have_text("new")
     expect(page.get_by_role("link").filter(has_text="request completed").first.locator(".badge")).to_have_text("")
     visit(page, namespace="platform", query="the database refuses connections severity>=error", **HOUR)
-    expect(page.get_by_role("status")).to_contain_text("No line matches")
+    expect(page.get_by_role("status")).to_contain_text("No matching lines")
     page.keyboard.press("m")
     assert settled(page)["query"] == 'near:"the database refuses connections" severity>=error'
     expect(page.locator("summary").first).to_contain_text(re.compile("connection|clients"))
@@ -172,9 +172,9 @@ def test_a_wrong_token_is_asked_for_again_and_a_right_one_has_its_rights(page: P
     with page.expect_navigation():
         page.get_by_role("button", name="Sign out").click()
     sign_in(page, "wrong")
-    expect(page.get_by_role("dialog")).to_contain_text("This token is not accepted")
+    expect(page.get_by_role("dialog")).to_contain_text("This token is invalid")
     sign_in(page, TEAM)
-    expect(page.locator("#error")).to_contain_text("team is not allowed")
+    expect(page.locator("#error")).to_contain_text("permission denied: team cannot read")
     expect(page.locator("summary")).to_have_count(0)
     page.get_by_label("Namespaces").fill("shop")
     page.keyboard.press("Enter")

@@ -74,7 +74,7 @@ async fn show(args: &DemoArgs, config: &Config, running: &Process, clock: &dyn C
         screen.line(&format!("  {}", shell.command(command)))?;
     }
     let import = shell.command("import FILE --namespace NAME");
-    screen.line(&format!("  Query language: docs/query-language.md.  Import your own logs: {import}"))?;
+    screen.line(&format!("  Query language: docs/reference/query-language.md.  Import your own logs: {import}"))?;
     let [since, until] = hour_of(incident);
     screen.line("")?;
     screen.line(

@@ -181,7 +181,7 @@ mod tests {
     fn an_entry_leads_to_a_bucket_and_never_to_a_file() {
         assert_eq!(uri_of(&row("s3://logs/a")).unwrap().to_string(), "s3://logs/a");
         for text in ["/etc/passwd", "file:///etc/passwd", "etc/passwd", "", "s3://logs?endpoint=http%3A%2F%2Felsewhere/a"] {
-            assert!(uri_of(&row(text)).unwrap_err().message.contains("s3://BUCKET/KEY alone"), "{text}");
+            assert!(uri_of(&row(text)).unwrap_err().message.contains("may only refer to s3://BUCKET/KEY"), "{text}");
         }
         assert!(uri_of(&Row::default()).is_err());
     }

@@ -147,8 +147,8 @@ mod tests {
             ..RefusedEntries::default()
         };
         let by_whom = "sent by agent with OTel-OTLP-Exporter-Python/1.30.0, last at 2023-11-14T22:13:20Z";
-        assert_eq!(refusal_line(&refused), format!("refused: 1,204 entries of checkout, {by_whom}: the entry has no namespace"));
+        assert_eq!(refusal_line(&refused), format!("rejected: 1,204 entries for checkout, {by_whom}: the entry has no namespace"));
         let whole = RefusedEntries { requests: 1, message: "too\u{1b}[2J large".to_owned(), ..RefusedEntries::default() };
-        assert_eq!(refusal_line(&whole), "refused: 1 request, last at 1970-01-01T00:00:00Z: too\\u{1b}[2J large");
+        assert_eq!(refusal_line(&whole), "rejected: 1 request, last at 1970-01-01T00:00:00Z: too\\u{1b}[2J large");
     }
 }

@@ -177,7 +177,7 @@ fn fields_stand_before_the_message() {
     let unknown = crate::output::unknown_fields(&["latncy_ms", "took", "colour"].map(str::to_owned), &rows);
     assert_eq!(
         unknown,
-        ["hint: no entry here has the field \"latncy_ms\": did you mean latency_ms?", "hint: no entry here has the field \"colour\"",]
+        ["hint: none of these entries has the field \"latncy_ms\": did you mean latency_ms?", "hint: none of these entries has the field \"colour\"",]
     );
 }
 

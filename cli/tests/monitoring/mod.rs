@@ -9,7 +9,7 @@ use std::process::Command;
 
 const RULES: &str = include_str!("../../../charts/siltstone/files/rules.yaml");
 const RULES_TEST: &str = include_str!("rules_test.yaml");
-const PAGE: &str = include_str!("../../../docs/monitoring.md");
+const PAGE: &str = include_str!("../../../docs/guides/troubleshooting.md");
 
 /// Finds a Prometheus binary installed by `xtask/scripts/test-tools.sh`. Without it, the named test is skipped.
 fn tool(name: &str, test: &str) -> Option<PathBuf> {

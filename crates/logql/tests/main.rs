@@ -1,5 +1,5 @@
 //! A single test binary for the crate, because every additional one would link all dependencies again.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod recorded;

@@ -1,8 +1,8 @@
-//! Metrics made of values that are known already, at the moment of a scrape.
+//! Metric families built from existing values at scrape time.
 
 use prometheus::proto::{Bucket, Counter, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType};
 
-/// Metrics of one part of a process, whose names begin alike.
+/// The metrics of one component, with a common name prefix.
 #[derive(Debug)]
 pub struct Families {
     prefix: &'static str,
@@ -10,24 +10,24 @@ pub struct Families {
 }
 
 impl Families {
-    /// None yet. `prefix` is what all names begin with, before an underscore.
+    /// Creates an empty set. Every name starts with `prefix` and an underscore.
     #[must_use]
     pub const fn new(prefix: &'static str) -> Self {
         Self { prefix, families: Vec::new() }
     }
 
-    /// Those that were added, in that order.
+    /// Returns the families in the order they were added.
     #[must_use]
     pub fn into_vec(self) -> Vec<MetricFamily> {
         self.families
     }
 
-    /// A value that rises and falls.
+    /// Adds a gauge.
     pub fn gauge(&mut self, name: &str, help: &str, value: f64) {
         self.add(name, help, MetricType::GAUGE, vec![gauge(value)]);
     }
 
-    /// As [`gauge`](Self::gauge), one for each value of a label.
+    /// Like [`gauge`](Self::gauge), with one sample per label value.
     pub fn gauges<'a, V>(&mut self, name: &str, help: &str, label: &str, values: V)
     where
         V: IntoIterator<Item = (&'a str, f64)>,
@@ -36,12 +36,12 @@ impl Families {
         self.add(name, help, MetricType::GAUGE, metrics);
     }
 
-    /// A sum that only grows. `name` ends in `_total`.
+    /// Adds a counter. `name` must end in `_total`.
     pub fn counter(&mut self, name: &str, help: &str, value: f64) {
         self.add(name, help, MetricType::COUNTER, vec![counter(value)]);
     }
 
-    /// As [`counter`](Self::counter), one for each value of a label.
+    /// Like [`counter`](Self::counter), with one sample per label value.
     pub fn counters<'a, V>(&mut self, name: &str, help: &str, label: &str, values: V)
     where
         V: IntoIterator<Item = (&'a str, f64)>,
@@ -50,7 +50,7 @@ impl Families {
         self.add(name, help, MetricType::COUNTER, metrics);
     }
 
-    /// How long things took, in seconds. `counts` has one for each bound, and one for what took longer; they are not cumulated.
+    /// Adds a duration histogram in seconds. `counts` has one non-cumulative count per bound, plus one for the overflow bucket.
     pub fn histogram(&mut self, name: &str, help: &str, bounds_ms: &[u64], counts: &[u64], sum_micros: u64) {
         let mut histogram = Histogram::default();
         let bounds = bounds_ms.iter().map(|bound| *bound as f64 / 1e3).chain([f64::INFINITY]);

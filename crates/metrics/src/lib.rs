@@ -1,8 +1,7 @@
-//! What a process tells Prometheus, and whoever asks whether it is well: `/metrics`, `/healthz` and `/readyz` on a port of their own, over plain
-//! HTTP.
+//! Prometheus metrics and health checks: `/metrics`, `/healthz` and `/readyz` over plain HTTP on a dedicated port.
 //!
-//! What counts as it goes uses the crate `prometheus`; what is known anyway becomes [`Families`] when somebody asks. What is deliberately not here:
-//! which metrics there are (each service says its own), and a global registry, which the tests of a process would share.
+//! Metrics that are updated continuously use the `prometheus` crate. Values that are tracked anyway become [`Families`] at scrape time. Not
+//! handled here: the metric definitions, which belong to each service, and a global registry, which tests in one process would share.
 
 mod families;
 mod serve;

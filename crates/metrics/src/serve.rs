@@ -1,4 +1,4 @@
-//! The port. It answers nothing but what stands here, whoever asks.
+//! The metrics server. It serves only these endpoints, without authentication.
 
 use crate::text::{CONTENT_TYPE, encode};
 use async_trait::async_trait;
@@ -14,22 +14,22 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::net::TcpListener;
 
-/// What a process says of itself.
+/// The source of a process's metrics and health.
 #[async_trait]
 pub trait Report: Send + Sync + 'static {
-    /// Its metrics as they are now.
+    /// Returns the current metrics.
     async fn metrics(&self) -> Vec<MetricFamily>;
 
-    /// `/readyz`: why it cannot do its work at present, if it cannot.
+    /// `/readyz`: returns the reason if the process cannot currently do its work.
     async fn not_ready(&self) -> Option<String>;
 
-    /// `/healthz`: why only a new start would help, if so. That somebody answers is enough for most.
+    /// `/healthz`: returns the reason if the process needs a restart. By default, responding at all counts as healthy.
     async fn not_well(&self) -> Option<String> {
         None
     }
 }
 
-/// The pause after a connection could not be taken, as when descriptors run out.
+/// The pause after a failed accept, for example when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Serves until the task is dropped.
@@ -39,13 +39,13 @@ pub async fn serve(listener: TcpListener, report: Arc<dyn Report>) {
         let stream = match listener.accept().await {
             Ok((stream, _)) => {
                 if let Some(lasted) = troubles.end(&(), Instant::now()) {
-                    tracing::warn!(lasted_s = lasted.as_secs(), "connections for metrics are taken again");
+                    tracing::warn!(lasted_s = lasted.as_secs(), "accepting metrics connections again");
                 }
                 stream
             }
             Err(error) => {
                 if let Some(lasts) = troubles.note((), &error.to_string(), Instant::now()) {
-                    tracing::warn!(%error, lasts_s = lasts.as_secs(), "connections for metrics are not taken");
+                    tracing::warn!(%error, lasts_s = lasts.as_secs(), "failed to accept a metrics connection");
                 }
                 tokio::time::sleep(ACCEPT_PAUSE).await;
                 continue;
@@ -57,7 +57,7 @@ pub async fn serve(listener: TcpListener, report: Arc<dyn Report>) {
                 let report = report.clone();
                 async move { Ok::<_, Infallible>(answer(report.as_ref(), &request).await) }
             });
-            // Whoever closes a connection early has what it wanted.
+            // A client that disconnects early is not an error.
             let _ = hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
         });
     }
@@ -75,7 +75,7 @@ async fn answer(report: &dyn Report, request: &Request<Incoming>) -> Response<St
             }
         }
         (_, "/metrics" | "/healthz" | "/readyz") => (StatusCode::METHOD_NOT_ALLOWED, text, "use GET\n".to_owned()),
-        _ => (StatusCode::NOT_FOUND, text, "there are /metrics, /healthz and /readyz\n".to_owned()),
+        _ => (StatusCode::NOT_FOUND, text, "not found; the endpoints are /metrics, /healthz and /readyz\n".to_owned()),
     };
     let mut response = Response::new(body);
     *response.status_mut() = status;

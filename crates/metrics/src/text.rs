@@ -1,16 +1,16 @@
-//! Metrics as text: OpenMetrics 1.0, which released members of the metadata group have always answered with.
+//! The OpenMetrics 1.0 text format, which released versions of the metadata group have always served.
 //!
-//! The encoder of the crate `prometheus` writes the older format, in which bounds of histograms are other labels (`1` for `1.0`): series would break
-//! where a member is updated.
+//! The `prometheus` crate's encoder writes the older format, which labels histogram bounds differently (`1` instead of `1.0`). Using it would
+//! break existing series when a member is upgraded.
 
 use prometheus::proto::{Metric, MetricFamily, MetricType};
 use std::borrow::Cow;
 use std::fmt::{self, Write};
 
-/// What the text is, for the `content-type` header. Source: OpenMetrics 1.0, section 2.3.
+/// The value of the `content-type` header. Source: OpenMetrics 1.0, section 2.3.
 pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// Metrics as OpenMetrics text. Summaries are left out: nothing here makes them.
+/// Encodes metrics as OpenMetrics text. Summaries are skipped, because Siltstone has none.
 #[must_use]
 pub fn encode(families: &[MetricFamily]) -> String {
     let mut text = String::new();
@@ -24,7 +24,7 @@ pub fn encode(families: &[MetricFamily]) -> String {
 
 fn encode_family(text: &mut String, family: &MetricFamily) -> fmt::Result {
     let (kind, name) = match family.get_field_type() {
-        // The family of a counter has no suffix, its samples do.
+        // A counter's family name has no suffix, but its samples do.
         MetricType::COUNTER => ("counter", family.name().strip_suffix("_total").unwrap_or(family.name())),
         MetricType::GAUGE => ("gauge", family.name()),
         MetricType::HISTOGRAM => ("histogram", family.name()),

@@ -1,8 +1,8 @@
-//! The canonical text of an expression: for `explain`, for caches, and read back by the parser to the same expression.
+//! The canonical text of an expression, used by `explain` and for cache keys. It parses back to the same expression.
 //!
-//! [`crate::parse()`] of the text gives a simplified expression back unchanged (tested as a property), unless it has an [`Expr::Contains`] or is
-//! larger than the parser takes: the text writes out every AND and more parentheses than are needed. Tokens must be the analyzer's, as
-//! [`Text`] demands: others would be analyzed again on the way back.
+//! [`crate::parse()`] returns a simplified expression unchanged from its text (checked by a property test), unless it has an [`Expr::Contains`]
+//! or exceeds the parser's limits; the text spells out every AND and uses redundant parentheses. Tokens must come from the analyzer, as [`Text`]
+//! requires, or parsing would analyze them differently.
 
 use crate::Needle;
 use crate::expr::{Expr, Field, Literal, Number, Predicate, Text, TimeRange};
@@ -63,7 +63,7 @@ fn joined(f: &mut fmt::Formatter<'_>, parts: &[Expr], separator: &str) -> fmt::R
 }
 
 fn operand(f: &mut fmt::Formatter<'_>, part: &Expr) -> fmt::Result {
-    // Parentheses around AND inside OR are not needed, but no reader has to know that.
+    // Parentheses around AND inside OR are redundant, but spare the reader the precedence rules.
     if matches!(part, Expr::And(_) | Expr::Or(_)) { write!(f, "({part})") } else { part.fmt(f) }
 }
 
@@ -77,8 +77,8 @@ impl fmt::Display for Text {
     }
 }
 
-/// Text that the analyzer turns into the given tokens. `İ` is the only letter whose lower case is two characters, the second of which would cut
-/// the token.
+/// Returns text that the analyzer turns into the given tokens. `İ` is the only letter whose lower case is two characters, the second of which
+/// would split the token.
 fn analyzable(tokens: &str) -> String {
     tokens.replace("i\u{307}", "\u{130}")
 }
@@ -98,7 +98,7 @@ impl fmt::Display for Field {
 fn is_bare_name(name: &str) -> bool {
     let mut characters = name.chars();
     let is_bare = characters.next().is_some_and(is_name_start) && characters.all(is_name_part);
-    // A `-` at the end would make an arrow of `name>5`. Without quotes `level` asks for the severity as well.
+    // A trailing `-` would turn `name>5` into an arrow. Unquoted, `level` would also match the severity.
     is_bare && !name.ends_with('-') && Reserved::from_name(name).is_none() && read_into(name).is_none()
 }
 
@@ -141,7 +141,7 @@ impl fmt::Display for Literal {
     }
 }
 
-/// A value without quotes where it needs none.
+/// Writes a value, with quotes only if necessary.
 fn value(f: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
     let is_plain = |character: char| character.is_alphanumeric() || matches!(character, '.' | '_' | '-' | '+' | '@');
     if !text.is_empty() && text.chars().all(is_plain) { f.write_str(text) } else { quoted(f, text) }
@@ -162,7 +162,7 @@ impl fmt::Display for Number {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Int(number) => write!(f, "{number}"),
-            // `Debug` keeps the `.0` that tells 1.0 from 1, and writes the shortest digits that read back the same.
+            // `Debug` keeps the `.0` that distinguishes 1.0 from 1, and writes the shortest digits that round-trip.
             Self::Float(number) => write!(f, "{number:?}"),
         }
     }
@@ -170,7 +170,7 @@ impl fmt::Display for Number {
 
 fn severity(f: &mut fmt::Formatter<'_>, first: Severity, last: Severity) -> fmt::Result {
     if first == Severity::UNSPECIFIED && last > first {
-        // No range of the language begins there.
+        // The query language has no range that starts at unspecified.
         f.write_str("(severity:unspecified OR ")?;
         severity(f, Severity::TRACE, last)?;
         return f.write_str(")");

@@ -1,11 +1,11 @@
-//! A name for what an expression means, for caches.
+//! Cache keys for expressions.
 
 use crate::expr::Expr;
 use xxhash_rust::xxh3::xxh3_128;
 
 impl Expr {
-    /// A 128-bit hash (XXH3) of the canonical text, with the parts of AND and OR sorted: the order of writing does not change it. Equal
-    /// fingerprints mean equal answers; expressions of equal meaning may still have different ones.
+    /// A 128-bit hash (XXH3) of the canonical text, with the operands of AND and OR sorted so that their order does not matter. Equal
+    /// fingerprints imply equal results, but equivalent expressions may have different fingerprints.
     #[must_use]
     pub fn fingerprint(&self) -> u128 {
         xxh3_128(sorted(self.clone().simplify()).to_string().as_bytes())

@@ -1,10 +1,10 @@
-//! The query language: one string in, one expression out, with errors that point at the character.
+//! The query language: parses a string into an expression, with errors that point at the offending character.
 //!
-//! The way of a string: [`parse()`] cuts it into tokens (`parse/lexer.rs`), joins them to a tree (`parse/parser.rs`), gives words and values their
-//! meaning (`parse/lower.rs`) and simplifies the result. What `NAME:VALUE` means depends on what there is: `names.rs` has both readings.
-//! `docs/query-language.md` describes the language by example; a test runs its examples.
+//! [`parse()`] splits the string into tokens (`parse/lexer.rs`), builds a tree (`parse/parser.rs`), lowers words and values to an expression
+//! (`parse/lower.rs`) and simplifies the result. The meaning of `NAME:VALUE` depends on which fields exist; `names.rs` implements both
+//! interpretations. `docs/reference/query-language.md` describes the language by example, and a test runs its examples.
 //!
-//! What is deliberately not here: any engine. How an expression is answered is the indexer's business.
+//! Not handled here: evaluation, which belongs to the indexer.
 
 mod display;
 pub mod expr;

@@ -1,8 +1,8 @@
-//! Queries by meaning, for callers that put a query together or choose its order.
+//! Semantic search helpers for callers that build a query or choose its sort order.
 
 use crate::{ParseOptions, parse, question_words};
 
-/// The query that ranks what `filter` lets through by likeness to a text.
+/// Builds a query that ranks the matches of `filter` by similarity to a text.
 #[must_use]
 pub fn near_query(text: &str, filter: &str) -> String {
     let near = format!("near:\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));

@@ -1,7 +1,7 @@
-//! Names of attributes and of lines' fields in a query, and what it means where no entry has them.
+//! Attribute and field names in a query, and how the query is interpreted if no entry has them.
 //!
-//! `db.go:77` is a place in a program, `status:500` a field, and they are written alike. So a query is read by what there is: `NAME:VALUE` is a
-//! field's value where an entry has such a field, and text where none has. What is deliberately not here: whether one has (the indexer knows).
+//! `db.go:77` is a source location and `status:500` is a field, but their syntax is the same. `NAME:VALUE` is therefore a field match if any
+//! entry has that field, and text otherwise. Not handled here: checking whether a field exists, which the indexer does.
 
 use crate::expr::{Expr, Field, Literal, Predicate, Text};
 use crate::parse::{Query, Span};
@@ -16,12 +16,12 @@ pub struct NameUse {
     pub name: String,
     /// How it is written.
     pub written: Written,
-    /// The name and what is said of it.
+    /// The span of the name and its value.
     pub span: Span,
 }
 
 impl NameUse {
-    /// Whether it can be asked for wherever entries come from, as `level` can.
+    /// Whether the name is an alias such as `level`, which works regardless of where entries come from.
     #[must_use]
     pub fn is_read(&self) -> bool {
         read_into(&self.name).is_some()
@@ -31,24 +31,24 @@ impl NameUse {
 /// How a name is written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Written {
-    /// `status:500`: a field, or text where no entry has one of that name.
+    /// `status:500`: a field, or text if no entry has that field.
     Bare,
     /// `"status":500`: always a field.
     Quoted,
-    /// `status=500`, `status: 500`: always text, but perhaps a field was meant.
+    /// `status=500`, `status: 500`: always text, although a field may have been intended.
     AsText,
 }
 
 /// Fields that no entry has.
 #[derive(Clone, Copy, Debug)]
 pub enum Missing<'a> {
-    /// What is asked about is there: their names are text.
+    /// The query covers existing entries, so these names are text.
     ForGood(&'a BTreeSet<String>),
-    /// What is asked about is still to come, and may have them: either reading finds an entry.
+    /// The query covers future entries, which may have these fields, so either interpretation matches.
     SoFar(&'a BTreeSet<String>),
 }
 
-/// Names under which other systems know what has a field of its own here.
+/// Other systems' names for Siltstone's built-in fields.
 const OTHER_NAMES: [(&str, &str); 16] = [
     ("level", "severity"),
     ("lvl", "severity"),
@@ -68,20 +68,20 @@ const OTHER_NAMES: [(&str, &str); 16] = [
     ("k8s.container.name", "container"),
 ];
 
-/// Clauses that one hint names; of pasted lines with more, the first ones.
+/// Maximum number of clauses listed in one hint.
 const NAMED_MAX: usize = 3;
 
-/// Names that are compared with all that there are: programs write queries of thousands.
+/// Maximum number of names compared with all known names. Generated queries can have thousands.
 const EXPLAINED_MAX: usize = 8;
 
 impl Query {
-    /// The names that must be looked up to know what the query means.
+    /// Returns the names that must be looked up to interpret the query.
     pub fn fields(&self) -> impl Iterator<Item = &str> {
         self.names.iter().filter(|used| used.written != Written::AsText).map(|used| used.name.as_str())
     }
 
-    /// What the query lets through where some fields are missing: `NAME:VALUE` is then the text that it is. A name that stands in quotes anywhere in
-    /// the query is a field's everywhere.
+    /// Returns the filter with `NAME:VALUE` interpreted as text for the missing fields. A name that is quoted anywhere in the query is a field
+    /// everywhere.
     #[must_use]
     pub fn where_missing(&self, missing: Missing<'_>) -> Expr {
         let (Missing::ForGood(names) | Missing::SoFar(names)) = missing;
@@ -93,7 +93,7 @@ impl Query {
         read_as_text(&self.expr, &names, matches!(missing, Missing::SoFar(_))).simplify()
     }
 
-    /// The word of the query that a text of it was: values of fields have capitals and signs.
+    /// Returns the original query word for an analyzed text. Field values keep their case and punctuation.
     #[must_use]
     pub fn written(&self, text: &Text) -> Option<&str> {
         let mut words = self.text.split_whitespace().map(|word| word.trim_matches(['"', '(', ')']));
@@ -104,7 +104,7 @@ impl Query {
         self.names.iter().filter(|used| used.written == Written::Quoted).map(|used| used.name.as_str()).collect()
     }
 
-    /// What to say of fields that no entry has, where `known` are the names that there are.
+    /// Returns hints for fields that no entry has. `known` lists the names that exist.
     #[must_use]
     pub fn hints_of_missing(&self, missing: &BTreeSet<String>, known: &BTreeSet<String>) -> Vec<String> {
         let mut hints = Vec::new();
@@ -140,7 +140,7 @@ impl Query {
     }
 }
 
-/// Reads `NAME:VALUE` of these names as text, or either way.
+/// Rewrites `NAME:VALUE` for these names as text or, with `or_field`, as text or field.
 fn read_as_text(expr: &Expr, names: &BTreeSet<&str>, or_field: bool) -> Expr {
     let parts = |parts: &[Expr]| parts.iter().map(|part| read_as_text(part, names, or_field)).collect();
     match expr {
@@ -158,25 +158,25 @@ fn read_as_text(expr: &Expr, names: &BTreeSet<&str>, or_field: bool) -> Expr {
     }
 }
 
-/// The field of ours that has what others write under this name.
+/// Returns the built-in field that corresponds to another system's name.
 fn own_name(name: &str) -> Option<&'static str> {
     let lower = name.to_lowercase();
     OTHER_NAMES.iter().find(|(other, _)| *other == lower).map(|(_, field)| *field)
 }
 
-/// What loggers write under this name, where it is how bad a line is or what it says: whoever reads lines puts that into these fields, and whoever
-/// does not leaves it where it is. So `level:error` asks for either.
+/// Returns the built-in field for a logger's severity or message key. A sender that parses lines moves the value there, and any other leaves it
+/// in place, so `level:error` matches either.
 pub(crate) fn read_into(name: &str) -> Option<Reserved> {
     Reserved::from_name(own_name(name)?).filter(|field| matches!(field, Reserved::Severity | Reserved::Body))
 }
 
-/// The field that somebody means who writes a name that there is not.
+/// Suggests the field that an unknown name was probably meant to be.
 fn meant_name<'a>(name: &str, known: &'a BTreeSet<String>) -> Option<&'a str> {
     own_name(name).or_else(|| similar_name(name, Reserved::NAMES.into_iter().chain(known.iter().map(String::as_str).filter(|known| *known != name))))
 }
 
-/// The name that another was probably meant to be: written in another way (`userId`, `user_id`), the end of a longer one (`port` of `server.port`),
-/// or a letter or two away.
+/// Suggests a similar known name: another spelling (`userId`, `user_id`), a longer name with this suffix (`server.port` for `port`), or one
+/// within one or two edits.
 #[must_use]
 pub fn similar_name<'a, N>(name: &str, known: N) -> Option<&'a str>
 where
@@ -185,7 +185,7 @@ where
     let letters = |name: &str| name.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase).collect::<String>();
     let wanted = letters(name);
     let length = wanted.chars().count();
-    // Of short names any other is near. Nobody types long ones, and each letter costs time.
+    // A short name is close to any other. A long one is not typed by hand, and is expensive to compare.
     let edits_max = match length {
         0 => return None,
         ..4 | 65.. => 0,
@@ -206,10 +206,10 @@ where
     known.into_iter().filter_map(|other| Some((distance(other)?, other))).min().map(|(_, name)| name)
 }
 
-/// How many letters of one must be replaced, added, left out or swapped with their neighbour to have the other.
+/// Returns the edit distance, counting substitutions, insertions, deletions and adjacent transpositions.
 pub(crate) fn edits(left: &str, right: &str) -> usize {
     let (left, right): (Vec<char>, Vec<char>) = (left.chars().collect(), right.chars().collect());
-    // The rows of the table for one letter less, and for two.
+    // The previous two rows of the table.
     let (mut last, mut before): (Vec<usize>, Vec<usize>) = ((0..=right.len()).collect(), Vec::new());
     for at in 1..=left.len() {
         let mut row = vec![at];

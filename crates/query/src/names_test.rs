@@ -9,7 +9,7 @@ fn set(names: &[&str]) -> BTreeSet<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
 }
 
-/// What a query means where none of its fields is there.
+/// Returns the interpretation of a query when none of its fields exists.
 fn as_text(text: &str) -> String {
     let query = query(text);
     let missing = query.fields().map(str::to_owned).collect();

@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 const ABOVE_INT: f64 = 9_223_372_036_854_775_808.0;
 
 impl Number {
-    /// A decimal number: a sign, digits, a fraction, an exponent. Hexadecimal, infinity, NaN and what overflows are not numbers.
+    /// Parses a decimal number with optional sign, fraction and exponent. Hexadecimal, infinity, NaN and overflowing values are rejected.
     #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         let is_plain = text.bytes().all(|byte| byte.is_ascii_digit() || matches!(byte, b'+' | b'-' | b'.' | b'e' | b'E'));
@@ -20,7 +20,7 @@ impl Number {
         text.parse().ok().filter(|number: &f64| number.is_finite()).map(Self::Float)
     }
 
-    /// Compares exactly, never through rounding: 2^53 + 1 is above 2^53 as a floating-point number. `other` must not be NaN.
+    /// Compares exactly, without rounding: 2^53 + 1 is greater than the float 2^53. `other` must not be NaN.
     #[must_use]
     pub fn compare(self, other: Self) -> Ordering {
         match (self, other) {
@@ -39,13 +39,13 @@ fn compare_int_float(int: i64, float: f64) -> Ordering {
     if float < -ABOVE_INT {
         return Ordering::Greater;
     }
-    // The whole part now fits an `i64`, and truncation is exact.
+    // The integer part now fits in an `i64`, and truncation is exact.
     let whole = float.trunc();
     int.cmp(&(whole as i64)).then_with(|| 0.0_f64.partial_cmp(&(float - whole)).unwrap_or(Ordering::Equal))
 }
 
 impl Literal {
-    /// A value that was written without quotes: the number or truth value that it looks like, as well as its text.
+    /// Creates an unquoted literal, which is also a number or a boolean if it looks like one.
     #[must_use]
     pub fn bare<T>(text: T) -> Self
     where
@@ -61,7 +61,7 @@ impl Literal {
         Self { text, number, truth }
     }
 
-    /// A value that was written in quotes: text only.
+    /// Creates a quoted literal, which is only text.
     #[must_use]
     pub fn quoted<T>(text: T) -> Self
     where

@@ -2,17 +2,17 @@
 
 use crate::words::tokens_of;
 
-/// Words that questions begin with and log lines do not: *is*, *can*, *which* or *when* begin many a phrase of theirs.
+/// Words that start questions but not log phrases. Many log phrases start with *is*, *can*, *which* or *when*.
 const OPENERS: [&str; 4] = ["how", "what", "who", "why"];
 
-/// Words of a question that ends with `?`, and of one without: `why?` alone asks nothing.
+/// Minimum number of words in a question with and without a final `?`. `why?` alone is not a question.
 const WORDS_MIN: usize = 2;
 const WORDS_MIN_UNMARKED: usize = 3;
 
-/// The words of a text that reads like a question. `None` for everything else.
+/// Returns the words of a text that reads like a question, or `None` otherwise.
 ///
-/// A question ends with `?` and has two words or more, or begins with *why*, *how*, *what* or *who* and has three or more. What has an operator, a
-/// field, a quote, parentheses or a wildcard is a query.
+/// A question ends with `?` and has at least two words, or starts with *why*, *how*, *what* or *who* and has at least three. A text with an
+/// operator, a field, a quote, parentheses or a wildcard is a query.
 #[must_use]
 pub fn question_words(text: &str) -> Option<Vec<String>> {
     let text = text.trim();
@@ -26,10 +26,10 @@ pub fn question_words(text: &str) -> Option<Vec<String>> {
     (words.len() >= words_min && (is_marked || is_asked)).then_some(words)
 }
 
-/// Whether a word has no sign that means something in a query. Inside of a word `web-1`, `10.0.0.1` and `/api/orders` have none.
+/// Whether a word contains no query syntax. `web-1`, `10.0.0.1` and `/api/orders` are plain words.
 fn is_plain(word: &str) -> bool {
     let is_allowed = |character: char| character.is_alphanumeric() || matches!(character, '\'' | ',' | '.' | '-' | '_' | '/');
-    // Operators are upper case; another word in capitals is one that is meant.
+    // Operators are upper case. Any other upper-case word is an ordinary word.
     !word.starts_with('-') && !matches!(word, "AND" | "OR" | "NOT") && word.chars().all(is_allowed)
 }
 
@@ -59,7 +59,7 @@ mod tests {
         assert_eq!(question_words("Why is the DB down?").unwrap(), ["why", "is", "the", "db", "down"]);
     }
 
-    /// The last ones are beginnings of phrases in logs of PostgreSQL, Cassandra, Kafka, systemd and Kubernetes.
+    /// The last cases start phrases in the logs of PostgreSQL, Cassandra, Kafka, systemd and Kubernetes.
     #[test]
     fn what_logs_say_is_text() {
         for query in [

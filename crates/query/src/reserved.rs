@@ -1,6 +1,6 @@
-//! The field names with a meaning of their own.
+//! Reserved field names.
 
-/// A field name that is not an attribute's, when it is written without quotes.
+/// A name that refers to a built-in field rather than an attribute, unless it is quoted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Reserved {
     Body,
@@ -15,7 +15,7 @@ pub(crate) enum Reserved {
 }
 
 impl Reserved {
-    /// All of them, as they are written.
+    /// All reserved names.
     pub(crate) const NAMES: [&str; 9] = ["body", "container", "deployment", "namespace", "near", "pattern", "pod", "severity", "timestamp"];
 
     pub(crate) fn from_name(name: &str) -> Option<Self> {
@@ -39,7 +39,7 @@ pub(crate) fn is_name_start(character: char) -> bool {
     character.is_alphabetic() || matches!(character, '_' | '@')
 }
 
-/// Whether an attribute name may go on with this character without quotes.
+/// Whether an unquoted attribute name may continue with this character.
 pub(crate) fn is_name_part(character: char) -> bool {
     character.is_alphanumeric() || matches!(character, '.' | '_' | '-' | '/' | '@')
 }

@@ -1,21 +1,21 @@
-//! What an expression needs to travel between processes, beside what serde derives.
+//! Serde helpers for sending expressions between processes.
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use std::cell::Cell;
 
-/// Each pair of parentheses may hold an OR of ANDs, and planners put a few levels around what was parsed.
+/// Each pair of parentheses may hold an OR of ANDs, and planners wrap the parsed expression in a few more levels.
 const LEVELS_MAX: usize = 2 * crate::parse::DEPTH_MAX + 16;
 
 thread_local! {
     static LEVELS: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Reads the parts of an expression, unless they nest so deep that received bytes could use up the stack.
+/// Deserializes subexpressions with a depth limit, so that received bytes cannot overflow the stack.
 pub(crate) fn nested<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<T, D::Error> {
     let levels = LEVELS.get();
     if levels >= LEVELS_MAX {
-        return Err(D::Error::custom("the expression nests too deep"));
+        return Err(D::Error::custom("the expression is nested too deeply"));
     }
     LEVELS.set(levels + 1);
     let parts = T::deserialize(deserializer);
@@ -23,7 +23,7 @@ pub(crate) fn nested<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserialize
     parts
 }
 
-/// A shared slice as a list.
+/// Serializes a shared slice as a list.
 pub(crate) mod shared {
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
     use std::sync::Arc;

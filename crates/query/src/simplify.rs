@@ -1,11 +1,11 @@
-//! Expressions made smaller without changing what they mean.
+//! Expression simplification.
 
 use crate::expr::{Expr, Literal, Predicate, TimeRange};
 use siltstone_core::Severity;
 
 impl Expr {
-    /// The same meaning in fewer parts: nested AND and OR are flattened, double negation is dropped, `All` and `Nothing` are folded, single
-    /// parts stand alone. The parts keep their order. Idempotent.
+    /// Returns an equivalent, simpler expression: nested AND and OR are flattened, double negation is removed, `All` and `Nothing` are folded,
+    /// and single operands are unwrapped. Operands keep their order. Idempotent.
     #[must_use]
     pub fn simplify(self) -> Self {
         match self {
@@ -25,7 +25,7 @@ impl Expr {
         }
     }
 
-    /// What the expression means inside one namespace: its `Namespace` parts become `All` or `Nothing`, and the rest is simplified.
+    /// Specializes the expression for one namespace: `Namespace` predicates become `All` or `Nothing`, and the result is simplified.
     #[must_use]
     pub fn fold_namespace(&self, name: &str) -> Self {
         self.replace_namespaces(name).simplify()
@@ -42,7 +42,7 @@ impl Expr {
         }
     }
 
-    /// A range that holds the timestamps of all matches; [`TimeRange::ALL`] when the expression says nothing about time.
+    /// Returns a range that contains the timestamps of all matches, or [`TimeRange::ALL`] if the expression does not restrict time.
     #[must_use]
     pub fn time_bounds(&self) -> TimeRange {
         match self {
@@ -63,7 +63,7 @@ fn names_namespace(predicate: &Predicate, name: &str) -> bool {
         Predicate::Equals(Literal { text, .. }) => text == name,
         Predicate::Prefix(prefix) => name.starts_with(prefix.as_str()),
         Predicate::Exists => true,
-        // A name is no number.
+        // A namespace name is never a number.
         Predicate::Range(..) => false,
     }
 }

@@ -1,9 +1,9 @@
-//! Times as people write them.
+//! Parsing of user-written times.
 //!
-//! Understood: RFC 3339 (`2026-01-02T03:04:05Z`, `2026-01-02 03:04:05+01:00`), the same without an offset (UTC), or cut short to a minute, an hour, a
-//! day or a month; the last `21:10` and the last `12-24 21:10:05Z` that there was, as answers on narrow screens have it; Unix time in seconds,
-//! milliseconds, microseconds or nanoseconds (told apart by size), `now`, `today`, `yesterday` (UTC days), a time ago (`15m`, `1h30m`, `2 days ago`),
-//! `now-15m` and `now+1h`. What is not: names of time zones, and anything that depends on where the program runs.
+//! Supported: RFC 3339 (`2026-01-02T03:04:05Z`, `2026-01-02 03:04:05+01:00`), optionally without an offset (UTC) or truncated to a minute, hour,
+//! day or month; the most recent `21:10` or `12-24 21:10:05Z`, as printed on narrow terminals; Unix time in seconds, milliseconds, microseconds
+//! or nanoseconds (distinguished by length); `now`, `today` and `yesterday` (UTC days); a time ago (`15m`, `1h30m`, `2 days ago`); `now-15m` and
+//! `now+1h`. Not supported: time zone names, and anything that depends on the local environment.
 
 use crate::expr::TimeRange;
 use jiff::Timestamp;
@@ -16,44 +16,38 @@ const MINUTE_NS: i64 = 60 * SECOND_NS;
 const HOUR_NS: i64 = 60 * MINUTE_NS;
 const DAY_NS: i64 = 24 * HOUR_NS;
 
-/// Why a time was not understood.
+/// An error in parsing a time.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum TimeError {
-    #[error("no time at all")]
+    #[error("the time is empty")]
     Empty,
-    #[error("{text:?} is neither a date, a time, a duration nor Unix time")]
+    #[error("{text:?} is not a date, a time, a duration or a Unix timestamp")]
     Unknown { text: String },
-    #[error("{text:?} is a date or a time of day that does not exist")]
+    #[error("{text:?} is not a valid date or time of day")]
     Nonexistent { text: String },
-    #[error("{text} could be seconds, minutes or a time: write a unit, as in {text}m")]
+    #[error("{text} is ambiguous: add a unit, as in {text}m")]
     NoUnit { text: String },
-    #[error("{text:?} is too long a duration: 290 years are the most")]
+    #[error("{text:?} exceeds the maximum duration of 290 years")]
     TooLong { text: String },
-    #[error("{text:?} lies outside the years 1678 to 2261")]
+    #[error("{text:?} is outside the years 1678 to 2261")]
     OutOfRange { text: String },
 }
 
 impl TimeError {
-    /// What the caller should do.
+    /// Returns the error kind.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         ErrorKind::InvalidInput
     }
 }
 
-/// The time that a text stands for, in nanoseconds since the Unix epoch: the first one, where it stands for a day or a minute. `now_ns` is what
-/// relative times count from.
-///
-/// # Errors
-/// [`TimeError`] for what is not understood.
+/// Parses a time into nanoseconds since the Unix epoch. For a period such as a day or a minute, returns its start. Relative times count from
+/// `now_ns`.
 pub fn parse_time(text: &str, now_ns: i64) -> Result<i64, TimeError> {
     parse_time_span(text, now_ns).map(|span| span.start_ns)
 }
 
-/// All the time that a text stands for: a date is a day, with `T12` an hour of it, with `T12:30` a minute; `now` is one nanosecond.
-///
-/// # Errors
-/// [`TimeError`] for what is not understood.
+/// Parses the whole period that a text denotes: a date is a day, with `T12` an hour, and with `T12:30` a minute. `now` is one nanosecond.
 pub fn parse_time_span(text: &str, now_ns: i64) -> Result<TimeRange, TimeError> {
     let text = text.trim();
     let out_of_range = || TimeError::OutOfRange { text: text.to_owned() };
@@ -95,7 +89,7 @@ pub fn parse_time_span(text: &str, now_ns: i64) -> Result<TimeRange, TimeError> 
     span(start_ns, length_ns)
 }
 
-/// `2026-01`: `None` for what is written otherwise, `Some(None)` for a month that there is not.
+/// Parses `2026-01`. Returns `None` for any other format, and `Some(None)` for an invalid month.
 fn month(text: &str) -> Option<Option<TimeRange>> {
     let (year, month) = text.split_once('-').filter(|(year, month)| year.len() == 4 && month.len() == 2)?;
     let (year, month): (i16, i8) = (year.parse().ok()?, month.parse().ok()?);
@@ -108,7 +102,7 @@ fn unknown(text: &str) -> TimeError {
     TimeError::Unknown { text: text.to_owned() }
 }
 
-/// The last time that there was of `21:10` or of `12-24 21:10`, and how long it is. `None` for what is written otherwise.
+/// Returns the most recent `21:10` or `12-24 21:10`, and its precision. Returns `None` for any other format.
 fn last_time(text: &str, now_ns: i64) -> Option<(Timestamp, i64)> {
     let has_shape = |shape: &str| {
         let is_like = |(byte, like): (u8, u8)| if like == b'0' { byte.is_ascii_digit() } else { byte == like };
@@ -126,7 +120,7 @@ fn last_time(text: &str, now_ns: i64) -> Option<(Timestamp, i64)> {
     civil_time(&latest).ok().filter(|(time, _)| *time <= now).or_else(|| civil_time(&before).ok())
 }
 
-/// A date or a date and time, and how long what was written is.
+/// Parses a date with an optional time. Also returns its precision.
 fn civil_time(text: &str) -> Result<(Timestamp, i64), TimeError> {
     let at_utc = |time: DateTime| TimeZone::UTC.to_timestamp(time);
     let length_ns = precision_ns(text);
@@ -139,7 +133,7 @@ fn civil_time(text: &str) -> Result<(Timestamp, i64), TimeError> {
     parsed.map(|time| (time, length_ns)).map_err(|_| if is_date_shaped { TimeError::Nonexistent { text: text.to_owned() } } else { unknown(text) })
 }
 
-/// A day for a date, an hour without minutes, a minute without seconds, else the last digit of the fraction.
+/// Returns the precision: a day for a date, an hour without minutes, a minute without seconds, otherwise the last digit.
 fn precision_ns(text: &str) -> i64 {
     let Some((_, clock)) = text.split_once(['T', 't', ' ']) else { return DAY_NS };
     let clock = clock.split(['Z', 'z', '+', '-']).next().unwrap_or(clock);
@@ -153,12 +147,12 @@ fn precision_ns(text: &str) -> i64 {
     }
 }
 
-/// How long the last of that many decimal digits of a second is.
+/// Returns the unit of the last digit of a fraction with this many digits.
 fn fraction_unit_ns(digits: usize) -> i64 {
     10_i64.pow(9 - u32::try_from(digits.min(9)).unwrap_or(9))
 }
 
-/// Unix time and the length of its unit. The sizes leave seconds up to the year 5138 and finer units from 1973 on.
+/// Parses Unix time and returns it with its unit. The digit counts allow seconds up to the year 5138, and finer units from 1973 on.
 fn unix_time(text: &str) -> Result<(i64, i64), TimeError> {
     let out_of_range = || TimeError::OutOfRange { text: text.to_owned() };
     if let Some((seconds, fraction)) = text.split_once('.') {
@@ -173,7 +167,7 @@ fn unix_time(text: &str) -> Result<(i64, i64), TimeError> {
     }
     let number: i64 = text.parse().map_err(|_| out_of_range())?;
     let unit_ns = match text.len() {
-        // The epoch itself. Other short numbers are durations without a unit rather than times in 1970.
+        // 0 is the epoch. Other short numbers are more likely durations without a unit than times in 1970.
         1 if number == 0 => SECOND_NS,
         ..9 => return Err(TimeError::NoUnit { text: text.to_owned() }),
         9..=11 => SECOND_NS,
@@ -184,7 +178,7 @@ fn unix_time(text: &str) -> Result<(i64, i64), TimeError> {
     Ok((number.checked_mul(unit_ns).ok_or_else(out_of_range)?, unit_ns))
 }
 
-/// `1h30m`, `15 min`, `2 days`. `None` for anything else; no unit, no duration. `Some(None)` for one that 64 bits do not hold.
+/// Parses `1h30m`, `15 min` or `2 days`. Returns `None` for anything else, including a missing unit, and `Some(None)` on overflow.
 fn duration_ns(text: &str) -> Option<Option<i64>> {
     let mut rest = text.trim();
     let mut total_ns = Some(0_i64);

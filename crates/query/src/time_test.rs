@@ -35,7 +35,7 @@ fn dates_and_times_are_as_long_as_they_are_written() {
     assert_eq!(parse_time("0", NOW_NS), Ok(0));
 }
 
-/// Now is 12:00.
+/// The current time is 12:00.
 #[test]
 fn a_time_without_its_day_is_the_last_one() {
     assert_eq!(seconds("11:59"), (1_767_355_140, 60));

@@ -1,4 +1,4 @@
-//! Words of a query as the index has them.
+//! Tokenization of query words, consistent with the index.
 
 use crate::expr::Text;
 use siltstone_core::analyze;
@@ -10,7 +10,7 @@ pub(crate) fn tokens_of(text: &str) -> Vec<String> {
     tokens
 }
 
-/// What finds a text: its word, or its words one after another. `None` for a text without any.
+/// Returns the term or phrase that matches a text, or `None` if it has no tokens.
 pub(crate) fn text_of(text: &str) -> Option<Text> {
     let mut tokens = tokens_of(text);
     match tokens.len() {

@@ -1,4 +1,4 @@
-//! Every example of `docs/query-language.md` means what the page says.
+//! Checks that every example in `docs/reference/query-language.md` behaves as documented.
 
 use siltstone_query::{ParseOptions, parse};
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::path::Path;
 const OPTIONS: ParseOptions = ParseOptions { now_ns: 1_767_355_200_000_000_000 };
 
 fn page() -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/query-language.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/query-language.md");
     std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("read {}: {error}", path.display()))
 }
 

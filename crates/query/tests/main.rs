@@ -1,6 +1,6 @@
-//! One program for all tests of the crate: each further one is linked with all that the crate needs once more.
+//! A single test binary for the crate, because every additional one would link all dependencies again.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod docs;
 mod properties;

@@ -1,4 +1,4 @@
-//! What holds for every string and every expression.
+//! Property tests over arbitrary strings and expressions.
 
 use proptest::prelude::*;
 use siltstone_core::{Severity, analyze};
@@ -14,7 +14,7 @@ fn tokens_of(text: &str) -> Vec<String> {
     tokens
 }
 
-/// Strings that are nearly queries: pieces of the language in any order.
+/// Generates almost valid queries from fragments of the language in any order.
 fn nearly_query() -> impl Strategy<Value = String> {
     let piece = prop::sample::select(vec![
         " ",
@@ -65,7 +65,7 @@ fn nearly_query() -> impl Strategy<Value = String> {
     prop::collection::vec(piece, 0..24).prop_map(|pieces| pieces.concat())
 }
 
-/// A string whose tokens the analyzer gives.
+/// Generates a token that the analyzer can produce.
 fn token() -> impl Strategy<Value = String> {
     prop_oneof!["[a-z0-9]{1,8}", "\\PC{1,6}", Just("İx".to_owned()), Just("and".to_owned())]
         .prop_filter_map("no token", |text| tokens_of(&text).into_iter().next())
@@ -95,7 +95,7 @@ fn bounds() -> impl Strategy<Value = Predicate> {
         Some((number, false)) => Bound::Excluded(number),
     };
     (bound(), bound()).prop_map(move |(lower, upper)| match (lower, upper) {
-        // Equal ends hold something only when both are included: keep them apart.
+        // A range with equal bounds is non-empty only if both are inclusive.
         (Some(left), Some(right)) if left.0.compare(right.0) == Ordering::Equal => {
             Predicate::Range(Bound::Included(left.0), Bound::Included(right.0))
         }
@@ -145,7 +145,7 @@ fn expr() -> impl Strategy<Value = Expr> {
     })
 }
 
-/// Parses, and checks what must hold of the outcome.
+/// Parses a text and checks the invariants of the result.
 fn check(text: &str) -> Result<(), TestCaseError> {
     match parse(text, &OPTIONS) {
         Ok(query) => {
@@ -202,7 +202,7 @@ fn every_letter_is_read_back_as_its_own_token() {
     for character in ('\0'..=char::MAX).filter(|character| character.is_alphanumeric()) {
         let mut found = None;
         analyze::tokens(character.to_string().as_bytes(), &mut String::new(), |token, _| found = Some(token.to_owned()));
-        // A mark that combines with a letter is no word alone.
+        // A combining mark on its own is not a token.
         let Some(token) = found else { continue };
         let expr = Expr::Text(Text::Term(token));
         let query = parse(&expr.to_string(), &OPTIONS).unwrap_or_else(|error| panic!("{}", error.render()));

@@ -1,55 +1,55 @@
-//! Why TLS is not set up.
+//! TLS configuration errors.
 
 use crate::reread::FileError;
 use std::path::PathBuf;
 
-/// Why TLS is not set up.
+/// An error in setting up TLS.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// A file is not read.
+    /// A file could not be read.
     #[error(transparent)]
     File(#[from] FileError),
-    /// A file does not hold what it should.
-    #[error("read {}: {what}", path.display())]
+    /// A file has invalid content.
+    #[error("failed to load {}: {what}", path.display())]
     Content {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The problem.
         what: String,
     },
-    /// Authorities that were given as text are none.
-    #[error("read the authorities of the other side: {what}")]
+    /// CA certificates given as text are invalid.
+    #[error("failed to load the peer's CA certificates: {what}")]
     Authorities {
-        /// What is wrong.
+        /// The problem.
         what: String,
     },
-    /// Nothing says whom to trust.
-    #[error("find the authorities that this system trusts: {what}; name a file of them")]
+    /// The system trust store has no usable certificates.
+    #[error("failed to load the system's CA certificates: {what}; specify a CA file")]
     NoSystemAuthorities {
-        /// What was found out.
+        /// The cause.
         what: String,
     },
-    /// The files do not fit.
-    #[error("set up TLS with {} and {}: {reason}", certificate.display(), key.display())]
+    /// The certificate and key do not match or are not supported.
+    #[error("failed to set up TLS with {} and {}: {reason}", certificate.display(), key.display())]
     Invalid {
         /// The certificate's file.
         certificate: PathBuf,
         /// The key's file.
         key: PathBuf,
-        /// What is wrong.
+        /// The problem.
         reason: String,
     },
-    /// The name is none.
-    #[error("expect the name {name:?} in certificates: it is neither a host's name nor an address")]
+    /// The server name is invalid.
+    #[error("invalid TLS server name {name:?}: expected a host name or an IP address")]
     Name {
-        /// What was given.
+        /// The given name.
         name: String,
     },
-    /// The library refuses its own settings: a bug.
+    /// The library rejected its own settings, which is a bug.
     #[cfg(feature = "rustls")]
-    #[error("set up TLS: {0}")]
+    #[error("failed to set up TLS: {0}")]
     Library(#[from] tokio_rustls::rustls::Error),
-    /// The program has nothing that speaks TLS.
-    #[error("set up TLS: {}", siltstone_core::left_out("TLS"))]
+    /// The binary was built without TLS.
+    #[error("failed to set up TLS: {}", siltstone_core::left_out("TLS"))]
     LeftOut,
 }

@@ -1,51 +1,51 @@
-//! What TLS is set up with.
+//! TLS configuration.
 
 use std::path::PathBuf;
 
-/// Whose certificates a client takes.
+/// The CAs that a client trusts.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Authorities {
-    /// Those that this system trusts.
+    /// The system trust store.
     System,
-    /// Those of a PEM file.
+    /// The CAs in a PEM file.
     File(PathBuf),
-    /// Those of a text in PEM.
+    /// The CAs in PEM text.
     Pem(Vec<u8>),
 }
 
-/// What a client trusts and shows.
+/// The TLS configuration of a client.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClientFiles {
-    /// Whose certificates it takes.
+    /// The trusted CAs.
     pub authorities: Authorities,
-    /// Its own certificate and the key, in PEM, for servers that ask for one.
+    /// The client certificate and key in PEM format, for mutual TLS.
     pub identity: Option<(PathBuf, PathBuf)>,
-    /// The name that the server's certificate carries, where that is not the host that is dialled.
+    /// The name to verify in the server's certificate, if it differs from the host being connected to.
     pub server_name: Option<String>,
 }
 
-/// The files of a server, in PEM.
+/// The TLS files of a server, in PEM format.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ServerFiles {
-    /// The server's certificate, with those between it and its authority.
+    /// The server certificate, followed by any intermediate certificates.
     pub certificate: PathBuf,
     /// Its key.
     pub key: PathBuf,
-    /// The authorities that clients' certificates must come from. Left out: clients need none.
+    /// The CAs that must have signed client certificates. If `None`, clients need no certificate.
     pub clients: Option<PathBuf>,
 }
 
-/// What is spoken over TLS.
+/// The application protocol over TLS.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Protocol {
     /// HTTP/1.1.
     Http1,
-    /// HTTP/2, as gRPC needs it.
+    /// HTTP/2, which gRPC requires.
     Http2,
 }
 
 impl Protocol {
-    /// Its name in a handshake. Source: RFC 7301, and IANA's "TLS ALPN Protocol IDs".
+    /// Returns the ALPN protocol id. Source: RFC 7301, and IANA's "TLS ALPN Protocol IDs".
     pub(crate) const fn alpn(self) -> &'static [u8] {
         match self {
             Self::Http1 => b"http/1.1",

@@ -1,10 +1,10 @@
-//! TLS with certificates that are renewed while the program runs.
+//! TLS with certificate rotation at runtime.
 //!
-//! A server ([`ServerTls`]) and a client ([`ClientTls`]) look at their PEM files when a connection is made ([`crate::reread`]): what was renewed
-//! counts from then on, connections that live are not cut, and a broken new file keeps the old one in use. What is deliberately not here: flags, and
-//! what a person should do about a failure; [`Fault`] only tells what it is.
+//! A server ([`ServerTls`]) and a client ([`ClientTls`]) check their PEM files for each new connection ([`crate::reread`]). Renewed files
+//! apply from then on, existing connections stay open, and an invalid new file leaves the old one in use. Not handled here: flags, and advice on
+//! fixing a failure; [`Fault`] only classifies it.
 
-#![cfg_attr(not(feature = "rustls"), allow(dead_code, reason = "a few lines that only TLS needs stay where they are"))]
+#![cfg_attr(not(feature = "rustls"), allow(dead_code, reason = "some shared code is only used with TLS"))]
 
 mod error;
 mod fault;

@@ -1,8 +1,8 @@
-//! Small files that others renew while the program runs: certificates, keys, tokens.
+//! Automatic reloading of small files that are rotated at runtime: certificates, keys and tokens.
 //!
-//! [`Reread`] looks at its files when it is asked for what they mean, and makes that anew when they have changed. What can't be used is told in the
-//! log, and what was read before goes on being used. Files are compared by what they hold: whoever renews them may write, rename, or turn a link, as
-//! kubelet does with a mounted Secret. What is deliberately not here: a task that watches. Nobody needs a new file before somebody asks for it.
+//! [`Reread`] checks its files when its value is requested, and rebuilds the value if they have changed. Invalid content is logged, and the
+//! previous value stays in use. Files are compared by content, so they can be overwritten, renamed, or swapped through a symlink, as the kubelet
+//! does with a mounted Secret. There is no background watcher, because a new file is not needed until it is used.
 
 use parking_lot::{Mutex, RwLock};
 use std::fmt::{self, Display};
@@ -11,25 +11,25 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Often enough that a token that was taken back, or a certificate that was renewed, counts within seconds.
+/// The check interval. A revoked token or a renewed certificate takes effect within seconds.
 pub const LOOK_EVERY: Duration = Duration::from_secs(2);
 
-/// A file is not read.
+/// A file could not be read.
 #[derive(Debug, thiserror::Error)]
-#[error("read {}: {source}", path.display())]
+#[error("failed to read {}: {source}", path.display())]
 pub struct FileError {
     /// The file.
     pub path: PathBuf,
-    /// What the system said.
+    /// The I/O error.
     pub source: io::Error,
 }
 
-/// What the files hold, in their order.
+/// The contents of the files, in order.
 type Contents = Vec<Vec<u8>>;
 
 type Make<T> = dyn Fn(&[Vec<u8>]) -> Result<T, String> + Send + Sync;
 
-/// What some files mean, as they are now.
+/// A value built from files and reloaded when they change.
 pub struct Reread<T> {
     paths: Vec<PathBuf>,
     look_every: Duration,
@@ -38,20 +38,20 @@ pub struct Reread<T> {
     look: Mutex<Look>,
 }
 
-/// The last look at the files.
+/// The result of the last check.
 struct Look {
     at: Instant,
-    /// What they held, if they were read.
+    /// The contents, if they could be read.
     tried: Option<Contents>,
-    /// Why that is not used.
+    /// The reason why those contents are not in use.
     trouble: Option<String>,
 }
 
 impl<T> Reread<T> {
-    /// Reads the files for the first time. From then on they are looked at when somebody asks, though no more often than `look_every`.
+    /// Loads the files. They are then rechecked on access, at most once per `look_every`.
     ///
     /// # Errors
-    /// What `make` says, or that a file is not read.
+    /// Fails if a file cannot be read or `make` fails.
     pub fn open<E, F>(paths: Vec<PathBuf>, look_every: Duration, make: F) -> Result<Self, E>
     where
         E: From<FileError> + Display,
@@ -64,7 +64,7 @@ impl<T> Reread<T> {
         Ok(Self { paths, look_every, make, good, look: Mutex::new(Look { at, tried: Some(contents), trouble: None }) })
     }
 
-    /// What the files mean. Whoever asks while another looks at them gets what was read before.
+    /// Returns the current value. While another caller is checking the files, returns the previous value without waiting.
     pub fn current(&self) -> Arc<T> {
         if let Some(mut look) = self.look.try_lock() {
             self.look_at(&mut look);
@@ -72,7 +72,7 @@ impl<T> Reread<T> {
         self.good.read().clone()
     }
 
-    /// Why the files as they are now are not used, if they are not.
+    /// Returns the error if the current file contents could not be loaded.
     pub fn trouble(&self) -> Option<String> {
         let mut look = self.look.lock();
         self.look_at(&mut look);
@@ -85,7 +85,7 @@ impl<T> Reread<T> {
         }
         let mut made = self.make_if_new(look);
         if matches!(made, Some(Err(_))) {
-            // They may have been caught between two writes.
+            // The files may have been read between two writes, so try once more.
             made = self.make_if_new(look).or(made);
         }
         look.at = Instant::now();
@@ -95,21 +95,21 @@ impl<T> Reread<T> {
             Some(Ok(new)) => {
                 *self.good.write() = Arc::new(new);
                 if look.trouble.take().is_some() {
-                    tracing::warn!(files = files(), "files that could not be used can be, and are");
+                    tracing::warn!(files = files(), "reloaded files after an earlier failure");
                 } else {
-                    tracing::info!(files = files(), "files have changed, and are used as they are now");
+                    tracing::info!(files = files(), "reloaded changed files");
                 }
             }
             Some(Err(reason)) => {
                 if look.trouble.as_ref() != Some(&reason) {
-                    tracing::warn!(files = files(), reason, "files have changed and can't be used: what they held before goes on being used");
+                    tracing::warn!(files = files(), reason, "failed to reload changed files; keeping the previous contents");
                 }
                 look.trouble = Some(reason);
             }
         }
     }
 
-    /// None where they hold what they held at the last look.
+    /// Returns `None` if the contents are unchanged since the last check.
     fn make_if_new(&self, look: &mut Look) -> Option<Result<T, String>> {
         match read(&self.paths) {
             Ok(contents) if look.tried.as_ref() == Some(&contents) => None,
@@ -128,7 +128,7 @@ impl<T> Reread<T> {
 
 impl<T> fmt::Debug for Reread<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // What they hold may be secret.
+        // The contents may be secret.
         f.debug_struct("Reread").field("paths", &self.paths).finish_non_exhaustive()
     }
 }
@@ -150,7 +150,7 @@ mod tests {
         Content(String),
     }
 
-    /// The sum of the numbers that the files hold.
+    /// Sums the numbers in the files.
     fn sum(contents: &[Vec<u8>]) -> Result<i64, Bad> {
         let text = contents.iter().map(|bytes| String::from_utf8_lossy(bytes).into_owned()).collect::<Vec<_>>().join(" ");
         text.split_whitespace().map(str::parse::<i64>).sum::<Result<_, _>>().map_err(|_| Bad::Content(text))
@@ -174,7 +174,7 @@ mod tests {
         assert!(sum.trouble().is_some_and(|trouble| trouble.contains("four")));
         fs::remove_file(dir.path().join("b")).expect("remove");
         assert_eq!(*sum.current(), 5);
-        assert!(sum.trouble().is_some_and(|trouble| trouble.starts_with("read ")));
+        assert!(sum.trouble().is_some_and(|trouble| trouble.starts_with("failed to read ")));
         fs::write(dir.path().join("b"), "4").expect("write");
         assert_eq!((*sum.current(), sum.trouble()), (5, None), "what comes back as it was is no trouble");
     }

@@ -1,19 +1,16 @@
-//! In place of `secure` where the program is built without it: says so. Connections in the clear are served all the same.
+//! Stub for `secure` in builds without TLS. Opening TLS fails with an explanation; plaintext connections still work.
 
 use crate::{ClientFiles, Protocol, ServerFiles, ServerStream, TlsError};
 use std::convert::Infallible;
 use tokio::net::TcpStream;
 use tonic::transport::{Channel, Endpoint, Uri};
 
-/// What a client trusts and shows, of which there can be nothing.
+/// The client TLS configuration, which cannot be constructed in this build.
 #[derive(Clone, Debug)]
 pub struct ClientTls(Infallible);
 
 impl ClientTls {
-    /// Reads no files.
-    ///
-    /// # Errors
-    /// [`TlsError::LeftOut`], always.
+    /// Always fails with [`TlsError::LeftOut`].
     pub fn open(_: ClientFiles) -> Result<Self, TlsError> {
         Err(TlsError::LeftOut)
     }
@@ -31,23 +28,17 @@ impl ClientTls {
     }
 
     /// Never called.
-    ///
-    /// # Errors
-    /// None.
     pub async fn connect(&self, _: Endpoint) -> Result<Channel, tonic::transport::Error> {
         match self.0 {}
     }
 }
 
-/// A server's certificate, of which there can be none.
+/// The server TLS configuration, which cannot be constructed in this build.
 #[derive(Clone, Debug)]
 pub struct ServerTls(Infallible);
 
 impl ServerTls {
-    /// Reads no files.
-    ///
-    /// # Errors
-    /// [`TlsError::LeftOut`], always.
+    /// Always fails with [`TlsError::LeftOut`].
     pub fn open(_: ServerFiles) -> Result<Self, TlsError> {
         Err(TlsError::LeftOut)
     }

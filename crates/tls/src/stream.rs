@@ -1,4 +1,4 @@
-//! A connection that a server took, with TLS or in the clear.
+//! An accepted connection, with TLS or in plaintext.
 
 use std::future::Future;
 use std::io;
@@ -15,7 +15,7 @@ impl<S> Secured for S where S: AsyncRead + AsyncWrite + Send + Unpin {}
 
 pub(crate) type Opening = Pin<Box<dyn Future<Output = io::Result<Box<dyn Secured>>> + Send>>;
 
-/// A connection that a server took, with TLS or in the clear.
+/// An accepted connection, with TLS or in plaintext.
 pub struct ServerStream {
     info: TcpConnectInfo,
     state: State,
@@ -23,25 +23,25 @@ pub struct ServerStream {
 
 enum State {
     Plain(TcpStream),
-    /// The handshake is under way.
+    /// The handshake is in progress.
     Opening(Opening),
     Open(Box<dyn Secured>),
     Failed,
 }
 
 impl ServerStream {
-    /// In the clear.
+    /// Wraps a plaintext connection.
     #[must_use]
     pub fn plain(stream: TcpStream) -> Self {
         Self { info: stream.connect_info(), state: State::Plain(stream) }
     }
 
-    /// Over TLS, with a handshake that is made as the connection is first read or written.
+    /// Wraps a TLS connection whose handshake runs on the first read or write.
     pub(crate) fn opening(info: TcpConnectInfo, opening: Opening) -> Self {
         Self { info, state: State::Opening(opening) }
     }
 
-    /// Goes on with the handshake, if it is not done.
+    /// Drives the handshake if it is not complete.
     fn poll_open(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         if let State::Opening(opening) = &mut self.state {
             match ready!(opening.as_mut().poll(context)) {
@@ -56,7 +56,7 @@ impl ServerStream {
     }
 }
 
-/// After an error that was told already.
+/// The error for any use after a failed handshake, which was already reported.
 fn failed() -> io::Error {
     io::ErrorKind::NotConnected.into()
 }
@@ -91,7 +91,7 @@ impl AsyncWrite for ServerStream {
         }
     }
 
-    /// Both kinds take several parts at once.
+    /// Both kinds of stream support vectored writes.
     fn is_write_vectored(&self) -> bool {
         true
     }
@@ -109,7 +109,7 @@ impl AsyncWrite for ServerStream {
         match &mut self.state {
             State::Plain(stream) => Pin::new(stream).poll_shutdown(context),
             State::Open(stream) => Pin::new(stream.as_mut()).poll_shutdown(context),
-            // Nothing was said yet.
+            // No data was sent yet.
             State::Opening(_) | State::Failed => Poll::Ready(Ok(())),
         }
     }

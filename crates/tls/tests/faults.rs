@@ -1,4 +1,4 @@
-//! Who can't speak with whom, and what is said of it.
+//! Mismatched TLS configurations, and how each failure is classified.
 
 use crate::support::{Authority, ask, client_of, endpoint, serve, server_of};
 use siltstone_tls::{Authorities, ClientFiles, ClientTls, Fault, Protocol};
@@ -58,6 +58,6 @@ fn what_is_no_certificate_is_named() {
     let authority = Authority::new();
     let open = |authorities| ClientTls::open(ClientFiles { authorities, identity: None, server_name: None }).unwrap_err().to_string();
     let missing = authority.path("missing");
-    assert!(open(Authorities::File(missing.clone())).starts_with(&format!("read {}: ", missing.display())));
-    assert!(open(Authorities::Pem(b"nothing".to_vec())).contains("no certificate in PEM"));
+    assert!(open(Authorities::File(missing.clone())).starts_with(&format!("failed to read {}: ", missing.display())));
+    assert!(open(Authorities::Pem(b"nothing".to_vec())).contains("no PEM certificate found"));
 }

@@ -1,7 +1,7 @@
-//! Servers and clients that speak TLS for real, on loopback.
+//! Real TLS servers and clients on loopback.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
-#![allow(unreachable_pub, reason = "a test program has no outside, so `pub` is the short form of `pub(crate)`")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
+#![allow(unreachable_pub, reason = "in a test binary, `pub` is equivalent to `pub(crate)`")]
 
 mod faults;
 mod renewal;

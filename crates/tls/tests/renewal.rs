@@ -1,4 +1,4 @@
-//! Certificates that are renewed while calls are made.
+//! Certificate rotation while requests are in flight.
 
 use crate::support::{Authority, ask, client_of, endpoint, serve, server_of};
 use std::sync::Arc;
@@ -41,7 +41,7 @@ async fn a_broken_new_certificate_leaves_the_old_one_in_use() {
     let address = serve(Some(tls.clone())).await;
     std::fs::write(&files.0, "nothing").unwrap();
     ask(client_of(&authority).connect_lazy(endpoint(address))).await.expect("the old one serves");
-    assert!(tls.trouble().is_some_and(|trouble| trouble.contains("server.cert") && trouble.contains("no certificate in PEM")));
+    assert!(tls.trouble().is_some_and(|trouble| trouble.contains("server.cert") && trouble.contains("no PEM certificate found")));
     authority.identity("server", "127.0.0.1");
     assert_eq!(tls.trouble(), None);
 }

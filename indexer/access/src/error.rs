@@ -1,55 +1,55 @@
-//! Why a caller is not known, or why nobody can be told apart.
+//! Authentication errors.
 
 use siltstone_core::ErrorKind;
 use siltstone_tls::reread::FileError;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-/// Why a call has no scope, or why an authenticator can't be set up.
+/// A failure to authenticate a request or to set up an authenticator.
 #[derive(Debug, thiserror::Error)]
 pub enum AuthError {
-    /// Tokens are in use, and the call had none.
-    #[error("identify the caller: the call has no token; send it as \"authorization: Bearer TOKEN\" (--token or SILTSTONE_TOKEN)")]
+    /// Tokens are required, and the request had none.
+    #[error("authentication failed: the request has no token; send it as \"authorization: Bearer TOKEN\" (--token or SILTSTONE_TOKEN)")]
     NoToken,
-    /// The token is not one of ours.
-    #[error("identify the caller: the token is not known here; ask the operator of this server for one")]
+    /// The token is unknown.
+    #[error("authentication failed: unknown token; ask an administrator of this server for one")]
     UnknownToken,
-    /// Who knows the callers, or their rights, does not answer, and no answer of before is young enough.
-    #[error("identify the caller: {reason}; try again")]
+    /// The identity or permission provider is unavailable, and no cached result is recent enough.
+    #[error("failed to check the caller's identity and permissions: {reason}; try again")]
     Unavailable {
-        /// What happened.
+        /// The cause.
         reason: String,
     },
-    /// The bind address is open to others and nobody would be asked who they are.
+    /// The listen address is reachable from other hosts, but authentication is not configured.
     #[error(
-        "listen on {addr}: that address is reachable by others, and without tokens every caller could read every namespace; give --tokens FILE, or listen on 127.0.0.1"
+        "cannot listen on {addr} without authentication: other hosts could read every namespace; use --tokens FILE, or listen on 127.0.0.1"
     )]
     OpenWithoutTokens {
-        /// The address that was asked for.
+        /// The requested address.
         addr: SocketAddr,
     },
-    /// The token file can't be read.
-    #[error("read token file {path:?}: {source}")]
+    /// The token file could not be read.
+    #[error("failed to read token file {path:?}: {source}")]
     ReadTokens {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
-    /// The token file has the wrong shape.
+    /// The token file is invalid.
     #[error(
-        "read token file {path:?}: {reason}; it is a JSON list of {{\"token\", \"principal\", \"read\": [], \"write\": [], \"administer\": []}}, with \"*\" for every namespace"
+        "invalid token file {path:?}: {reason}; it must be a JSON list of {{\"token\", \"principal\", \"read\": [], \"write\": [], \"administer\": []}}, with \"*\" for every namespace"
     )]
     ParseTokens {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         reason: String,
     },
 }
 
 impl AuthError {
-    /// What the caller should do about it.
+    /// Returns the error kind.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {

@@ -1,10 +1,9 @@
-//! Who calls, and what they may do: from credentials to a [`CallerScope`]. The one place where scopes are made.
+//! Authentication and authorization: turns credentials into a [`CallerScope`]. This is the only place where scopes are created.
 //!
-//! A call is told apart first ([`Authenticator::identify`]), before anything else of it is read. What it may do is asked once its namespaces are
-//! known ([`Caller::scope`]): a directory of rights elsewhere is asked about these alone.
+//! A request is authenticated first ([`Authenticator::identify`]), before the rest of it is read. Its permissions are checked once its namespaces
+//! are known ([`Caller::scope`]), so an external provider is queried only for those namespaces.
 //!
-//! What is deliberately not here: what a scope allows (the core), transports (the services), and directories of rights that need a client of their
-//! own.
+//! Not handled here: what a scope allows (the core crate), transports (the services), and permission providers that need their own client.
 
 mod error;
 mod tokens;
@@ -18,10 +17,10 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// The header in which a caller may narrow its own scope to some namespaces, separated by commas.
+/// The header in which a caller can restrict its own scope to a comma-separated list of namespaces.
 pub const NARROW_HEADER: &str = "x-siltstone-namespaces";
 
-/// What came with a call.
+/// The credentials of a request.
 #[derive(Clone, Debug, Default)]
 pub struct Credentials {
     /// The token of `authorization: Bearer TOKEN`.
@@ -31,7 +30,7 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// The namespaces that the caller narrows itself to.
+    /// Returns the namespaces that the caller restricts itself to.
     #[must_use]
     pub fn narrowed_to(&self) -> Option<BTreeSet<String>> {
         let list = self.narrow.as_ref()?;
@@ -39,7 +38,7 @@ impl Credentials {
     }
 }
 
-/// What a caller wants to do with namespaces.
+/// A permission on namespaces.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Right {
     /// Search, count, tail.
@@ -50,41 +49,41 @@ pub enum Right {
     Administer,
 }
 
-/// What a call is about.
+/// The namespaces that a request concerns.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Asked<'a> {
     /// These namespaces.
     Namespaces(&'a BTreeSet<String>),
-    /// All of them, those that do not exist yet included, as for the models of a server.
+    /// All namespaces, including future ones, as for server-wide settings such as models.
     Everything,
 }
 
-/// Tells callers apart.
+/// Authenticates callers.
 #[async_trait]
 pub trait Authenticator: Send + Sync + 'static {
-    /// Who calls.
+    /// Identifies the caller.
     ///
     /// # Errors
-    /// [`AuthError`]: nobody who may call, or nobody knows just now.
+    /// Fails if the credentials are missing or unknown, or the provider is unavailable.
     async fn identify(&self, credentials: &Credentials) -> Result<Arc<dyn Caller>, AuthError>;
 
-    /// Why callers are known by what was right before, and not by what is there now.
+    /// Returns the reason if the authenticator is using stale data.
     fn trouble(&self) -> Option<String> {
         None
     }
 }
 
-/// Somebody who is known.
+/// An authenticated caller.
 #[async_trait]
 pub trait Caller: Send + Sync {
-    /// What it may do, as far as is asked: of other namespaces the scope may know nothing, and then allows nothing.
+    /// Returns the caller's permissions for the requested namespaces. The scope may deny other namespaces without having checked them.
     ///
     /// # Errors
-    /// [`AuthError::Unavailable`] where nobody knows just now.
+    /// [`AuthError::Unavailable`] if the permissions cannot be determined at the moment.
     async fn scope(&self, right: Right, asked: Asked<'_>) -> Result<CallerScope, AuthError>;
 }
 
-/// A scope that is known as a whole.
+/// A scope that is fully known in advance.
 #[async_trait]
 impl Caller for CallerScope {
     async fn scope(&self, _: Right, _: Asked<'_>) -> Result<CallerScope, AuthError> {
@@ -92,15 +91,15 @@ impl Caller for CallerScope {
     }
 }
 
-/// Everyone may do everything: only for a server that listens on loopback.
+/// Grants every permission to every caller. Only for a server that listens on loopback.
 #[derive(Debug)]
 pub struct AllowAllOnLoopback(());
 
 impl AllowAllOnLoopback {
-    /// Allowed only when every bind address is a loopback address.
+    /// Succeeds only if every listen address is a loopback address.
     ///
     /// # Errors
-    /// [`AuthError::OpenWithoutTokens`] naming the first address that is not.
+    /// [`AuthError::OpenWithoutTokens`], with the first address that is not.
     pub fn for_binds(binds: &[SocketAddr]) -> Result<Self, AuthError> {
         match binds.iter().find(|addr| !addr.ip().is_loopback()) {
             Some(addr) => Err(AuthError::OpenWithoutTokens { addr: *addr }),
@@ -117,7 +116,7 @@ impl Authenticator for AllowAllOnLoopback {
     }
 }
 
-/// Two ways to be known: whom the first does not know, the second is asked about.
+/// Chains two authenticators: a token that the first does not know is passed to the second.
 pub struct Either(pub Arc<dyn Authenticator>, pub Arc<dyn Authenticator>);
 
 #[async_trait]

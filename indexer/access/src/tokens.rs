@@ -1,4 +1,4 @@
-//! Tokens from a file, each with what it may do.
+//! Static tokens and their permissions, loaded from a file.
 
 use crate::{AuthError, Authenticator, Caller, Credentials};
 use async_trait::async_trait;
@@ -10,10 +10,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Tokens from a file, each with what it may do. The file is read anew when it changes: a token that is gone from it is known no more.
+/// Static tokens and their permissions. The file is reloaded when it changes, so removing a token revokes it.
 pub struct StaticTokens(Reread<Scopes>);
 
-/// By the hash of the token: the lookup's timing then says nothing about the token's characters.
+/// Keyed by the token's hash, so that lookup timing reveals nothing about the token.
 type Scopes = HashMap<blake3::Hash, CallerScope>;
 
 #[derive(Deserialize)]
@@ -29,7 +29,7 @@ struct TokenRecord {
     administer: BTreeSet<String>,
 }
 
-/// A token shorter than this could be guessed by trying.
+/// A shorter token could be guessed by brute force.
 const TOKEN_BYTES_MIN: usize = 16;
 
 impl StaticTokens {
@@ -58,13 +58,13 @@ fn scopes_of(json: &[u8]) -> Result<Scopes, String> {
         }
         let scope = CallerScope::from_authenticator(Principal(principal.clone()), set_of(read), set_of(write), set_of(administer));
         if scopes.insert(blake3::hash(token.as_bytes()), scope).is_some() {
-            return Err(format!("the token of {principal:?} stands there twice"));
+            return Err(format!("the token of {principal:?} appears more than once"));
         }
     }
     Ok(scopes)
 }
 
-/// What the parser says, without a value that stands where another kind belongs: it may be a token, and this is told in the log and in the status.
+/// Removes the offending value from a parser error. It could be a token, and the error appears in logs and in the status.
 fn without_values(reason: String) -> String {
     match reason.rsplit_once(", expected ") {
         Some((wrong, expected)) if wrong.starts_with("invalid ") => format!("expected {expected}"),
@@ -86,7 +86,7 @@ impl Authenticator for StaticTokens {
 
     fn trouble(&self) -> Option<String> {
         let reason = self.0.trouble()?;
-        Some(format!("tokens are those of before: {reason}"))
+        Some(format!("still using the previous tokens: {reason}"))
     }
 }
 

@@ -1,4 +1,4 @@
-//! A connection to a server, with the caller's token on every call.
+//! A connection to a server that adds the caller's token to every request.
 
 use crate::balance::{BalancedChannel, Resolver, Servers, are_several, system_resolver};
 use crate::dial::Dialler;
@@ -19,49 +19,49 @@ use tonic::{Request, Status};
 /// Long enough for a loaded machine, short enough that a wrong address is noticed.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Where none of several servers has answered by then, each is asked why.
+/// If none of several servers has responded by then, each is connected to directly to find out why.
 const DIAGNOSE_AFTER: Duration = Duration::from_millis(300);
 
-/// The largest answer: 10,000 rows of bodies of up to 1 MiB do not fit, ten thousand ordinary lines fit many times over.
+/// Maximum response size. 10,000 typical lines fit many times over, but 10,000 bodies of 1 MiB do not.
 pub(crate) const ANSWER_BYTES_MAX: usize = 256 << 20;
 
-/// A channel whose calls carry the token.
+/// A channel whose requests carry the token.
 pub type AuthorizedChannel = InterceptedService<BalancedChannel, Authorization>;
 
-/// Where a server is, and who calls.
+/// The server address and the caller's credentials.
 #[derive(Clone)]
 pub struct ClientConfig {
-    /// `HOST:PORT` of gRPC, perhaps with `http://` or `https://` before it. The latter is called over TLS, and so is an address without either where
-    /// authorities are named. Calls are spread over several addresses with commas, and over the addresses of a name that has several.
+    /// The gRPC address as `HOST:PORT`, optionally prefixed with `http://` or `https://`. TLS is used with `https://`, or without a prefix if CAs
+    /// are configured. Requests are balanced over a comma-separated list, and over all addresses of a name.
     pub address: String,
-    /// The token that says who calls.
+    /// The authentication token.
     pub token: Option<String>,
-    /// A file with that token, where it is not given itself. Each call has what the file holds then.
+    /// A file that contains the token, used if `token` is not set. It is reloaded when it changes.
     pub token_file: Option<PathBuf>,
-    /// Over TLS: whose certificates are taken.
+    /// For TLS: the trusted CAs.
     pub authorities: Authorities,
-    /// Over TLS: the name that the server's certificate carries, where that is not the host of the address.
+    /// For TLS: the name to verify in the server's certificate, if it differs from the host of the address.
     pub server_name: Option<String>,
-    /// A call that has no answer by then fails. Left out: it waits for as long as the connection lives.
+    /// The request timeout. If `None`, a request waits as long as the connection is alive.
     pub call_timeout: Option<Duration>,
 }
 
 impl ClientConfig {
-    /// Without a token, and trusting whom the system trusts.
+    /// Creates a configuration without a token that uses the system trust store.
     pub fn new(address: impl ToString) -> Self {
         let address = address.to_string();
         Self { address, token: None, token_file: None, authorities: Authorities::System, server_name: None, call_timeout: None }
     }
 }
 
-/// A server that calls can be made to, or several of one cluster. Clones share the connections.
+/// A client for one server, or for several servers of one cluster. Clones share the connections.
 #[derive(Clone)]
 pub struct Client {
     channel: BalancedChannel,
     authorization: Authorization,
 }
 
-/// Adds the token to every call.
+/// Adds the token to every request.
 #[derive(Clone)]
 pub struct Authorization(Token);
 
@@ -75,10 +75,7 @@ impl Interceptor for Authorization {
 }
 
 impl Client {
-    /// Connects, trying once, and makes sure that a server answers.
-    ///
-    /// # Errors
-    /// [`ClientError`], which names the address.
+    /// Connects without retrying, and verifies that a server responds. An error names the address.
     pub async fn connect(config: &ClientConfig) -> Result<Self, ClientError> {
         Self::connect_with(config, &system_resolver()).await
     }
@@ -104,31 +101,31 @@ impl Client {
         Ok(Self { channel: BalancedChannel { single, servers, call_timeout: config.call_timeout }, authorization })
     }
 
-    /// For calls that are passed on as they are.
+    /// Returns the raw channel, for proxying requests.
     #[must_use]
     pub fn channel(&self) -> AuthorizedChannel {
         InterceptedService::new(self.channel.clone(), self.authorization.clone())
     }
 
-    /// Queries.
+    /// Returns the search client.
     #[must_use]
     pub fn search(&self) -> SearchClient<AuthorizedChannel> {
         SearchClient::with_interceptor(self.channel.clone(), self.authorization.clone()).max_decoding_message_size(ANSWER_BYTES_MAX)
     }
 
-    /// Entries.
+    /// Returns the ingest client.
     #[must_use]
     pub fn ingest(&self) -> IngestClient<AuthorizedChannel> {
         IngestClient::with_interceptor(self.channel.clone(), self.authorization.clone())
     }
 
-    /// Cost reports and prices.
+    /// Returns the client for cost reports and prices.
     #[must_use]
     pub fn costs(&self) -> CostsClient<AuthorizedChannel> {
         CostsClient::with_interceptor(self.channel.clone(), self.authorization.clone()).max_decoding_message_size(ANSWER_BYTES_MAX)
     }
 
-    /// Status, settling, models.
+    /// Returns the admin client, for status, flushing and compaction, and models.
     #[must_use]
     pub fn admin(&self) -> AdminClient<AuthorizedChannel> {
         AdminClient::with_interceptor(self.channel.clone(), self.authorization.clone()).max_decoding_message_size(ANSWER_BYTES_MAX)

@@ -1,15 +1,12 @@
-//! What the same container wrote before and after an entry.
+//! Fetches the context of an entry: what the same container logged before and after it.
 
 use siltstone_proto::v1::{Order, QuerySpec, Row, SearchRequest, SearchResponse};
 use tonic::{Response, Status};
 
-/// Rows of one answer at most.
+/// Maximum number of rows per response.
 const LIMIT_MAX: u32 = 10_000;
 
-/// The entries next to a row in one direction, the nearest first.
-///
-/// # Errors
-/// Those of `search`, which makes the calls.
+/// Returns the entries next to a row in one direction, nearest first. `search` sends the requests.
 pub async fn neighbours<F>(search: impl Fn(SearchRequest) -> F, row: &Row, order: Order, count: u32, min_commit: &str) -> Result<Vec<Row>, Status>
 where
     F: Future<Output = Result<Response<SearchResponse>, Status>>,
@@ -26,7 +23,7 @@ where
         min_commit: min_commit.to_owned(),
         ..QuerySpec::default()
     };
-    // The row itself comes first, unless others have its time: then more are asked for until it is there.
+    // The row itself comes first unless others share its timestamp. In that case, raise the limit until it is included.
     let mut limit = count + 1;
     loop {
         let request = SearchRequest { spec: Some(spec.clone()), limit, order: order.into(), ..SearchRequest::default() };
@@ -34,7 +31,7 @@ where
         let is_all = (rows.len() as u32) < limit || limit == LIMIT_MAX;
         let Some(at) = rows.iter().position(|other| other.address == row.address) else {
             if is_all {
-                // It has been removed since, or ten thousand others have its time.
+                // The row was deleted in the meantime, or 10,000 others share its timestamp.
                 return Ok(Vec::new());
             }
             limit = limit.saturating_mul(8).min(LIMIT_MAX);
@@ -47,7 +44,7 @@ where
     }
 }
 
-/// A query for everything that the container of a row wrote.
+/// Builds a query for all entries from the same container as a row.
 fn same_container(row: &Row) -> String {
     let tag = |name: &str, value: &str| match value {
         "" => format!("-{name}:*"),

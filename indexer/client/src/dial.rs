@@ -1,4 +1,4 @@
-//! From the text of an address to connections.
+//! Address parsing and connection setup.
 
 use crate::client::{CONNECT_TIMEOUT, ClientConfig};
 use crate::error::{ClientError, innermost};
@@ -9,10 +9,10 @@ use std::net::{Ipv6Addr, SocketAddr};
 use std::time::Duration;
 use tonic::transport::{Channel, Endpoint};
 
-/// A connection on which nothing is heard is asked this often whether it lives.
+/// Interval between keep-alive pings on an idle connection.
 const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(20);
 
-/// Where servers listen unless they are told otherwise: what an address without a port is told to add.
+/// The default server port, suggested when an address has none.
 const PORT_DEFAULT: u16 = 7070;
 
 /// Makes connections to one `HOST:PORT`.
@@ -24,7 +24,7 @@ pub(crate) struct Dialler {
 }
 
 impl Dialler {
-    /// One for each address of a configuration. Where one of them speaks TLS all do, so that the token never travels in the clear by mistake.
+    /// Creates one dialler per configured address. If any address uses TLS, all must, so that the token is never sent in plaintext by mistake.
     pub(crate) fn all_of(config: &ClientConfig) -> Result<Vec<Self>, ClientError> {
         let ClientConfig { address, authorities, server_name, .. } = config;
         let addresses = || address.split(',').map(str::trim);
@@ -35,7 +35,7 @@ impl Dialler {
             let wrong = |reason| ClientError::Address { address: address.to_owned(), reason };
             let Target { uri, speaks_tls } = target_of(address, any_speaks_tls)?;
             if speaks_tls != any_speaks_tls {
-                return Err(wrong("the other addresses are called over TLS".to_owned()));
+                return Err(wrong("the other addresses use TLS".to_owned()));
             }
             let endpoint = endpoint_of(uri).map_err(|error| wrong(error.to_string()))?;
             diallers.push(Self { address: address.to_owned(), endpoint, tls: None });
@@ -58,7 +58,7 @@ impl Dialler {
         self.place().parse::<SocketAddr>().is_err()
     }
 
-    /// Connects, trying once, and makes sure that a server answers.
+    /// Connects without retrying, and verifies that a server responds.
     pub(crate) async fn connect(&self, call_timeout: Option<Duration>) -> Result<Channel, ClientError> {
         let Self { address, endpoint, tls } = self;
         let endpoint = match call_timeout {
@@ -80,7 +80,8 @@ impl Dialler {
         Ok(channel)
     }
 
-    /// A way to one address of the host. Certificates and proxies still go by its name. `None` for an address that no URI can hold.
+    /// Returns a channel to one address of the host. Certificates and proxies still use the host name. Returns `None` if the address is not valid
+    /// in a URI.
     pub(crate) fn lazy_channel(&self, address: SocketAddr) -> Option<Channel> {
         let direct = endpoint_of(format!("http://{address}")).ok()?;
         Some(match &self.tls {
@@ -94,7 +95,7 @@ fn endpoint_of(uri: String) -> Result<Endpoint, tonic::transport::Error> {
     Ok(Endpoint::from_shared(uri)?.connect_timeout(CONNECT_TIMEOUT).http2_keep_alive_interval(KEEP_ALIVE_EVERY))
 }
 
-/// What an address says.
+/// A parsed address.
 #[derive(PartialEq, Eq, Debug)]
 struct Target {
     /// Always with `http://`: TLS comes from [`ClientTls`].
@@ -107,7 +108,7 @@ fn target_of(address: &str, prefers_tls: bool) -> Result<Target, ClientError> {
     let place = place.trim_end_matches('/');
     let speaks_tls = scheme.eq_ignore_ascii_case("https");
     if !speaks_tls && !scheme.eq_ignore_ascii_case("http") {
-        return Err(ClientError::Address { address: address.to_owned(), reason: format!("{scheme} is not spoken here") });
+        return Err(ClientError::Address { address: address.to_owned(), reason: format!("unsupported scheme {scheme}") });
     }
     if let Some(right) = with_port(place) {
         let before = &address[..address.find("://").map_or(0, |at| at + 3)];
@@ -116,19 +117,19 @@ fn target_of(address: &str, prefers_tls: bool) -> Result<Target, ClientError> {
     Ok(Target { uri: format!("http://{place}"), speaks_tls })
 }
 
-/// The place with a port, where it has none: HTTP's own would be tried, at which no server listens.
+/// Suggests the address with a port if it has none. Otherwise the HTTP default port would be used, where no server listens.
 fn with_port(place: &str) -> Option<String> {
     let is_port = |text: &str| text.parse::<u16>().is_ok_and(|port| port > 0);
     let (host, port) = place.rsplit_once(':').unwrap_or((place, ""));
     if place.parse::<Ipv6Addr>().is_ok() {
-        // Without brackets nobody can tell whether the last part is a port. One of four digits and more looks like one.
+        // Without brackets, the last group is ambiguous. Treat it as a port if it has four or more digits.
         let is_meant = port.len() > 3 && is_port(port) && host.parse::<Ipv6Addr>().is_ok();
         return Some(if is_meant { format!("[{host}]:{port}") } else { format!("[{place}]:{PORT_DEFAULT}") });
     }
     if is_port(port) && !host.is_empty() {
         return None;
     }
-    // The colons of an address of IPv6 stand in brackets.
+    // The colons of an IPv6 address are inside brackets.
     let host = if place.ends_with(']') { place } else { host };
     Some(format!("{}:{PORT_DEFAULT}", if host.is_empty() { "localhost" } else { host }))
 }
@@ -149,7 +150,7 @@ mod tests {
         }
         let target = |address| target_of(address, true).expect("an address");
         assert!(target("logs:7070").speaks_tls && !target("http://logs:7070").speaks_tls, "who names an authority means TLS");
-        assert!(matches!(target_of("ftp://logs:1", true), Err(ClientError::Address { reason, .. }) if reason.starts_with("ftp ")));
+        assert!(matches!(target_of("ftp://logs:1", true), Err(ClientError::Address { reason, .. }) if reason == "unsupported scheme ftp"));
     }
 
     #[test]

@@ -1,102 +1,102 @@
-//! Why there is no connection, or no answer.
+//! Connection and request errors.
 
 use siltstone_core::ErrorKind;
 use siltstone_tls::Fault;
 use tonic::{Code, Status};
 
-/// The trailer with the server's short name of an error.
+/// The trailer that carries the server's error code.
 pub const CODE_TRAILER: &str = "siltstone-code";
 
-/// The trailer with the request's fields that are wrong, separated by commas.
+/// The trailer that lists the invalid request fields, separated by commas.
 pub const FIELD_TRAILER: &str = "siltstone-field";
 
-/// Why there is no connection, or no answer.
+/// A connection or request error.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ClientError {
-    /// The token does not fit into a header.
-    #[error("read the token: it has printable ASCII characters only")]
+    /// The token is not a valid header value.
+    #[error("invalid token: it may only contain printable ASCII characters")]
     Token,
-    /// The address is none.
-    #[error("read the address {address:?}: {reason}; it is HOST:PORT")]
+    /// The address is invalid.
+    #[error("invalid address {address:?}: {reason}; expected HOST:PORT")]
     Address {
-        /// What was given.
+        /// The given address.
         address: String,
-        /// What is wrong with it.
+        /// The problem.
         reason: String,
     },
-    /// The address names no port.
-    #[error("read the address {address:?}: it has no port; write {right}")]
+    /// The address has no port.
+    #[error("invalid address {address:?}: missing port; use {right}")]
     NoPort {
-        /// What was given.
+        /// The given address.
         address: String,
-        /// The same with a port.
+        /// The suggested address with a port.
         right: String,
     },
-    /// The file of the token is not read, or holds none.
+    /// The token file is unreadable or contains no token.
     #[error("{reason}")]
     TokenFile {
-        /// The file, and what is wrong.
+        /// The file and the problem.
         reason: String,
     },
-    /// It is not known whose certificates are to be trusted.
+    /// The trusted CAs could not be loaded.
     #[error("{reason}")]
     Trust {
-        /// The file, and what is wrong.
+        /// The file and the problem.
         reason: String,
     },
-    /// TLS is spoken there, and the address asks for none.
-    #[error("connect to {address}: TLS is spoken there; put https:// before the address")]
+    /// The server requires TLS, but the address does not specify it.
+    #[error("failed to connect to {address}: the server requires TLS; prefix the address with https://")]
     WantsTls {
-        /// What was given.
+        /// The given address.
         address: String,
     },
-    /// No connection over TLS comes about.
-    #[error("connect to {address}: {cause}")]
+    /// The TLS handshake failed.
+    #[error("failed to connect to {address}: {cause}")]
     Tls {
-        /// What was given.
+        /// The given address.
         address: String,
-        /// What is wrong.
+        /// The kind of failure.
         fault: Fault,
-        /// The same in the words of the library.
+        /// The library's error message.
         cause: String,
     },
-    /// Nobody takes connections there.
-    #[error("connect to {address}: {cause}")]
+    /// The server could not be reached.
+    #[error("failed to connect to {address}: {cause}")]
     Unreachable {
-        /// Where.
+        /// The given address.
         address: String,
-        /// What the system says.
+        /// The system's error message.
         cause: String,
     },
-    /// Connections are taken, and nothing comes back.
-    #[error("connect to {address}: it takes connections and has not answered within {waited_s} s")]
+    /// The server accepts connections but does not respond.
+    #[error("failed to connect to {address}: the connection was accepted, but there was no response within {waited_s} s")]
     Silent {
-        /// Where.
+        /// The given address.
         address: String,
-        /// How long that was waited for.
+        /// The time waited.
         waited_s: u64,
     },
-    /// Something else than gRPC is spoken there.
-    #[error("connect to {address}: what answers there speaks HTTP/1.1 and not gRPC")]
+    /// The server does not use gRPC.
+    #[error("failed to connect to {address}: the server uses HTTP/1.1, not gRPC")]
     SpeaksHttp1 {
-        /// Where.
+        /// The given address.
         address: String,
     },
-    /// The connection broke before anything was asked.
-    #[error("connect to {address}: {cause}")]
+    /// The connection broke before the first request.
+    #[error("failed to connect to {address}: {cause}")]
     Broken {
-        /// Where.
+        /// The given address.
         address: String,
-        /// What broke.
+        /// The cause.
         cause: String,
     },
-    /// The server's answer to a call.
+    /// The server returned an error.
     #[error(transparent)]
     Call(#[from] CallError),
 }
 
 impl ClientError {
-    /// What the caller should do about it.
+    /// Returns the error kind.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
@@ -107,7 +107,7 @@ impl ClientError {
             | Self::NoPort { .. }
             | Self::SpeaksHttp1 { .. }
             | Self::WantsTls { .. } => ErrorKind::InvalidInput,
-            // It is renewed.
+            // The certificate may be renewed, so a retry can succeed.
             Self::Tls { fault: Fault::NotValidNow, .. } => ErrorKind::Unavailable,
             Self::Tls { .. } => ErrorKind::InvalidInput,
             Self::Unreachable { .. } | Self::Silent { .. } | Self::Broken { .. } => ErrorKind::Unavailable,
@@ -125,7 +125,7 @@ impl ClientError {
         }
     }
 
-    /// The request's fields that are wrong, as the messages name them. Empty where the server does not say, or where it is not a field.
+    /// Returns the invalid request fields by their protobuf names. Empty if the server named none or the error is not about a field.
     #[must_use]
     pub fn fields(&self) -> &[String] {
         match self {
@@ -141,17 +141,17 @@ impl From<Status> for ClientError {
     }
 }
 
-/// What a server said instead of an answer.
+/// An error returned by a server.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct CallError {
-    /// What the caller should do about it. Of a write, what is unavailable may yet have happened: repeat it under the same key.
+    /// The error kind. A write that failed as unavailable may still have been applied; retry it with the same key.
     pub kind: ErrorKind,
-    /// The server's short name of the error. Older servers send none.
+    /// The server's error code. Older servers send none.
     pub code: Option<String>,
-    /// The request's fields that are wrong, as the messages name them. Older servers name none.
+    /// The invalid request fields by their protobuf names. Older servers name none.
     pub fields: Vec<String>,
-    /// For people.
+    /// The human-readable message.
     pub message: String,
 }
 
@@ -160,14 +160,14 @@ impl From<Status> for CallError {
         let trailer = |name| status.metadata().get(name).and_then(|value| value.to_str().ok());
         let fields = trailer(FIELD_TRAILER).unwrap_or_default().split(',').map(str::trim).filter(|name| !name.is_empty());
         let message = match status.message() {
-            "" => format!("the server answered {}", status.code()),
+            "" => format!("the server returned {}", status.code()),
             message => message.to_owned(),
         };
         Self { kind: kind_of(status.code()), code: trailer(CODE_TRAILER).map(str::to_owned), fields: fields.map(str::to_owned).collect(), message }
     }
 }
 
-/// The server's `code_of`, backwards, and what gRPC itself says of a call.
+/// The inverse of the server's `code_of`, extended to the codes that gRPC itself produces.
 const fn kind_of(code: Code) -> ErrorKind {
     match code {
         Code::InvalidArgument | Code::OutOfRange => ErrorKind::InvalidInput,
@@ -210,6 +210,6 @@ mod tests {
     fn an_old_server_names_neither_and_a_status_without_a_message_has_its_code() {
         let error = CallError::from(Status::new(Code::Unimplemented, ""));
         assert_eq!((error.kind, error.code, error.fields.len()), (ErrorKind::Unsupported, None, 0));
-        assert!(error.message.starts_with("the server answered "), "{}", error.message);
+        assert!(error.message.starts_with("the server returned "), "{}", error.message);
     }
 }

@@ -1,4 +1,4 @@
-//! A sign of life before the first call: whatever else takes connections is found out here, before anything waits for it.
+//! A health check before the first request. It detects other kinds of servers early, before a request would hang on them.
 
 use crate::client::CONNECT_TIMEOUT;
 use crate::error::{ClientError, innermost};
@@ -10,17 +10,17 @@ use tonic::transport::Channel;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 
-/// A server that is there greets at once; this long is for one that has much to do.
+/// A healthy server responds immediately. This timeout allows for a busy one.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What every HTTP/2 connection begins with. Source: RFC 9113, section 3.4.
+/// The HTTP/2 connection preface. Source: RFC 9113, section 3.4.
 const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/// A server that has another protocol to name does so in one short message, and at once.
+/// Limits for a protocol mismatch reply, which is short and immediate.
 const ANSWER_BYTES_MAX: u64 = 1_024;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Makes sure that what answers is a server.
+/// Verifies that the peer is a gRPC server.
 pub(crate) async fn greet(channel: &Channel, address: &str, speaks_tls: bool) -> Result<(), ClientError> {
     let request = HealthCheckRequest { service: String::new() };
     let answer = tokio::time::timeout(GREETING_TIMEOUT, HealthClient::new(channel.clone()).check(request)).await;
@@ -42,7 +42,7 @@ pub(crate) async fn greet(channel: &Channel, address: &str, speaks_tls: bool) ->
     }
     match broken {
         Some(cause) => Err(ClientError::Broken { address: address.to_owned(), cause }),
-        // A server that knows no health service, or says that it is not well, is a server.
+        // A server that has no health service, or reports that it is unhealthy, is still a gRPC server.
         None => Ok(()),
     }
 }
@@ -51,7 +51,7 @@ fn place_of(address: &str) -> &str {
     address.split_once("://").map_or(address, |(_, place)| place).trim_end_matches('/')
 }
 
-/// Whether a server is there that speaks TLS and says so. A connection may be gone before that was heard: here it is listened to.
+/// Whether the server replies that it requires TLS. The gRPC connection may close before that reply is read, so this probes separately.
 async fn wants_tls(address: &str) -> bool {
     let mut answer = Vec::new();
     let ask = async {
@@ -59,12 +59,12 @@ async fn wants_tls(address: &str) -> bool {
         stream.write_all(HTTP2_PREFACE).await?;
         stream.take(ANSWER_BYTES_MAX).read_to_end(&mut answer).await
     };
-    // What came until then is what there is to hear.
+    // Use whatever arrived before the timeout.
     let _ = tokio::time::timeout(ANSWER_TIMEOUT, ask).await;
     Fault::of(&String::from_utf8_lossy(&answer)) == Some(Fault::WantsTls)
 }
 
-/// Whether an HTTP/1.1 server is there: such a one just hangs up on what it does not understand.
+/// Whether the peer is an HTTP/1.1 server, which just closes the connection on an HTTP/2 preface.
 async fn speaks_http1(address: &str) -> bool {
     let addr = place_of(address);
     let ask = async {

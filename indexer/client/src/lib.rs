@@ -1,9 +1,9 @@
-//! Calls to a Siltstone server, for whoever is not one of its own roles: the CLI, the operator, peers, tests.
+//! The gRPC client for a Siltstone server, used by the CLI, the operator, peers and tests.
 //!
-//! [`Client::connect`] makes sure that a server answers, and gives generated clients that carry the caller's token. What these return as a
-//! `tonic::Status` becomes a [`CallError`] by `?`, where a program must decide by it. With several servers, reads and writes that have a key are
-//! repeated at another. What is deliberately not here: repeating calls to a single server, flags and hints for people (`cli`), and the
-//! metadata group (`siltstone-metadata-client`).
+//! [`Client::connect`] verifies that a server responds, and provides generated clients that carry the caller's token. A `tonic::Status` from them
+//! converts to a [`CallError`] with `?`, for code that must act on it. With several servers, reads and keyed writes are retried on another
+//! server. Not handled here: retries against a single server, flags and user-facing hints (`cli`), and the metadata group
+//! (`siltstone-metadata-client`).
 
 mod balance;
 mod client;

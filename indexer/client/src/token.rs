@@ -1,4 +1,4 @@
-//! The token that a caller shows.
+//! The caller's authentication token.
 
 use crate::ClientError;
 use siltstone_tls::reread::{FileError, LOOK_EVERY, Reread};
@@ -6,19 +6,19 @@ use std::path::Path;
 use std::sync::Arc;
 use tonic::metadata::{Ascii, MetadataValue};
 
-/// The token that a caller shows, as a header's value.
+/// The caller's token as a header value.
 #[derive(Clone)]
 pub(crate) enum Token {
-    /// The caller is nobody.
+    /// No token.
     None,
-    /// One that stays.
+    /// A fixed token.
     Fixed(MetadataValue<Ascii>),
-    /// One that somebody renews, as kubelet does with those of service accounts.
+    /// A token file that is rotated, as the kubelet does for service accounts.
     File(Arc<Reread<MetadataValue<Ascii>>>),
 }
 
 impl Token {
-    /// A token that is given itself goes before one in a file.
+    /// An explicit token takes precedence over a file.
     pub(crate) fn new(token: Option<&str>, file: Option<&Path>) -> Result<Self, ClientError> {
         Ok(match (token, file) {
             (Some(token), _) => Self::Fixed(value_of(token).ok_or(ClientError::Token)?),
@@ -48,7 +48,7 @@ fn read(path: &Path) -> Result<Reread<MetadataValue<Ascii>>, ClientError> {
         let text = contents.first().map_or(&[][..], Vec::as_slice);
         // Most editors end a file with a line break.
         let token = std::str::from_utf8(text).ok().map(str::trim).filter(|token| !token.is_empty());
-        let reason = || format!("read {name}: it holds no token; a token has printable ASCII characters only");
+        let reason = || format!("{name} contains no valid token; a token may only contain printable ASCII characters");
         token.and_then(value_of).ok_or_else(|| ClientError::TokenFile { reason: reason() })
     })
 }

@@ -1,26 +1,26 @@
-//! Answers for assistants: small, and with the calls that are worth making next. Pure.
+//! Compact results for AI assistants, with suggested follow-up calls. No I/O.
 
 use serde_json::{Value, json};
 use siltstone_query::{Expr, Field, Literal, Predicate};
 
-/// Bytes that the texts of a list share, and that each has at least.
+/// The byte budget shared by the texts of a list, and the minimum for each.
 const TEXTS_BYTES: usize = 3_000;
 const TEXT_BYTES_MIN: usize = 200;
 
 const NAMESPACES_MAX: usize = 50;
 const ROLLOUTS_MAX: usize = 20;
 
-/// What names a row to the tool `context`.
+/// The keys that identify a row for the `context` tool.
 const ROW_KEYS: &[&str] = &["namespace", "deployment", "pod", "container", "timestamp", "address"];
 
-/// What a call passes on to the next.
+/// The arguments that carry over to a follow-up call.
 const SCOPE: &[&str] = &["namespace", "query", "since", "until"];
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-/// Those of some fields that an object has.
+/// Returns the named fields that an object has.
 fn pick(object: &Value, names: &[&str]) -> Value {
     names.iter().filter(|name| !object[**name].is_null()).map(|name| (*name, object[*name].clone())).collect()
 }
@@ -30,7 +30,7 @@ fn merged(mut object: Value, more: &Value) -> Value {
     object
 }
 
-/// Some fields of each item, and one text that is cut to its share.
+/// Returns the named fields of each item, plus one text truncated to its share of the budget.
 fn items(items: &[Value], names: &[&str], text: &str) -> Value {
     let bytes_max = (TEXTS_BYTES / items.len().max(1)).max(TEXT_BYTES_MIN);
     let cut = |whole: &str| if whole.len() > bytes_max { format!("{}…", &whole[..whole.floor_char_boundary(bytes_max)]) } else { whole.to_owned() };
@@ -41,9 +41,9 @@ fn call(tool: &str, why: &str, arguments: Value, more: &Value) -> Value {
     json!({"tool": tool, "why": why, "arguments": merged(arguments, more)})
 }
 
-/// The scope of a call with one more condition.
+/// Returns the scope of a call with an additional condition.
 fn narrowed(arguments: &Value, condition: &str) -> Value {
-    // near: may not stand in parentheses, and no OR beside it.
+    // `near:` is not allowed in parentheses, and cannot be combined with OR.
     let query = match arguments["query"].as_str().unwrap_or_default() {
         query if query.contains("OR") && !query.contains("near:") => format!("({query}) {condition}"),
         query => format!("{query} {condition}"),
@@ -62,7 +62,7 @@ pub(super) fn with_hints(mut brief: Value, answer: &Value) -> Value {
 pub(super) fn namespaces(answer: &Value, _: &Value) -> Value {
     let all = list(&answer["namespaces"]);
     let namespace = if all.len() > NAMESPACES_MAX { all[0]["name"].clone() } else { json!("*") };
-    let next = all.first().map(|_| call("what_changed", "what is different in the last hour", json!({"namespace": namespace}), &Value::Null));
+    let next = all.first().map(|_| call("what_changed", "see what changed in the last hour", json!({"namespace": namespace}), &Value::Null));
     json!({"namespaces": all[..all.len().min(NAMESPACES_MAX)], "namespaces_total": all.len(), "next": next.as_slice()})
 }
 
@@ -72,10 +72,10 @@ pub(super) fn changes(answer: &Value, arguments: &Value) -> Value {
         Some(first) => {
             let since = &answer[if first["count"] == 0 { "since" } else { "new_since" }];
             let scope = merged(narrowed(arguments, first["query"].as_str().unwrap_or_default()), &json!({"since": since, "until": answer["until"]}));
-            let lines = call("search", "lines of the first change", scope.clone(), &json!({"limit": 3}));
-            vec![lines, call("count", "whether one pod writes them, or all", scope, &json!({"by": "pod"}))]
+            let lines = call("search", "show lines of the first change", scope.clone(), &json!({"limit": 3}));
+            vec![lines, call("count", "check whether one pod or all pods log them", scope, &json!({"by": "pod"}))]
         }
-        None => vec![call("histogram", "whether errors rose at another time", narrowed(arguments, "severity>=error"), &Value::Null)],
+        None => vec![call("histogram", "check whether errors rose at another time", narrowed(arguments, "severity>=error"), &Value::Null)],
     };
     let shown = json!({
         "changes": items(changes, &["change", "namespace", "deployment", "severity", "count", "factor", "at", "query"], "message"),
@@ -90,7 +90,7 @@ pub(super) fn patterns(answer: &Value, arguments: &Value) -> Value {
     let with_origin = |pattern: &Value| merged(pick(&pattern["example"], &["deployment", "severity"]), pattern);
     let patterns: Vec<_> = list(&answer["patterns"]).iter().map(with_origin).collect();
     let first = answer["patterns"][0]["id"].as_str().map(|id| narrowed(arguments, &format!("pattern:{id}")));
-    let next = first.map(|scope| call("search", "lines of the first pattern", scope, &json!({"limit": 3})));
+    let next = first.map(|scope| call("search", "show lines of the first pattern", scope, &json!({"limit": 3})));
     let patterns = items(&patterns, &["id", "count", "deployment", "severity", "first_seen", "last_seen"], "message");
     merged(pick(answer, &["count", "patterns_total"]), &json!({"patterns": patterns, "next": next.as_slice()}))
 }
@@ -104,7 +104,7 @@ pub(super) fn count(answer: &Value, arguments: &Value) -> Value {
             scope = narrowed(arguments, &Expr::Field(Field::Deployment, Predicate::Equals(Literal::bare(first.to_owned()))).to_string());
         }
     }
-    let next = [call("patterns", "what they say", scope.clone(), &Value::Null), call("histogram", "when they came", scope, &Value::Null)];
+    let next = [call("patterns", "summarize the matching lines", scope.clone(), &Value::Null), call("histogram", "see when they occurred", scope, &Value::Null)];
     merged(brief, &json!({"next": if answer["count"] == 0 { &[] } else { next.as_slice() }}))
 }
 
@@ -113,7 +113,7 @@ pub(super) fn histogram(answer: &Value, arguments: &Value) -> Value {
     let peak = (0..buckets.len()).max_by_key(|at| buckets[*at]["count"].as_u64());
     let next = peak.map(|at| {
         let window = json!({"new_since": buckets[at]["start"], "until": answer["buckets"][at + 1]["start"]});
-        call("what_changed", "what else happened at the peak", pick(arguments, &["namespace", "until"]), &pick(&window, &["new_since", "until"]))
+        call("what_changed", "see what else happened at the peak", pick(arguments, &["namespace", "until"]), &pick(&window, &["new_since", "until"]))
     });
     let counts = buckets.iter().filter(|bucket| bucket["count"] != 0);
     let counts: Value = counts.filter_map(|bucket| Some((bucket["start"].as_str()?.replace(".000000000", ""), bucket["count"].clone()))).collect();
@@ -122,12 +122,12 @@ pub(super) fn histogram(answer: &Value, arguments: &Value) -> Value {
 
 pub(super) fn search(answer: &Value, arguments: &Value) -> Value {
     let rows: Vec<_> = list(&answer["rows"]).iter().map(with_attributes).collect();
-    let around = rows.first().map(|row| call("context", "what surrounds the first line", pick(row, ROW_KEYS), &json!({"limit": 5})));
-    let more = answer["next_page"].as_str().map(|page| call("search", "more lines", arguments.clone(), &json!({"page": page})));
+    let around = rows.first().map(|row| call("context", "show the context of the first line", pick(row, ROW_KEYS), &json!({"limit": 5})));
+    let more = answer["next_page"].as_str().map(|page| call("search", "fetch the next page", arguments.clone(), &json!({"page": page})));
     json!({"rows": items(&rows, &[ROW_KEYS, &["severity", "pattern_count"]].concat(), "line"), "next": around.into_iter().chain(more).collect::<Value>()})
 }
 
-/// An import makes attributes of a JSON line's fields, so the body alone may lack the error or the trace id.
+/// An import turns the fields of a JSON line into attributes, so the body alone may lack the error or the trace id.
 fn with_attributes(row: &Value) -> Value {
     let attributes = row.get("attributes").map(|attributes| format!(" {attributes}")).unwrap_or_default();
     merged(json!({"line": format!("{}{attributes}", row["body"].as_str().unwrap_or_default())}), row)

@@ -1,4 +1,4 @@
-//! Stands in for MCP in a program that was built without it.
+//! Stub for MCP in builds without that feature.
 
 use crate::WebError;
 use crate::backend::Backend;
@@ -13,8 +13,7 @@ pub(crate) fn routes(_: Backend) -> Router {
     Router::new().route("/mcp", axum::routing::any(async || left_out()))
 }
 
-/// # Errors
-/// Always.
+/// Always fails, because this build has no MCP support.
 pub async fn serve_stdio(_: &Client) -> Result<(), WebError> {
     Err(left_out())
 }

@@ -1,4 +1,4 @@
-//! The tools: what an assistant reads of each, and the endpoint that answers it.
+//! The MCP tools: their descriptions, parameters and API endpoints.
 
 use super::brief;
 use crate::backend::Backend;
@@ -7,24 +7,24 @@ use crate::{WebError, api};
 use serde_json::{Map, Value, json};
 use siltstone_core::{Clock, SystemClock};
 
-/// An assistant pays for each line that it reads.
+/// Limits are small, because every line costs the assistant tokens.
 const LIMIT_DEFAULT: u32 = 10;
 const LIMIT_MAX: u32 = 50;
 
-/// A name and what is said of it.
+/// A parameter's name and description.
 type Parameter = (&'static str, &'static str);
 
-const NAMESPACE: Parameter = ("namespace", "One, several with commas, or a glob such as team-* or *.");
+const NAMESPACE: Parameter = ("namespace", "A namespace, a comma-separated list, or a glob such as team-* or *.");
 const QUERY: Parameter = (
     "query",
     "A filter, such as: deployment:checkout severity>=warn \"connection refused\" (timeout OR reset) -retry latency_ms>250 pod:web-*. Words are \
-     ANDed. No regular expressions. Left out: everything.",
+     ANDed. No regular expressions. Default: all entries.",
 );
-const SINCE: Parameter = ("since", "From then on: 15m, 2h, 21:10 or 2026-01-31T08:00:00Z. Left out: all that is kept.");
-const UNTIL: Parameter = ("until", "Before then, such as 5m or 2026-01-31T09:00:00Z. Left out: now.");
-const NEAR: Parameter = ("near", "A description in plain words, where the exact ones are not known: the most alike come first.");
-const LIMIT: Parameter = ("limit", "How many at most.");
-const AS_FOUND: &str = "Exactly as in the row that search gave.";
+const SINCE: Parameter = ("since", "Start time: 15m, 2h, 21:10 or 2026-01-31T08:00:00Z. Default: all retained entries.");
+const UNTIL: Parameter = ("until", "End time, such as 5m or 2026-01-31T09:00:00Z. Default: now.");
+const NEAR: Parameter = ("near", "Semantic search: a plain-language description, for when the exact words are unknown.");
+const LIMIT: Parameter = ("limit", "Maximum number of results.");
+const AS_FOUND: &str = "The exact value from the search result row.";
 
 pub(super) struct Tool {
     pub(super) name: &'static str,
@@ -32,14 +32,14 @@ pub(super) struct Tool {
     endpoint: &'static str,
     required: &'static [Parameter],
     optional: &'static [Parameter],
-    /// From the endpoint's answer and the arguments to what the assistant gets.
+    /// Builds the tool result from the endpoint's response and the call's arguments.
     brief: fn(&Value, &Value) -> Value,
 }
 
 pub(super) static TOOLS: [Tool; 7] = [
     Tool {
         name: "namespaces",
-        description: "Lists the namespaces that you may read, the largest first.",
+        description: "Lists the namespaces that you have permission to read, largest first.",
         endpoint: "namespaces",
         required: &[],
         optional: &[],
@@ -47,12 +47,12 @@ pub(super) static TOOLS: [Tool; 7] = [
     },
     Tool {
         name: "what_changed",
-        description: "Start here in an incident. Log patterns that are new, gone or at another rate than before, by deployment and the most \
-                      surprising first, and the rollouts of that time. The earliest `at` is often nearest to the cause.",
+        description: "Start here in an incident. Lists log patterns that are new, disappeared or changed rate, by deployment and most \
+            surprising first, plus rollouts in that period. The earliest `at` is often closest to the cause.",
         endpoint: "changes",
         required: &[NAMESPACE],
         optional: &[
-            ("new_since", "When the trouble may have begun: 30m, 21:00 or 2026-01-31T08:00:00Z. Left out: the last hour."),
+            ("new_since", "When the incident may have started: 30m, 21:00 or 2026-01-31T08:00:00Z. Default: the last hour."),
             UNTIL,
             QUERY,
             LIMIT,
@@ -61,7 +61,7 @@ pub(super) static TOOLS: [Tool; 7] = [
     },
     Tool {
         name: "patterns",
-        description: "Sums up matching lines as patterns with exact counts, the most frequent first. Use it before search.",
+        description: "Groups matching lines into patterns with exact counts, most frequent first. Use it before search.",
         endpoint: "patterns",
         required: &[NAMESPACE],
         optional: &[QUERY, NEAR, SINCE, UNTIL, LIMIT],
@@ -69,7 +69,7 @@ pub(super) static TOOLS: [Tool; 7] = [
     },
     Tool {
         name: "count",
-        description: "Counts matching lines exactly, in all or by the most frequent values of a field.",
+        description: "Counts matching lines exactly, in total or grouped by the most frequent values of a field.",
         endpoint: "count",
         required: &[NAMESPACE],
         optional: &[QUERY, ("by", "deployment, pod, container, severity, or any attribute or field of the line."), SINCE, UNTIL, LIMIT],
@@ -77,7 +77,7 @@ pub(super) static TOOLS: [Tool; 7] = [
     },
     Tool {
         name: "histogram",
-        description: "Counts matching lines over time: when something began, peaked and ended. Buckets without lines are left out.",
+        description: "Counts matching lines over time: shows when something started, peaked and ended. Empty buckets are omitted.",
         endpoint: "histogram",
         required: &[NAMESPACE],
         optional: &[QUERY, SINCE, UNTIL],
@@ -85,15 +85,15 @@ pub(super) static TOOLS: [Tool; 7] = [
     },
     Tool {
         name: "search",
-        description: "Gives single lines, the newest first. Long ones are cut; a smaller limit shows more of each.",
+        description: "Returns individual lines, newest first. Long lines are truncated; a smaller limit shows more of each.",
         endpoint: "search",
         required: &[NAMESPACE],
-        optional: &[QUERY, NEAR, SINCE, UNTIL, ("order", "newest, oldest or best."), LIMIT, ("page", "As `next` gives it.")],
+        optional: &[QUERY, NEAR, SINCE, UNTIL, ("order", "newest, oldest or best."), LIMIT, ("page", "The page token from `next`.")],
         brief: brief::search,
     },
     Tool {
         name: "context",
-        description: "Gives what the same container wrote before and after a line. Pass each of these fields that its row has.",
+        description: "Returns the lines that the same container logged before and after a line. Pass each of these fields that the row has.",
         endpoint: "context",
         required: &[("namespace", AS_FOUND), ("address", AS_FOUND), ("timestamp", AS_FOUND)],
         optional: &[("deployment", AS_FOUND), ("pod", AS_FOUND), ("container", AS_FOUND), LIMIT],

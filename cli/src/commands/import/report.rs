@@ -171,7 +171,7 @@ pub(super) fn advice(outcome: &Outcome) -> &'static str {
         "namespace_missing" | "missing_namespace" => {
             "specify the namespace: --namespace NAME for all entries, or --map namespace=KEY to read it from a key"
         }
-        "not_allowed" => "the token needs write permission for that namespace (docs/access.md): use another --token, or contact an administrator",
+        "not_allowed" => "the token needs write permission for that namespace (docs/guides/permissions.md): use another --token, or contact an administrator",
         "invalid_namespace" => {
             "a namespace name may only contain a-z, 0-9, '-', '.' and '_': map another key with --map namespace=KEY, or use --namespace NAME"
         }
@@ -183,6 +183,6 @@ pub(super) fn advice(outcome: &Outcome) -> &'static str {
         "uri_missing" => "specify the column that contains the shard's URI: --map uri=COLUMN",
         "body_missing" => "specify the key that contains the log message: --map body=KEY",
         "line_too_long" | "body_too_large" | "entry_too_large" => "the maximum line length is 1 MiB: split longer lines at the source",
-        _ => "see the examples above for details; docs/import.md lists all reasons",
+        _ => "see the examples above for details; docs/reference/errors.md lists all reasons",
     }
 }

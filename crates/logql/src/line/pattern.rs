@@ -182,8 +182,8 @@ mod tests {
 
     #[test]
     fn what_is_wrong_is_said() {
-        assert!(LinePattern::with_names("<_> x").unwrap_err().contains("names no place"));
-        assert!(LinePattern::with_names("<a><b>").unwrap_err().contains("where <b> begins"));
+        assert!(LinePattern::with_names("<_> x").unwrap_err().contains("has no named capture"));
+        assert!(LinePattern::with_names("<a><b>").unwrap_err().contains("put text before <b>"));
         assert!(LinePattern::without_names("<a> x").unwrap_err().contains("<_>"));
     }
 

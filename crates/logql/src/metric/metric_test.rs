@@ -92,7 +92,7 @@ fn series_of_two_sides_find_each_other() {
     for (text, part) in [
         (format!("{} / on (app) {}", by("app", "4s"), by("app, parity", "8s")), "on the right side"),
         (format!("{} / on (app) {}", by("app, parity", "4s"), by("app", "8s")), "on the left side"),
-        (format!("label_replace({}, \"parity\", \"\", \"parity\", \".*\")", by("parity", "4s")), "several series would have"),
+        (format!("label_replace({}, \"parity\", \"\", \"parity\", \".*\")", by("parity", "4s")), "would have several series"),
     ] {
         assert!(at_ten(&text).contains(part), "{text}: {}", at_ten(&text));
     }

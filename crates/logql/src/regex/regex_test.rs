@@ -50,21 +50,21 @@ fn selectors_match_the_whole_text_with_its_line_ends() {
 #[test]
 fn what_is_wrong_is_said() {
     for (expression, part) in [
-        ("(a", "never closed"),
-        ("a)", "closes nothing"),
-        ("*a", "repeats nothing"),
-        ("[a", "never closed"),
-        ("(?=a)", "neither named"),
-        (r"\y", "means nothing"),
-        ("a**", "repeats a repetition"),
-        ("[b-a]", "wrong"),
-        (r"\p{Nonsense}", "wrong"),
+        ("(a", "missing closing )"),
+        ("a)", "unexpected )"),
+        ("*a", "missing argument to repetition operator"),
+        ("[a", "missing closing ]"),
+        ("(?=a)", "unsupported group syntax"),
+        (r"\y", "invalid escape sequence"),
+        ("a**", "invalid nested repetition"),
+        ("[b-a]", "invalid regular expression"),
+        (r"\p{Nonsense}", "invalid regular expression"),
         ("(((a{1000}){1000}){1000})", "too large"),
     ] {
         let error = Regex::anywhere(expression).unwrap_err();
         assert!(error.contains(part) && !error.contains('\n'), "{expression}: {error}");
     }
-    assert!(Regex::anywhere(&"(".repeat(10_000)).unwrap_err().contains("deeper"));
+    assert!(Regex::anywhere(&"(".repeat(10_000)).unwrap_err().contains("levels deep"));
 }
 
 #[test]

@@ -136,6 +136,6 @@ mod tests {
         assert_eq!(read("2006-01-02", "2026-03-04").unwrap().to_string(), "2026-03-04T00:00:00Z");
         assert_eq!(read("15:04:05", "15:06:07.5").unwrap().to_string(), "0000-01-01T15:06:07.5Z");
         assert_eq!(read("2006-01-02T15:04:05Z07:00", "2026-03-04T16:06:07+01:00").unwrap().to_string(), "2026-03-04T15:06:07Z");
-        assert!(read("2006", "x").unwrap_err().contains("written like"));
+        assert!(read("2006", "x").unwrap_err().contains("does not match the layout"));
     }
 }

@@ -69,22 +69,22 @@ fn blocks_decide_and_repeat() {
 #[test]
 fn what_is_wrong_is_said_when_the_query_is_read() {
     for (template, part) in [
-        ("{{ .a", "never closed"),
-        ("{{ nonsense .a }}", "no function nonsense"),
+        ("{{ .a", "unclosed action"),
+        ("{{ nonsense .a }}", "unknown function nonsense"),
         ("{{ now }}", "not supported"),
-        ("{{ if .a }}", "no end"),
-        ("{{ end }}", "closes nothing"),
+        ("{{ if .a }}", "missing end"),
+        ("{{ end }}", "unexpected end"),
         ("{{ replace .a }}", "takes 3 arguments"),
-        ("{{ .a .b }}", "no function"),
-        ("{{ regexReplaceAll .a .b .c }}", "in quotes"),
-        (r#"{{ count "(" .a }}"#, "never closed"),
+        ("{{ .a .b }}", "not a function"),
+        ("{{ regexReplaceAll .a .b .c }}", "as a quoted string"),
+        (r#"{{ count "(" .a }}"#, "missing closing )"),
         ("{{ template \"x\" }}", "not supported"),
     ] {
         let error = Template::parse(template).unwrap_err();
         assert!(error.contains(part), "{template}: {error}");
     }
-    assert!(Template::parse(&"{{if 1}}".repeat(5_000)).unwrap_err().contains("deeper"));
-    assert!(Template::parse(&format!("{{{{{}}}}}", "(".repeat(5_000))).unwrap_err().contains("deeper"));
+    assert!(Template::parse(&"{{if 1}}".repeat(5_000)).unwrap_err().contains("levels deep"));
+    assert!(Template::parse(&format!("{{{{{}}}}}", "(".repeat(5_000))).unwrap_err().contains("levels deep"));
 }
 
 #[test]

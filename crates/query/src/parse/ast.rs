@@ -1,4 +1,4 @@
-//! The tree between the parser and the meaning: grouping is decided, words and values are as written.
+//! The syntax tree: grouping is resolved, but words and values are not yet interpreted.
 
 use super::error::Span;
 use super::token::{Comparison, FieldName, Value};
@@ -12,13 +12,13 @@ pub(crate) enum Ast {
     Clause(Clause),
 }
 
-/// One value, and the field it is compared with; without a field it is looked for in the body.
+/// A value and the field it is compared with. Without a field, it is a full-text match.
 #[derive(Clone, Debug)]
 pub(crate) struct Clause {
     /// Shared by the clauses of one group.
     pub(crate) field: Option<Rc<FieldName>>,
     pub(crate) comparison: Comparison,
     pub(crate) value: Value,
-    /// The value.
+    /// The span of the value.
     pub(crate) span: Span,
 }

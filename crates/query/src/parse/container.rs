@@ -1,9 +1,9 @@
-//! What stands before a line that was pasted from a container's log. Whoever read the line took that off, and kept what it says in fields.
+//! Container runtime prefixes of pasted log lines. Ingestion strips such a prefix and stores its content in fields.
 
 use crate::expr::{Expr, Field, Literal, Predicate};
 use crate::words::text_of;
 
-/// The length of such a prefix of a query, and what it lets through: entries that have it as fields, or still as text.
+/// Returns the length of such a prefix in a query, and a filter that matches it either as fields or as text.
 pub(super) fn prefix_of(query: &str) -> Option<(usize, Expr)> {
     let (first, rest) = query.split_once(' ')?;
     let (fields, line) = of_runtime(first, rest).or_else(|| of_kubectl(first, rest)).or_else(|| of_compose(first, rest))?;
@@ -11,12 +11,12 @@ pub(super) fn prefix_of(query: &str) -> Option<(usize, Expr)> {
     Some((prefix.len(), Expr::Or(vec![Expr::Text(text_of(prefix)?), fields])))
 }
 
-/// `2026-03-02T04:02:21.3Z stdout F text`. The time is not asked for: the entry has that of the text, where it tells one.
+/// `2026-03-02T04:02:21.3Z stdout F text`. The time is ignored, because the entry takes its timestamp from the text if that has one.
 fn of_runtime<'a>(time: &str, rest: &'a str) -> Option<(Expr, &'a str)> {
     time.parse::<jiff::Timestamp>().ok()?;
     let (stream, rest) = rest.split_once(' ').filter(|(stream, _)| matches!(*stream, "stdout" | "stderr"))?;
     let line = rest.strip_prefix(['F', 'P'])?.strip_prefix(' ')?;
-    // OpenTelemetry's name for it, and that of most other shippers.
+    // The attribute names used by OpenTelemetry and by most other shippers.
     let streams = ["log.iostream", "stream"].map(|name| equals(Field::Attribute(name.to_owned()), stream));
     Some((Expr::Or(streams.into()), line))
 }

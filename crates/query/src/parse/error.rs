@@ -1,4 +1,4 @@
-//! What can be wrong with a query.
+//! Query parse errors.
 
 use crate::time::TimeError;
 use siltstone_core::ErrorKind;
@@ -13,9 +13,9 @@ pub struct Span {
     pub end: usize,
 }
 
-/// A query that cannot be answered as it stands: what is wrong, where, and what to do about it.
+/// An invalid query: the problem, its position, and how to fix it.
 ///
-/// `Display` gives one line; [`ParseError::render`] gives the query with the place marked, and the help.
+/// `Display` prints one line. [`ParseError::render`] prints the query with the position marked, followed by the help.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ParseError {
     pub(super) problem: Problem,
@@ -28,19 +28,19 @@ impl ParseError {
         Self { problem, span, query: query.to_owned() }
     }
 
-    /// What is wrong.
+    /// Returns the problem.
     #[must_use]
     pub fn problem(&self) -> &Problem {
         &self.problem
     }
 
-    /// Where. Lies within the query's text; empty at its end when something is missing there.
+    /// Returns the span of the problem in the query. It is empty and at the end if something is missing there.
     #[must_use]
     pub fn span(&self) -> Span {
         self.span
     }
 
-    /// The position of the first wrong character, counted in characters from 1.
+    /// Returns the 1-based character position of the problem.
     #[must_use]
     pub fn position(&self) -> usize {
         self.query[..self.span.start].chars().count() + 1
@@ -52,7 +52,7 @@ impl ParseError {
         &self.query
     }
 
-    /// What the caller should do.
+    /// Returns the error kind.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self.problem {
@@ -64,81 +64,81 @@ impl ParseError {
 
 impl fmt::Display for ParseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "parse the query at character {}: {} ({})", self.position(), self.problem, self.help())
+        write!(f, "failed to parse the query at character {}: {} ({})", self.position(), self.problem, self.help())
     }
 }
 
 impl std::error::Error for ParseError {}
 
-/// What is wrong with a query.
+/// The kind of problem in a query.
 #[derive(Clone, PartialEq, Debug, thiserror::Error)]
 pub enum Problem {
     #[error("the query is empty")]
     Empty,
-    #[error("the query has {bytes} bytes, more than {max}", max = super::TEXT_BYTES_MAX)]
+    #[error("the query is {bytes} bytes long, more than the limit of {max}", max = super::TEXT_BYTES_MAX)]
     TooLong { bytes: usize },
-    #[error("parentheses and NOT nest deeper than {max} levels", max = super::DEPTH_MAX)]
+    #[error("parentheses and NOT are nested more than {max} levels deep", max = super::DEPTH_MAX)]
     TooDeep,
-    #[error("the quote is never closed")]
+    #[error("unclosed quote")]
     OpenQuote,
-    #[error("the parenthesis is never closed")]
+    #[error("unclosed parenthesis")]
     OpenGroup,
-    #[error("the parenthesis closes nothing")]
+    #[error("unmatched closing parenthesis")]
     StrayClose,
-    #[error("the parentheses hold nothing")]
+    #[error("empty parentheses")]
     EmptyGroup,
-    #[error("{operator} has nothing on its left")]
+    #[error("missing operand before {operator}")]
     NothingLeft { operator: &'static str },
-    #[error("{operator} has nothing on its right")]
+    #[error("missing operand after {operator}")]
     NothingRight { operator: &'static str },
     #[error("{field} has no value")]
     MissingValue { field: String },
-    #[error("a comparison has no field")]
+    #[error("the comparison has no field")]
     MissingField,
     #[error("no letter or digit to search for")]
     NoToken { is_quoted: bool },
-    #[error("the word is {count} words to the index, and only one of them can be a prefix")]
+    #[error("the word is indexed as {count} tokens, but a prefix search needs exactly one")]
     PrefixOfPhrase { parts: Vec<String>, count: usize },
-    #[error("the * does not follow a letter or a digit")]
+    #[error("the * must follow a letter or a digit")]
     PrefixOfNothing { word: String },
     #[error("{0} is not supported yet")]
     Unsupported(Unsupported),
     #[error("unknown severity {word:?}")]
     UnknownSeverity { word: String, suggestion: Option<&'static str> },
-    #[error("no severity lies there")]
+    #[error("no severity is in this range")]
     NoSeverity,
     #[error("a comparison needs a number, not {word:?}")]
     NotANumber { word: String },
     #[error("the range ends before it starts")]
     SwappedRange,
-    #[error("nothing lies in the range")]
+    #[error("the range is empty")]
     EmptyRange,
-    #[error("the range is not complete")]
+    #[error("the range is incomplete")]
     BrokenRange,
-    #[error("{field} is text, and text has no ranges")]
+    #[error("{field} is a text field and does not support ranges")]
     RangeOverText { field: String },
-    #[error("the time is not understood: {0}")]
+    #[error("invalid time: {0}")]
     BadTime(TimeError),
     #[error("a comparison takes one value, not a group")]
     GroupAfterComparison,
-    #[error("a field inside the group of the field {field}")]
+    #[error("the group of {field} cannot contain another field")]
     FieldInGroup { field: String },
-    #[error("a - before a digit in a group is either a minus or a NOT")]
+    #[error("a - before a digit in a group is ambiguous: it could be a minus or NOT")]
     MinusInGroup,
-    #[error("near: stands inside {place}")]
+    #[error("near: is not allowed inside {place}")]
     NearInside { place: &'static str },
-    #[error("near: stands twice")]
+    #[error("near: appears more than once")]
     NearTwice,
-    #[error("near: has nothing to look for")]
+    #[error("near: has no text to search for")]
     NearNothing,
-    #[error("{word:?} is no pattern")]
+    #[error("{word:?} is not a pattern id")]
     NotAPattern { word: String },
-    #[error("an entry without a {field} has no {field} to compare with")]
+    #[error("{field} cannot be compared with an empty string")]
     EmptyTag { field: String },
 }
 
 impl Problem {
-    /// Whether it comes of a sign that means something in queries, and would mean nothing in quotes.
+    /// Whether the problem is caused by query syntax that would be literal text in quotes.
     pub(super) const fn is_of_signs(&self) -> bool {
         matches!(
             self,
@@ -160,7 +160,7 @@ impl Problem {
     }
 }
 
-/// What is understood, and refused until it is built (RQ-1: an error, never an empty answer).
+/// Syntax that is recognized but rejected until it is implemented (RQ-1: an error, never an empty result).
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Unsupported {
     #[error("a wildcard inside or before a word")]

@@ -1,4 +1,4 @@
-//! Remarks on what is valid but perhaps not meant. What is deliberately not here: names that no entry has (`names.rs`).
+//! Hints for queries that are valid but may not do what was intended. Not handled here: names that no entry has (`names.rs`).
 
 use super::Hint;
 use super::ast::Clause;
@@ -9,38 +9,38 @@ use crate::names::{NameUse, Written, edits};
 use crate::reserved::{Reserved, is_name_part, is_name_start};
 use siltstone_core::Severity;
 
-/// `status:5*` finds no number: only text has a beginning.
+/// `status:5*` does not match numbers, because only text has a prefix.
 pub(super) fn of_predicate(name: &FieldName, predicate: &Predicate, span: Span, hints: &mut Vec<Hint>) {
     if let Predicate::Prefix(prefix) = predicate
         && prefix.starts_with(|first: char| first.is_ascii_digit())
         && prefix.chars().all(|character| character.is_ascii_digit() || character == '.')
     {
-        let text = format!("{}:{prefix}* compares text: numbers are compared as in {}>={prefix}", name.text, name.text);
+        let text = format!("{}:{prefix}* only matches text: to compare numbers, use {}>={prefix}", name.text, name.text);
         hints.push(Hint { span, text });
     }
 }
 
-/// A bar between words is left out as all punctuation is, but whoever writes one may mean another.
+/// A bar between words is ignored like all punctuation, but the user may have meant OR.
 pub(super) fn of_punctuation(clause: &Clause, hints: &mut Vec<Hint>) {
     if let Value::Word(Word { text, is_quoted: false, .. }) = &clause.value
         && text == "|"
     {
-        push_once(hints, clause.span, "| is punctuation here: write OR to find either".to_owned());
+        push_once(hints, clause.span, "| is ignored as punctuation: use OR to match either term".to_owned());
     }
 }
 
-/// `error` alone finds what says so in its text: many an error does not.
+/// `error` alone matches only entries that contain the word, and many errors do not.
 pub(super) fn of_only_word(clause: &Clause, hints: &mut Vec<Hint>) {
     if let (None, Value::Word(Word { text, is_quoted: false, is_prefix: false, .. })) = (&clause.field, &clause.value)
         && let Some((severity, _)) = Severity::range_of_name(text)
         && text.eq_ignore_ascii_case(severity.name())
     {
         let name = severity.name();
-        push_once(hints, clause.span, format!("{text} is read as a word to find: severity:{name} finds every entry of that level"));
+        push_once(hints, clause.span, format!("{text} is read as a search term: severity:{name} finds every entry of that level"));
     }
 }
 
-/// Lines that are pasted have many words of one kind.
+/// Deduplicates hints, because pasted lines have many words of the same kind.
 fn push_once(hints: &mut Vec<Hint>, span: Span, text: String) {
     if hints.iter().all(|hint| hint.text != text) {
         hints.push(Hint { span, text });
@@ -52,10 +52,10 @@ pub(super) fn of_word(word: &Word, span: Span, names: &mut Vec<NameUse>, hints: 
         return;
     }
     let text = match word.text.as_str() {
-        operator @ ("and" | "or" | "not") => format!("{operator} is read as a word to find: the operator is {}", operator.to_uppercase()),
-        text if text.starts_with('\'') || text.ends_with('\'') => "single quotes mean nothing here: phrases stand in double quotes".to_owned(),
+        operator @ ("and" | "or" | "not") => format!("{operator} is read as a search term: the operator is {}", operator.to_uppercase()),
+        text if text.starts_with('\'') || text.ends_with('\'') => "single quotes are ignored: use double quotes for a phrase".to_owned(),
         text if text.contains(['\u{201c}', '\u{201d}', '\u{201e}']) => {
-            "curly quotes mean nothing here: phrases stand in straight double quotes".to_owned()
+            "curly quotes are ignored: use straight double quotes for a phrase".to_owned()
         }
         text => {
             if let Some(name) = name_before_sign(text) {
@@ -79,10 +79,10 @@ fn name_before_sign(text: &str) -> Option<&str> {
     (is_field && name.starts_with(is_name_start)).then_some(name)
 }
 
-/// The severity that a word was probably meant to be: at most two letters away.
+/// Suggests the severity name within two edits of a word.
 pub(super) fn similar_severity(word: &str) -> Option<&'static str> {
     const NAMES: [&str; 7] = ["trace", "debug", "info", "warn", "error", "fatal", "unspecified"];
-    // Longer words are at least three letters from all names but the last.
+    // Longer words are at least three edits away from every name but the last.
     let word: String = word.chars().take(20).flat_map(char::to_lowercase).collect();
     NAMES
         .into_iter()

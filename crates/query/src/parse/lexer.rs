@@ -1,7 +1,7 @@
-//! From characters to tokens.
+//! The query lexer.
 //!
-//! What a character means depends on where it stands: after a field's operator everything up to the next space or parenthesis is its value, inside
-//! a field's group words are values, elsewhere a word may begin with a field's name.
+//! Lexing is context-sensitive. After a field's operator, everything up to the next space or parenthesis is the value. Inside a field's group,
+//! words are values. Elsewhere, a word may start with a field name.
 
 use super::error::{Problem, Span, Unsupported};
 use super::scan::{Cursor, bare_word, quoted_text, quoted_word};
@@ -22,7 +22,7 @@ pub(super) fn lex(text: &str) -> Result<Vec<Spanned>, Failure> {
 
 struct Lexer<'a> {
     cursor: Cursor<'a>,
-    /// The open parentheses: the field whose group each belongs to, if any.
+    /// The open parentheses, each with the field whose group it starts, if any.
     groups: Vec<Option<String>>,
     tokens: Vec<Spanned>,
 }
@@ -82,7 +82,7 @@ impl Lexer<'_> {
         Ok(())
     }
 
-    /// Whether the `-` here negates what follows. `--verbose` and `->` are words, `- x` is a dash, and in `x + -5` and `(3, -5, 7)` it is a minus.
+    /// Whether this `-` negates what follows. `--verbose` and `->` are words, `- x` is a dash, and in `x + -5` and `(3, -5, 7)` it is a minus.
     fn is_negation(&self) -> bool {
         let after = &self.cursor.rest()[1..];
         let number = after.split(|next: char| next.is_whitespace() || next == ')').next().unwrap_or_default();
@@ -91,8 +91,7 @@ impl Lexer<'_> {
         !is_minus && after.chars().next().is_some_and(|next| !next.is_whitespace() && !matches!(next, '-' | '>' | ')'))
     }
 
-    /// `>250` and `>= 250` after a space: the words of the body that it would be are not what was meant. `<34>`, which begins many a line of syslog,
-    /// is text.
+    /// Detects `>250` or `>= 250` after a space, which was almost certainly not meant as text. `<34>`, which starts many syslog lines, is text.
     fn is_loose_comparison(&self) -> bool {
         let word = self.cursor.rest().split(|next: char| next.is_whitespace() || next == ')').next().unwrap_or_default();
         let value = word.trim_start_matches(['<', '>', '=']);
@@ -125,7 +124,7 @@ impl Lexer<'_> {
         let start = self.cursor.at;
         match character {
             '>' | '<' => {
-                let comparison = self.comparison().expect("one of its characters stands here");
+                let comparison = self.comparison().expect("the next character starts a comparison");
                 self.push(Token::Compare(comparison), start);
                 self.value(comparison, start)
             }
@@ -200,7 +199,7 @@ impl Lexer<'_> {
         Ok(())
     }
 
-    /// The value that must stand here, after the operator of the field that began at `field_start`.
+    /// Lexes the required value after the operator of the field that started at `field_start`.
     fn value(&mut self, comparison: Comparison, field_start: usize) -> Result<(), Failure> {
         let start = self.cursor.at;
         let value = match self.cursor.peek() {
@@ -238,7 +237,7 @@ impl Lexer<'_> {
                 Ok(RangeValue { lower, upper })
             }
             _ => {
-                // Everything up to where it went wrong.
+                // The span covers everything up to the error.
                 self.cursor.next();
                 Err((Problem::BrokenRange, self.cursor.span_from(start)))
             }
@@ -267,17 +266,17 @@ impl Lexer<'_> {
     }
 }
 
-/// Whether what follows a name is the colon of a sentence: a field's value stands right behind it.
+/// Whether a name is followed by the colon of a sentence. A field's value follows its colon without a space.
 fn is_colon_of_text(after: &str) -> bool {
     after.strip_prefix(':').is_some_and(|value| value.is_empty() || value.starts_with(|next: char| next.is_whitespace() || next == ')'))
 }
 
-/// Whether a name and what follows it are `List<String>`: attributes are compared with numbers, and those have no letter in front.
+/// Whether a name and the following text form a type such as `List<String>`. Attributes are compared with numbers, which do not start with a letter.
 fn is_type(name: &str, after: &str) -> bool {
     Reserved::from_name(name).is_none() && after.strip_prefix(['<', '>']).is_some_and(|value| value.starts_with(char::is_alphabetic))
 }
 
-/// What follows `C:` in `C:\Users`.
+/// Whether the text after `C:` looks like a Windows path such as `C:\Users`.
 fn is_windows_path(value: &str) -> bool {
     value.strip_prefix('\\').is_some_and(|name| name.starts_with(char::is_alphanumeric))
 }

@@ -1,4 +1,4 @@
-//! From the tree to an expression: words go through the analyzer, fields and values get their types.
+//! Lowers the syntax tree to an expression: words are analyzed, and fields and values are typed.
 
 use super::ast::{Ast, Clause};
 use super::error::{Problem, Span, Unsupported};
@@ -15,7 +15,7 @@ use std::ops::Bound;
 
 type Failure = (Problem, Span);
 
-/// The meaning of a tree: what it lets through, what it is to be like, the names in it, and what is worth a remark.
+/// The result of lowering: the filter, the semantic search text, the names used, and hints.
 pub(super) struct Lowered {
     pub(super) expr: Expr,
     pub(super) near: Option<String>,
@@ -57,8 +57,7 @@ impl Lowerer<'_> {
         parts.into_iter().map(|part| self.expr(part)).collect()
     }
 
-    /// The parts without the dashes and bars between words, as long as something is left: there is nothing to find of them, and pasted lines are full
-    /// of them.
+    /// Removes punctuation-only words, unless nothing else would remain. They cannot be searched for, and pasted lines are full of them.
     fn without_punctuation(&mut self, parts: Vec<Ast>) -> Vec<Ast> {
         let is_left_out: Vec<bool> = parts.iter().map(is_punctuation).collect();
         if is_left_out.iter().all(|is_left_out| *is_left_out) {
@@ -105,7 +104,7 @@ impl Lowerer<'_> {
         }
     }
 
-    /// `level:error` and `message:refused`: the severity and the body, where the line was read, else the field that it was left in.
+    /// `level:error` and `message:refused` match the severity or body if the line was parsed at ingestion, or else the original field.
     fn read_or_left(&mut self, clause: &Clause, name: &FieldName) -> Option<Expr> {
         let word = match &clause.value {
             Value::Word(word) if !(name.is_quoted || word.is_prefix && word.text.is_empty()) => word,
@@ -116,14 +115,14 @@ impl Lowerer<'_> {
             Reserved::Body if clause.comparison == Comparison::Match => self.text(clause, true).ok()?,
             _ => return None,
         };
-        // Fields have an order of numbers alone.
+        // Attributes support ordering only for numbers.
         if clause.comparison != Comparison::Match {
             return Some(read);
         }
         Some(Expr::Or(vec![Expr::Field(Field::Attribute(name.text.clone()), equality(word)), read]))
     }
 
-    /// Words of the body.
+    /// Lowers a full-text clause.
     fn text(&mut self, clause: &Clause, is_named: bool) -> Result<Expr, Failure> {
         let word = match &clause.value {
             Value::Word(word) if clause.comparison == Comparison::Match => word,
@@ -148,7 +147,7 @@ impl Lowerer<'_> {
         }
         match tokens.pop() {
             Some(only) if tokens.is_empty() => Ok(Expr::Text(Text::Prefix(only))),
-            // `连接*` is `连接`: no word goes on behind its last character.
+            // `连接*` is the same as `连接`, because its last character is a whole token.
             Some(last) if last.starts_with(analyze::is_whole_word) => {
                 tokens.push(last);
                 Ok(Expr::Text(Text::Phrase(tokens)))
@@ -174,18 +173,18 @@ fn pattern(clause: &Clause) -> Result<Expr, Failure> {
     }
 }
 
-/// The message of a JSON object that was pasted: it alone is the body where the object was read.
+/// Returns the message of a pasted JSON object. If the object was parsed at ingestion, only the message is the body.
 fn message_of_object(word: &Word) -> Option<Text> {
     if word.is_quoted || !word.text.starts_with('{') {
         return None;
     }
     let outer = siltstone_line::message(word.text.as_bytes())?;
-    // Docker puts its own object around that of the program.
+    // Docker wraps the application's object in its own.
     let inner = siltstone_line::message(outer.text.as_bytes()).filter(|_| outer.text.starts_with('{'));
     text_of(&inner.unwrap_or(outer).text)
 }
 
-/// Whether a part is a word without a letter or a digit. `&&`, `||` and `!` are operators elsewhere: whoever writes them is told ours.
+/// Whether a part is a word without letters or digits. `&&`, `||` and `!` are excluded, so that they get an error that names the right operator.
 fn is_punctuation(part: &Ast) -> bool {
     let Ast::Clause(Clause { field: None, value: Value::Word(word), .. }) = part else { return false };
     let is_operator = !word.is_quoted && matches!(word.text.as_str(), "&&" | "||" | "!");
@@ -238,7 +237,7 @@ fn attribute(clause: &Clause) -> Result<Predicate, Failure> {
     }
 }
 
-/// The word as it was written, for values that are no prefixes.
+/// Returns the word as written, for values that cannot be prefixes.
 fn word_text(word: &Word) -> String {
     if word.is_prefix { format!("{}*", word.text) } else { word.text.clone() }
 }
@@ -267,7 +266,7 @@ fn severity(clause: &Clause) -> Result<Expr, Failure> {
                 Comparison::AtLeast => (first, Severity::MAX),
                 Comparison::Above => (last + 1, Severity::MAX),
                 Comparison::AtMost => (least, last),
-                // Below 0 and below 1 there is nothing.
+                // No severity is below 0 or 1, so the range is then empty.
                 Comparison::Below => (least, first.saturating_sub(1)),
             }
         }
@@ -297,7 +296,7 @@ fn severity(clause: &Clause) -> Result<Expr, Failure> {
     Ok(Expr::Severity(Severity::from_number(first), Severity::from_number(last)))
 }
 
-/// The first and last number that a name or a number stands for.
+/// Returns the inclusive range of severity numbers for a name or a number.
 fn severity_range(word: &str, span: Span) -> Result<(u8, u8), Failure> {
     if let Some((first, last)) = Severity::range_of_name(word) {
         return Ok((first.number(), last.number()));

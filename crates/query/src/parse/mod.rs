@@ -1,4 +1,4 @@
-//! From a string to an expression.
+//! The query parser.
 
 mod ast;
 mod container;
@@ -20,36 +20,36 @@ use crate::expr::Expr;
 use crate::names::NameUse;
 use lower::Lowered;
 
-/// The longest query, in bytes. Longer ones are made by programs, and a list that long belongs into several queries.
+/// Maximum query length in bytes. A longer, generated list should be split into several queries.
 pub const TEXT_BYTES_MAX: usize = 64 * 1024;
 
-/// How deep parentheses and NOT may nest. What follows the parser (folding, evaluation, dropping) recurses as deep as the query, so this bounds the
-/// stack of all of them; people nest three levels.
+/// Maximum nesting depth of parentheses and NOT. Folding, evaluation and dropping recurse as deep as the query, so this bounds their stack use.
+/// Handwritten queries nest about three levels.
 pub const DEPTH_MAX: usize = 128;
 
-/// What a query's meaning depends on besides its text.
+/// The context in which a query is parsed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ParseOptions {
-    /// Nanoseconds since the Unix epoch: what `now` and `15m ago` count from.
+    /// The reference time for `now` and `15m ago`, in nanoseconds since the Unix epoch.
     pub now_ns: i64,
 }
 
 /// A parsed query.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Query {
-    /// What it lets through, simplified. `NAME:VALUE` is a field's value here; [`Query::where_missing`] reads it as text.
+    /// The simplified filter. `NAME:VALUE` is a field match here; [`Query::where_missing`] interprets it as text.
     pub expr: Expr,
-    /// What it is to be like: the order is by that. Nothing is let through or held back by it.
+    /// The semantic search text. It affects only the ranking, not which entries match.
     pub near: Option<String>,
-    /// As it was written.
+    /// The original text.
     pub text: String,
-    /// The names of attributes and fields of lines in it, and what only looks like one.
+    /// The attribute and field names in the query, including words that only look like one.
     pub names: Vec<NameUse>,
-    /// What is valid but perhaps not what was meant.
+    /// Hints about parts that are valid but may be unintended.
     pub hints: Vec<Hint>,
 }
 
-/// A remark about a part of a valid query.
+/// A hint about part of a valid query.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Hint {
     /// The part.
@@ -61,7 +61,7 @@ pub struct Hint {
 /// Parses a query.
 ///
 /// # Errors
-/// [`ParseError`] with the place and what to do about it. Never panics, whatever the text.
+/// Returns a [`ParseError`] with the position and a suggested fix. Never panics on any input.
 pub fn parse(text: &str, options: &ParseOptions) -> Result<Query, ParseError> {
     let failed = |(problem, span): (Problem, Span)| ParseError::new(text, problem, span);
     if text.len() > TEXT_BYTES_MAX {
@@ -69,7 +69,7 @@ pub fn parse(text: &str, options: &ParseOptions) -> Result<Query, ParseError> {
     }
     let read = |text: &str| lower::lower(parser::parse_tokens(lexer::lex(text)?, text.len())?, options);
     let pasted = container::prefix_of(text).and_then(|(length, prefix)| {
-        // Spaces in its place keep the spans of the rest.
+        // Replace the prefix with spaces, to preserve the spans of the rest.
         let line = read(&(" ".repeat(length) + &text[length..])).ok()?;
         Some(Lowered { expr: Expr::And(vec![prefix, line.expr]), ..line })
     });

@@ -1,4 +1,4 @@
-//! `near:` out of a query: it ranks and lets everything through, so it stands beside the rest, wherever in the text.
+//! Extracts `near:` from a query. It ranks without filtering, so it applies to the whole query regardless of its position.
 
 use super::ast::{Ast, Clause};
 use super::error::{Problem, Span};
@@ -7,7 +7,7 @@ use crate::reserved::Reserved;
 
 type Failure = (Problem, Span);
 
-/// The tree without `near:`, `None` where that is all of it, and what it asks for. A `near:` further inside stays, and is refused later.
+/// Returns the tree without `near:` (`None` if nothing else remains) and the `near:` text. A nested `near:` is left in place and rejected later.
 pub(super) fn take(tree: Ast) -> Result<(Option<Ast>, Option<String>), Failure> {
     match tree {
         Ast::Clause(clause) if is_near(&clause) => Ok((None, Some(text_of(&clause)?))),

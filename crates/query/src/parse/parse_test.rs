@@ -22,7 +22,7 @@ fn error(text: &str) -> ParseError {
     }
 }
 
-/// The problem and the marked part of the query.
+/// Asserts the problem and the marked part of the query.
 #[track_caller]
 fn assert_error(text: &str, problem: &str, marked: &str) {
     let error = error(text);
@@ -123,9 +123,9 @@ fn a_star_at_the_end_makes_a_prefix() {
     assert_eq!(expr("/Time*"), prefix("time"));
     assert_eq!(expr("\"time\"*"), prefix("time"));
     assert_eq!(expr("body:time*"), prefix("time"));
-    assert_error("foo-bar*", "the word is 2 words to the index, and only one of them can be a prefix", "foo-bar*");
+    assert_error("foo-bar*", "the word is indexed as 2 tokens, but a prefix search needs exactly one", "foo-bar*");
     assert!(error("foo-bar*").help().contains("\"foo\" bar*"));
-    assert_error("foo-*", "the * does not follow a letter or a digit", "foo-*");
+    assert_error("foo-*", "the * must follow a letter or a digit", "foo-*");
     assert_error("\"a b\"*", "a phrase that ends in a prefix is not supported yet", "\"a b\"*");
 }
 
@@ -168,7 +168,7 @@ fn tags_and_attributes_are_compared_as_a_whole() {
     assert_eq!(expr(r"user:a\ b\*"), attribute("user", equals("a b*")));
     assert_eq!(expr("delta:-5"), attribute("delta", equals("-5")));
     assert_eq!(expr("-pod:*"), not(Expr::Field(Field::Pod, Predicate::Exists)));
-    assert_error("pod:\"\"", "an entry without a pod has no pod to compare with", "\"\"");
+    assert_error("pod:\"\"", "pod cannot be compared with an empty string", "\"\"");
 }
 
 #[test]
@@ -190,23 +190,23 @@ fn numbers_are_compared() {
     assert_error("x:>*", "a comparison needs a number, not \"*\"", "*");
     assert_error("x:[5 TO 1]", "the range ends before it starts", "[5 TO 1]");
     for (text, range) in [("x:{5 TO 5]", "{5 TO 5]"), ("x:[5 TO 5}", "[5 TO 5}"), ("x:{250 TO 250}", "{250 TO 250}")] {
-        assert_error(text, "nothing lies in the range", range);
+        assert_error(text, "the range is empty", range);
         assert!(!error(text).help().contains("swap"), "{text}");
     }
-    assert_error("timestamp:{2026-01-01 TO 2026-01-01}", "nothing lies in the range", "{2026-01-01 TO 2026-01-01}");
-    assert_error("x:[1, 5]", "the range is not complete", "[1, 5");
-    assert_error("x:[1 TO", "the range is not complete", "[1 TO");
-    assert_error("pod:[a TO b]", "pod is text, and text has no ranges", "[a TO b]");
-    assert_error("body>5", "body is text, and text has no ranges", "5");
-    assert_error("namespace>=a", "namespace is text, and text has no ranges", "a");
+    assert_error("timestamp:{2026-01-01 TO 2026-01-01}", "the range is empty", "{2026-01-01 TO 2026-01-01}");
+    assert_error("x:[1, 5]", "the range is incomplete", "[1, 5");
+    assert_error("x:[1 TO", "the range is incomplete", "[1 TO");
+    assert_error("pod:[a TO b]", "pod is a text field and does not support ranges", "[a TO b]");
+    assert_error("body>5", "body is a text field and does not support ranges", "5");
+    assert_error("namespace>=a", "namespace is a text field and does not support ranges", "a");
 }
 
 #[test]
 fn comparisons_need_their_field_beside_them() {
-    assert_error("latency > 250", "a comparison has no field", ">");
-    assert_error("latency >250", "a comparison has no field", ">");
+    assert_error("latency > 250", "the comparison has no field", ">");
+    assert_error("latency >250", "the comparison has no field", ">");
     assert_error("latency> 250", "latency> has no value", "latency>");
-    assert_error("latency: >250", "a comparison has no field", ">");
+    assert_error("latency: >250", "the comparison has no field", ">");
 }
 
 #[test]
@@ -219,9 +219,9 @@ fn groups_share_their_field() {
     assert_eq!(expr("status:(>=500 OR 404)"), status);
     assert_eq!(expr("x:(>1 <5)"), expr("x>1 x<5"));
     assert_error("status:>(5 OR 6)", "a comparison takes one value, not a group", "(");
-    assert_error("pod:(a OR deployment:b)", "a field inside the group of the field pod", "deployment:");
-    assert_error("pod:(a OR \"d\":b)", "a field inside the group of the field pod", "\"d\"");
-    assert_error("x:(1 -5)", "a - before a digit in a group is either a minus or a NOT", "-");
+    assert_error("pod:(a OR deployment:b)", "the group of pod cannot contain another field", "deployment:");
+    assert_error("pod:(a OR \"d\":b)", "the group of pod cannot contain another field", "\"d\"");
+    assert_error("x:(1 -5)", "a - before a digit in a group is ambiguous: it could be a minus or NOT", "-");
 }
 
 #[test]
@@ -244,12 +244,12 @@ fn severities_have_names_numbers_and_an_order() {
         assert_eq!(expr(text), between(1, 24), "{text}: no comparison finds entries without a severity");
     }
     assert_eq!(expr("severity:0"), between(0, 0));
-    assert_error("severity<=0", "no severity lies there", "0");
+    assert_error("severity<=0", "no severity is in this range", "0");
     assert_error("severity:eror", "unknown severity \"eror\"", "eror");
     assert_eq!(error("severity:eror").help(), "did you mean error?");
     assert!(error("severity:loud").help().contains("trace, debug"));
-    assert_error("severity>fatal", "no severity lies there", "fatal");
-    assert_error("severity<trace", "no severity lies there", "trace");
+    assert_error("severity>fatal", "no severity is in this range", "fatal");
+    assert_error("severity<trace", "no severity is in this range", "trace");
     assert_error("severity:25", "unknown severity \"25\"", "25");
 }
 
@@ -286,7 +286,7 @@ fn times_have_ranges() {
     assert_eq!(expr("timestamp:>=\"15m ago\""), expr("timestamp>=now-15m"));
     assert_eq!(expr("timestamp:(>=2026-01-01T00:00 <2026-01-02)"), expr("timestamp>=2026-01-01 timestamp<2026-01-02"));
     assert_eq!(expr("timestamp:*"), Expr::All);
-    assert_error("timestamp:>=soon", "the time is not understood: \"soon\" is neither a date, a time, a duration nor Unix time", "soon");
+    assert_error("timestamp:>=soon", "invalid time: \"soon\" is not a date, a time, a duration or a Unix timestamp", "soon");
     assert_error("timestamp:[2026-01-02 TO 2026-01-01]", "the range ends before it starts", "[2026-01-02 TO 2026-01-01]");
 }
 
@@ -294,19 +294,19 @@ fn times_have_ranges() {
 fn broken_structure_is_marked() {
     assert_error("", "the query is empty", "");
     assert_error("  ", "the query is empty", "  ");
-    assert_error("a \"b", "the quote is never closed", "\"");
-    assert_error("pod:\"b", "the quote is never closed", "\"");
-    assert_error("a (b (c)", "the parenthesis is never closed", "(");
-    assert_error("(", "the parenthesis is never closed", "(");
-    assert_error("a b)", "the parenthesis closes nothing", ")");
-    assert_error(")", "the parenthesis closes nothing", ")");
-    assert_error("a ( )", "the parentheses hold nothing", "( )");
-    assert_error("pod:()", "the parentheses hold nothing", "()");
-    assert_error("AND a", "AND has nothing on its left", "AND");
-    assert_error("a OR", "OR has nothing on its right", "OR");
-    assert_error("a AND OR b", "OR has nothing on its left", "OR");
-    assert_error("(a OR) b", "OR has nothing on its right", "OR");
-    assert_error("NOT", "NOT has nothing on its right", "NOT");
+    assert_error("a \"b", "unclosed quote", "\"");
+    assert_error("pod:\"b", "unclosed quote", "\"");
+    assert_error("a (b (c)", "unclosed parenthesis", "(");
+    assert_error("(", "unclosed parenthesis", "(");
+    assert_error("a b)", "unmatched closing parenthesis", ")");
+    assert_error(")", "unmatched closing parenthesis", ")");
+    assert_error("a ( )", "empty parentheses", "( )");
+    assert_error("pod:()", "empty parentheses", "()");
+    assert_error("AND a", "missing operand before AND", "AND");
+    assert_error("a OR", "missing operand after OR", "OR");
+    assert_error("a AND OR b", "missing operand before OR", "OR");
+    assert_error("(a OR) b", "missing operand after OR", "OR");
+    assert_error("NOT", "missing operand after NOT", "NOT");
     assert_error("-", "no letter or digit to search for", "-");
     assert_error("- -- ...", "no letter or digit to search for", "-");
     assert_error("a OR -", "no letter or digit to search for", "-");
@@ -332,13 +332,13 @@ fn depth_and_length_are_bounded() {
 #[test]
 fn hints_tell_what_was_perhaps_not_meant() {
     let hint = |text: &str| query(text).hints.iter().map(|hint| hint.text.clone()).collect::<Vec<_>>().join("; ");
-    assert_eq!(hint("a and b"), "and is read as a word to find: the operator is AND");
+    assert_eq!(hint("a and b"), "and is read as a search term: the operator is AND");
     assert_eq!(hint("severity=error"), "severity= is read as text: the field is written severity:value");
     assert_eq!(hint("pod: web-1"), "pod: is read as text: the field is written pod:value");
-    assert_eq!(hint("timeout | refused | declined"), "| is punctuation here: write OR to find either");
-    assert_eq!(hint("status:5*"), "status:5* compares text: numbers are compared as in status>=5");
-    assert_eq!(hint("ERROR"), "ERROR is read as a word to find: severity:error finds every entry of that level");
-    assert_eq!(hint("cannot import 'x' from 'y'"), "single quotes mean nothing here: phrases stand in double quotes");
+    assert_eq!(hint("timeout | refused | declined"), "| is ignored as punctuation: use OR to match either term");
+    assert_eq!(hint("status:5*"), "status:5* only matches text: to compare numbers, use status>=5");
+    assert_eq!(hint("ERROR"), "ERROR is read as a search term: severity:error finds every entry of that level");
+    assert_eq!(hint("cannot import 'x' from 'y'"), "single quotes are ignored: use double quotes for a phrase");
     for text in ["error refused", "\"error\"", "critical", "severity:error", "err*"] {
         assert_eq!(hint(text), "", "{text}");
     }
@@ -352,7 +352,7 @@ fn hints_tell_what_was_perhaps_not_meant() {
 fn positions_count_characters() {
     let error = error("größe über \"x");
     assert_eq!((error.position(), error.span().start), (12, 14));
-    assert!(error.to_string().starts_with("parse the query at character 12: the quote is never closed (add a \""));
+    assert!(error.to_string().starts_with("failed to parse the query at character 12: unclosed quote (add a \""));
 }
 
 #[test]
@@ -363,11 +363,11 @@ fn near_stands_beside_the_rest_and_lets_everything_through() {
     assert_eq!(near("x near:down -retry").unwrap(), ("x AND NOT retry".to_owned(), said("down")));
     assert_eq!(near("(near:\"db is down\") pod:a").unwrap(), ("pod:a".to_owned(), said("db is down")));
     assert_eq!(near("\"near\":x").unwrap(), ("\"near\":x".to_owned(), None));
-    assert_error("a OR near:b", "near: stands inside OR, NOT or a group", "near:b");
-    assert_error("-near:b", "near: stands inside OR, NOT or a group", "near:b");
-    assert_error("near:a near:b", "near: stands twice", "b");
-    assert_error("near:\"--\"", "near: has nothing to look for", "\"--\"");
-    assert_error("near>5", "near is text, and text has no ranges", "5");
+    assert_error("a OR near:b", "near: is not allowed inside OR, NOT or a group", "near:b");
+    assert_error("-near:b", "near: is not allowed inside OR, NOT or a group", "near:b");
+    assert_error("near:a near:b", "near: appears more than once", "b");
+    assert_error("near:\"--\"", "near: has no text to search for", "\"--\"");
+    assert_error("near>5", "near is a text field and does not support ranges", "5");
 }
 
 #[test]
@@ -376,7 +376,7 @@ fn a_pattern_is_named_by_all_of_its_digits() {
     let expr = parse(&format!("pattern:{hash}"), &ParseOptions { now_ns: 0 }).unwrap().expr;
     assert_eq!(expr.to_string(), format!("pattern:{}", hash.to_lowercase()));
     for word in ["0123", "0123456789abcdef0123456789abcdeg", "+123456789abcdef0123456789abcdef", "0123456789abcdef0123456789abcdef0"] {
-        assert_error(&format!("pattern:{word}"), &format!("{word:?} is no pattern"), word);
+        assert_error(&format!("pattern:{word}"), &format!("{word:?} is not a pattern id"), word);
     }
 }
 
@@ -407,12 +407,12 @@ fn what_only_looks_like_an_operator_is_text() {
 #[test]
 fn an_error_says_how_a_pasted_line_is_quoted() {
     let help = |text: &str| error(text).help();
-    assert!(help("failed to parse (line 7").ends_with("a log line is found in double quotes: \"failed to parse (line 7\""));
+    assert!(help("failed to parse (line 7").ends_with("to search for a log line, put it in double quotes: \"failed to parse (line 7\""));
     assert!(help(r#"could not open file "a"#).ends_with(r#": "could not open file \"a""#));
     assert!(!help("(timeout").contains("log line"));
-    assert!(help("why does checkout fail again?").starts_with("leave out the ?"), "who counts has no order for questions");
+    assert!(help("why does checkout fail again?").starts_with("remove the ?"), "only search supports questions");
     assert!(!help("checkout failed again severity:eror").contains("log line"));
-    assert!(help(&format!("{}(", "word ".repeat(100))).ends_with(r#"its own written \""#));
+    assert!(help(&format!("{}(", "word ".repeat(100))).ends_with(r#"escape its own quotes as \""#));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! From tokens to a tree: NOT binds tighter than AND, AND (written or not) tighter than OR.
+//! Builds a tree from tokens. NOT binds tighter than AND, and AND (explicit or implicit) binds tighter than OR.
 
 use super::DEPTH_MAX;
 use super::ast::{Ast, Clause};
@@ -19,7 +19,7 @@ pub(super) fn parse_tokens(tokens: Vec<Spanned>, text_length: usize) -> Result<A
     let tree = parser.any()?;
     match parser.tokens.next() {
         None => Ok(tree),
-        // `any` stops before nothing else.
+        // `any` stops early only at a closing parenthesis.
         Some(Spanned { span, .. }) => Err((Problem::StrayClose, span)),
     }
 }
@@ -41,7 +41,7 @@ impl Parser {
         Ok(single_or(parts, Ast::Or))
     }
 
-    /// Parts joined by AND or by nothing. `after` is the operator on the left.
+    /// Parts joined by an explicit or implicit AND. `after` is the operator on the left.
     fn all(&mut self, after: Option<(&'static str, Span)>) -> Result<Ast, Failure> {
         let mut parts = vec![self.part(after)?];
         loop {
@@ -62,7 +62,7 @@ impl Parser {
         let Some(Spanned { token, span }) = self.tokens.next() else {
             return match after {
                 Some((operator, span)) => nothing_right(operator, span),
-                // A query that is not empty, and an open group, never get here without an operator.
+                // Unreachable without an operator for a non-empty query or an open group.
                 None => Err((Problem::Empty, Span { start: 0, end: 0 })),
             };
         };
@@ -95,7 +95,7 @@ impl Parser {
         }
     }
 
-    /// The value after an operator; the lexer has seen to it that there is one.
+    /// Parses the value after an operator. The lexer guarantees that there is one.
     fn compared(&mut self, field: Option<Rc<FieldName>>, comparison: Comparison, operator: Span) -> Result<Ast, Failure> {
         match self.tokens.next() {
             Some(Spanned { token: Token::Value(value), span }) => Ok(Ast::Clause(Clause { field, comparison, value, span })),
@@ -103,7 +103,7 @@ impl Parser {
         }
     }
 
-    /// What stands between the parenthesis at `open` and its partner.
+    /// Parses the group that starts with the parenthesis at `open`.
     fn group(&mut self, open: Span) -> Result<Ast, Failure> {
         self.descend(open)?;
         match self.tokens.peek() {

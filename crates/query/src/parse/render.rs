@@ -1,24 +1,24 @@
-//! An error as a person reads it: the query, a mark under the place, the help.
+//! Renders an error for a terminal: the query, a marker under the problem, and the help.
 
 use super::error::ParseError;
 use std::fmt::Write as _;
 use unicode_width::UnicodeWidthChar;
 
-/// How many characters of a long line are shown on each side of the place.
+/// Number of characters of a long line shown on each side of the problem.
 const CONTEXT_CHARS: usize = 60;
 
 impl ParseError {
-    /// Several lines for a terminal:
+    /// Renders the error on several lines:
     ///
     /// ```text
-    /// error: the quote is never closed
+    /// error: unclosed quote
     ///   checkout "connection refused
     ///            ^
     ///   help: add a " at the end, …
     /// ```
     ///
-    /// The marks stand under exactly the wrong characters, wide characters and marks of combination counted as terminals show them. Of a query of
-    /// several lines the one with the place is shown, of a long line the part around it. No newline at the end.
+    /// The markers align with the offending characters, taking the display width of wide and combining characters into account. Only the affected
+    /// line of a multi-line query is shown, and a long line is trimmed around the problem. There is no trailing newline.
     #[must_use]
     pub fn render(&self) -> String {
         let start = self.span.start;
@@ -43,7 +43,7 @@ impl ParseError {
         }
         let mut out = String::new();
         let written = write!(out, "error: {}\n  {shown}\n  {:indent$}{:^<marks$}\n  help: {}", self.problem, "", "", self.help());
-        written.expect("a String takes everything");
+        written.expect("writing to a String cannot fail");
         out
     }
 }
@@ -62,7 +62,7 @@ fn last_chars(text: &str, count: usize) -> (&str, bool) {
     }
 }
 
-/// Control characters would move the marks or worse.
+/// Replaces control characters, which could misalign the markers or affect the terminal.
 fn push_printable(out: &mut String, text: &str) {
     out.extend(text.chars().map(|character| if character.is_control() { ' ' } else { character }));
 }

@@ -1,17 +1,17 @@
-//! Characters one after another, and the two shapes that values have: quoted text and bare words.
+//! The character cursor, and scanning of the two forms of values: quoted text and bare words.
 //!
-//! In quotes a backslash protects `"` and `\`; before anything else it is itself, so that text pasted from a log stays what it was. In a bare word
-//! it protects any character that is neither a letter nor a digit. What log lines have inside of words is text there: `main()`, `/search?q=1`, and
-//! whole JSON objects.
+//! In quotes, a backslash escapes `"` and `\`; before anything else it is literal, so that text pasted from a log is unchanged. In a bare word it
+//! escapes any character that is not a letter or digit. Syntax that commonly appears inside the words of log lines is treated as text: `main()`,
+//! `/search?q=1`, and whole JSON objects.
 
 use super::error::{Problem, Span, Unsupported};
 use super::token::Word;
 
-/// A place in the query.
+/// A position in the query.
 pub(super) struct Cursor<'a> {
     pub(super) text: &'a str,
     pub(super) at: usize,
-    /// A JSON object began that never ends. No other is looked for: each look may go through all of the rest.
+    /// An unterminated JSON object was found. No further objects are searched for, because each search may scan the whole remaining text.
     has_open_object: bool,
 }
 
@@ -20,7 +20,7 @@ impl<'a> Cursor<'a> {
         Self { text, at: 0, has_open_object: false }
     }
 
-    /// How long the JSON object is that begins here, if one does.
+    /// Returns the length of the JSON object that starts here, if any.
     pub(super) fn object_length(&mut self) -> Option<usize> {
         if self.has_open_object || !self.rest().strip_prefix('{')?.trim_start().starts_with('"') {
             return None;
@@ -44,7 +44,7 @@ impl<'a> Cursor<'a> {
         Some(character)
     }
 
-    /// Goes past `expected` if it stands here.
+    /// Consumes `expected` if it comes next.
     pub(super) fn eat(&mut self, expected: &str) -> bool {
         let is_here = self.rest().starts_with(expected);
         if is_here {
@@ -62,7 +62,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// The text between the quote that stands here and the next one.
+/// Scans the quoted text that starts here.
 pub(super) fn quoted_text(cursor: &mut Cursor<'_>) -> Result<String, (Problem, Span)> {
     let start = cursor.at;
     cursor.next();
@@ -78,7 +78,7 @@ pub(super) fn quoted_text(cursor: &mut Cursor<'_>) -> Result<String, (Problem, S
     }
 }
 
-/// What follows a quoted text at once: `*` makes a prefix of it, `~` and `^` are refused.
+/// Scans what directly follows a quoted text: `*` makes it a prefix, and `~` and `^` are rejected.
 pub(super) fn quoted_word(text: String, cursor: &mut Cursor<'_>) -> Word {
     let start = cursor.at;
     let is_prefix = cursor.eat("*");
@@ -102,13 +102,13 @@ fn is_end(character: char, is_in_range: bool) -> bool {
     character.is_whitespace() || matches!(character, '(' | ')' | '"') || (is_in_range && matches!(character, ']' | '}'))
 }
 
-/// The bare word that begins here; empty if none does.
+/// Scans the bare word that starts here, which may be empty.
 pub(super) fn bare_word(cursor: &mut Cursor<'_>, is_in_range: bool) -> Result<Word, (Problem, Span)> {
     let start = cursor.at;
     let mut text = String::new();
-    // Where wildcards stand: in the query, and in `text`.
+    // The positions of wildcards, in the query and in `text`.
     let mut wildcards: Vec<(Span, usize, char)> = Vec::new();
-    // How much of `text` was protected by a backslash or quotes and is not looked at for operators.
+    // The length of the prefix of `text` that was escaped or quoted, and is not scanned for operators.
     let mut protected_to = 0;
     while let Some(character) = cursor.peek() {
         // `user="alice smith"` is one word, as logfmt writes it.
@@ -117,7 +117,7 @@ pub(super) fn bare_word(cursor: &mut Cursor<'_>, is_in_range: bool) -> Result<Wo
             protected_to = text.len();
             continue;
         }
-        // So is a JSON object, whatever stands in it, and so is `main()`.
+        // So are a whole JSON object and `main()`.
         let whole = match character {
             '{' if !is_in_range => cursor.object_length(),
             '(' if !text.is_empty() && cursor.rest().starts_with("()") => Some(2),
@@ -140,9 +140,9 @@ pub(super) fn bare_word(cursor: &mut Cursor<'_>, is_in_range: bool) -> Result<Wo
                 protected_to = text.len();
                 continue;
             }
-            // The query of a URL.
+            // The query string of a URL.
             '?' if text.contains('/') => {}
-            // nginx marks the number of a connection so: `31#31: *6843 upstream timed out`.
+            // nginx marks a connection number this way: `31#31: *6843 upstream timed out`.
             '*' if text.is_empty() && cursor.text[..place].ends_with(": ") && cursor.rest().starts_with(|next: char| next.is_ascii_digit()) => {}
             '*' | '?' => wildcards.push((cursor.span_from(place), text.len(), character)),
             _ => {}
@@ -151,7 +151,7 @@ pub(super) fn bare_word(cursor: &mut Cursor<'_>, is_in_range: bool) -> Result<Wo
     }
     let word = cursor.span_from(start);
     if text.len() > 1 && text.bytes().all(|byte| byte == b'*') {
-        // A line of them, as between parts of a report.
+        // A run of asterisks is a separator line, not a wildcard.
         wildcards.clear();
     }
     let mut is_prefix = false;
@@ -166,7 +166,7 @@ pub(super) fn bare_word(cursor: &mut Cursor<'_>, is_in_range: bool) -> Result<Wo
     Ok(Word { text, is_quoted: false, is_prefix, refused })
 }
 
-/// How long the object is that begins a text; `None` where it never ends.
+/// Returns the length of the object at the start of a text, or `None` if it is unterminated.
 fn object_length(text: &str) -> Option<usize> {
     let (mut depth, mut is_in_quotes, mut is_protected) = (0_usize, false, false);
     for (at, byte) in text.bytes().enumerate() {
@@ -185,10 +185,10 @@ fn object_length(text: &str) -> Option<usize> {
     None
 }
 
-/// What only a regular expression has between two slashes: `/var/log/` is a path.
+/// Characters that mark text between two slashes as a regular expression. `/var/log/` is a path.
 const REGEX: [char; 13] = ['.', '*', '+', '?', '|', '^', '$', '\\', '[', ']', '{', '}', '('];
 
-/// Forms that other query languages give a meaning. `raw` is the word as written, `tail` its end without protected characters.
+/// Detects unsupported syntax from other query languages. `raw` is the word as written, and `tail` is its part after any escaped characters.
 fn refuse(raw: &str, tail: &str, wildcard: Option<Span>, word: Span) -> Option<(Problem, Span)> {
     let refused = |what, span| Some((Problem::Unsupported(what), span));
     if raw.len() > 2 && raw.starts_with('/') && raw.ends_with('/') && !raw.ends_with("\\/") && raw.contains(REGEX) {
@@ -199,7 +199,7 @@ fn refuse(raw: &str, tail: &str, wildcard: Option<Span>, word: Span) -> Option<(
     }
     let head = tail.trim_end_matches(|character: char| character.is_ascii_digit() || character == '.');
     let operator_span = |operator: &str| {
-        // The operator and what follows it stand at the end of the word, as they do at the end of the tail.
+        // The operator and its argument end the word, just as they end the tail.
         let length = operator.len() + tail.len() - head.len();
         Span { start: word.end - length, end: word.end }
     };

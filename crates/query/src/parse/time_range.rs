@@ -1,7 +1,7 @@
-//! Times and ranges of times in a query.
+//! Times and time ranges in a query.
 //!
-//! A time is as long as it is written: a date is a day, `12:30` a minute. `<=2026-01-02` therefore includes the second of January, and `>2026-01-02`
-//! begins with the third.
+//! A time covers the period of its precision: a date is a day, and `12:30` is a minute. `<=2026-01-02` therefore includes January 2, and
+//! `>2026-01-02` starts on January 3.
 
 use super::ast::Clause;
 use super::error::{Problem, Span, Unsupported};

@@ -1,8 +1,8 @@
-//! What the lexer makes of the characters.
+//! The tokens that the lexer produces.
 
 use super::error::{Problem, Span};
 
-/// A token and where it stands.
+/// A token and its position.
 #[derive(Clone, Debug)]
 pub(crate) struct Spanned {
     pub(crate) token: Token,
@@ -15,7 +15,7 @@ pub(crate) enum Token {
     Close,
     And,
     Or,
-    /// `NOT`, or a `-` before what it negates.
+    /// `NOT`, or a negating `-`.
     Not(&'static str),
     /// A field's name and operator: `pod:`, `latency_ms>=`.
     Field(FieldName, Comparison),
@@ -28,12 +28,12 @@ pub(crate) enum Token {
 #[derive(Clone, Debug)]
 pub(crate) struct FieldName {
     pub(crate) text: String,
-    /// A name in quotes is always an attribute's.
+    /// A quoted name always refers to an attribute.
     pub(crate) is_quoted: bool,
     pub(crate) span: Span,
 }
 
-/// What follows a field's name.
+/// The operator after a field name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Comparison {
     /// `:`
@@ -61,13 +61,13 @@ pub(crate) struct Word {
     /// The characters, without quotes, escapes and the `*` at the end.
     pub(crate) text: String,
     pub(crate) is_quoted: bool,
-    /// A `*` follows at once.
+    /// A `*` follows directly.
     pub(crate) is_prefix: bool,
-    /// Something in it that is not supported. Kept until it is known whether the word stands where it could have been.
+    /// Unsupported syntax in the word. The error is deferred until the word's context is known.
     pub(crate) refused: Option<(Problem, Span)>,
 }
 
-/// `[1 TO 5]`, `{1 TO 5}`, mixed.
+/// `[1 TO 5]`, `{1 TO 5}`, or a mix of both brackets.
 #[derive(Clone, Debug)]
 pub(crate) struct RangeValue {
     pub(crate) lower: Edge,

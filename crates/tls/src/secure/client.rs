@@ -1,4 +1,4 @@
-//! The client's side.
+//! Client-side TLS.
 
 use super::pem::{Identity, authorities, provider};
 use crate::reread::Reread;
@@ -21,10 +21,10 @@ use tonic::codegen::Service;
 use tonic::codegen::http::Uri;
 use tonic::transport::{Channel, Endpoint};
 
-/// A handshake may take so long after the connection was made.
+/// The handshake timeout, counted after the TCP connection is established.
 const HANDSHAKE_WAIT: Duration = Duration::from_secs(5);
 
-/// What a client trusts and shows, as its files have it when it connects. Clones share it.
+/// The TLS configuration of a client, reloaded from its files for each connection. Clones share it.
 #[derive(Clone, Debug)]
 pub struct ClientTls {
     config: Arc<Reread<ClientConfig>>,
@@ -32,10 +32,7 @@ pub struct ClientTls {
 }
 
 impl ClientTls {
-    /// Reads the files.
-    ///
-    /// # Errors
-    /// [`TlsError`] names the file that is not read, or does not hold what it should.
+    /// Loads the files. An error names the file that is unreadable or invalid.
     pub fn open(files: ClientFiles) -> Result<Self, TlsError> {
         let ClientFiles { authorities, identity, server_name } = files;
         let server_name = name_in(server_name)?;
@@ -46,14 +43,11 @@ impl ClientTls {
             paths.push(path.clone());
         }
         let make = move |contents: &[Vec<u8>]| config_of(&authorities, identity.as_ref(), contents);
-        // Connections are few: each of them has what the files hold at that moment.
+        // Connections are rare, so check the files for each one.
         Ok(Self { config: Arc::new(Reread::open(paths, Duration::ZERO, make)?), server_name })
     }
 
-    /// The same from texts in PEM, which stay as they are: authorities, and a certificate of the client's own with its key.
-    ///
-    /// # Errors
-    /// [`TlsError`] says which text is none.
+    /// Builds a fixed configuration from PEM data: the trusted CAs, and a client certificate with its key.
     pub fn from_pem(trusted: Vec<u8>, certificate: Vec<u8>, key: Vec<u8>, server_name: Option<String>) -> Result<Self, TlsError> {
         let identity = Identity { certificate: "the certificate".into(), key: "the key".into() };
         let (trusted, contents) = (Authorities::Pem(trusted), [certificate, key]);
@@ -61,24 +55,21 @@ impl ClientTls {
         Ok(Self { config: Arc::new(Reread::open(Vec::new(), Duration::ZERO, make)?), server_name: name_in(server_name)? })
     }
 
-    /// A way over TLS to an address that is given as `http://HOST:PORT`. The connection is made when it is used.
+    /// Returns a TLS channel to an endpoint given as `http://HOST:PORT`. It connects on first use.
     #[must_use]
     pub fn connect_lazy(&self, endpoint: Endpoint) -> Channel {
         let (endpoint, connector) = self.prepare(endpoint);
         endpoint.connect_with_connector_lazy(connector)
     }
 
-    /// The same at one of the addresses that its host has, given as `http://IP:PORT`.
+    /// Like `connect_lazy`, but connects to one specific address of the host, given as `http://IP:PORT`.
     #[must_use]
     pub fn connect_lazy_at(&self, endpoint: Endpoint, address: Uri) -> Channel {
         let (endpoint, connector) = self.prepare(endpoint);
         endpoint.connect_with_connector_lazy(Connector { address: Some(address), ..connector })
     }
 
-    /// As [`connect_lazy`](Self::connect_lazy), with a connection that is made at once.
-    ///
-    /// # Errors
-    /// Why there is none.
+    /// Like [`connect_lazy`](Self::connect_lazy), but connects immediately.
     pub async fn connect(&self, endpoint: Endpoint) -> Result<Channel, tonic::transport::Error> {
         let (endpoint, connector) = self.prepare(endpoint);
         endpoint.connect_with_connector(connector).await
@@ -89,7 +80,7 @@ impl ClientTls {
         tcp.set_nodelay(true);
         tcp.set_connect_timeout(endpoint.get_connect_timeout());
         let whole = endpoint.get_connect_timeout().map_or(HANDSHAKE_WAIT, |connecting| connecting + HANDSHAKE_WAIT);
-        // The library connects by itself to addresses that begin with https: TLS is ours, so it hears that of the requests alone.
+        // tonic would apply its own TLS to an https endpoint, so only the request origin uses https.
         let mut parts = endpoint.uri().clone().into_parts();
         parts.scheme = Some(tonic::codegen::http::uri::Scheme::HTTPS);
         let endpoint = match Uri::from_parts(parts) {
@@ -121,7 +112,7 @@ fn config_of(trusted: &Authorities, identity: Option<&Identity>, contents: &[Vec
     Ok(config)
 }
 
-/// What the system trusts. Some of it may be of no use to us, as on most systems.
+/// Loads the system trust store, skipping unusable certificates, which most systems have.
 fn system_authorities() -> Result<RootCertStore, TlsError> {
     let found = rustls_native_certs::load_native_certs();
     let mut roots = RootCertStore::empty();
@@ -129,15 +120,15 @@ fn system_authorities() -> Result<RootCertStore, TlsError> {
     if !roots.is_empty() {
         return Ok(roots);
     }
-    let what = found.errors.first().map_or_else(|| "there are none".to_owned(), ToString::to_string);
+    let what = found.errors.first().map_or_else(|| "none were found".to_owned(), ToString::to_string);
     Err(TlsError::NoSystemAuthorities { what })
 }
 
-/// Makes connections.
+/// The connector for TLS connections.
 struct Connector {
     tls: ClientTls,
     tcp: HttpConnector,
-    /// What is dialled in place of the host.
+    /// The address to connect to instead of the host.
     address: Option<Uri>,
 }
 
@@ -158,7 +149,7 @@ impl Service<Uri> for Connector {
             let stream = connecting.await?.into_inner();
             let stream = TlsConnector::from(config.current()).connect(name?, stream).await?;
             if stream.get_ref().1.alpn_protocol() != Some(Protocol::Http2.alpn()) {
-                return Err(io::Error::new(io::ErrorKind::Unsupported, "it speaks TLS, and not HTTP/2 over it").into());
+                return Err(io::Error::new(io::ErrorKind::Unsupported, "the server supports TLS but not HTTP/2").into());
             }
             Ok(TokioIo::new(stream))
         })
@@ -169,10 +160,10 @@ fn name_in(certificates: Option<String>) -> Result<Option<ServerName<'static>>, 
     certificates.map(|name| ServerName::try_from(name.clone()).map_err(|_| TlsError::Name { name })).transpose()
 }
 
-/// The host that is dialled.
+/// Returns the server name for the host of a URI.
 fn name_of(uri: &Uri) -> Result<ServerName<'static>, TlsError> {
     let host = uri.host().unwrap_or_default();
-    // An address of IPv6 stands in brackets.
+    // An IPv6 address is enclosed in brackets.
     let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
     ServerName::try_from(host.to_owned()).map_err(|_| TlsError::Name { name: host.to_owned() })
 }

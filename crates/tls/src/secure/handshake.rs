@@ -1,4 +1,4 @@
-//! The server's part of a handshake, and what whoever begins none is told.
+//! The server-side handshake, and the reply to plaintext clients.
 
 use crate::Protocol;
 use crate::fault::TOLD;
@@ -12,11 +12,10 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 
-/// A handshake takes two round trips; this is for a caller far away that has much to do.
+/// A handshake takes two round trips. This timeout allows for a distant, busy client.
 const HANDSHAKE_WAIT: Duration = Duration::from_secs(10);
 
-/// Whoever was told that TLS is spoken here may take so long to hang up: a connection that is closed before all it sent was read is reset, and what
-/// it was told is lost.
+/// How long to wait for a plaintext client to disconnect after the reply. Closing with unread data would reset the connection and discard the reply.
 const GOODBYE_WAIT: Duration = Duration::from_secs(1);
 
 pub(super) async fn open(mut stream: TcpStream, config: Arc<ServerConfig>, protocol: Protocol) -> io::Result<Box<dyn Secured>> {
@@ -25,16 +24,16 @@ pub(super) async fn open(mut stream: TcpStream, config: Arc<ServerConfig>, proto
         let len = stream.peek(&mut hello).await?;
         if let Some(answer) = answer_to(hello.get(..len).unwrap_or_default(), protocol) {
             tell(&mut stream, &answer).await?;
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "it speaks in the clear, and TLS is spoken here"));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "the client sent plaintext to a TLS port"));
         }
         let stream: Box<dyn Secured> = Box::new(TlsAcceptor::from(config).accept(stream).await?);
         Ok(stream)
     };
-    timeout(HANDSHAKE_WAIT, opening).await.map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "its TLS handshake takes too long"))?
+    timeout(HANDSHAKE_WAIT, opening).await.map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "the TLS handshake timed out"))?
 }
 
-/// What whoever begins in the clear is told in its own language. A handshake begins with a record of the type 22 (RFC 8446, section 5.1), HTTP with a
-/// capital letter. What is neither, or not what this address is for, gets the alert that TLS has for it.
+/// Returns the reply to a plaintext client, in its own protocol. A TLS handshake starts with a record of type 22 (RFC 8446, section 5.1), and
+/// HTTP with a capital letter. Anything else, including the wrong HTTP version for this port, gets a TLS alert.
 fn answer_to(hello: &[u8], protocol: Protocol) -> Option<Vec<u8>> {
     match protocol {
         Protocol::Http2 if hello == b"PRI" => Some(goodbye_http2()),
@@ -48,11 +47,11 @@ fn goodbye_http1() -> Vec<u8> {
     format!("{head}content-length: {}\r\n\r\n{TOLD}\n", TOLD.len() + 1).into_bytes()
 }
 
-/// An empty SETTINGS frame, which comes first, and GOAWAY with the reason `INADEQUATE_SECURITY`. Source: RFC 9113, sections 3.4, 4.1, 6.8 and 7.
+/// An empty SETTINGS frame, which must come first, and GOAWAY with the code `INADEQUATE_SECURITY`. Source: RFC 9113, sections 3.4, 4.1, 6.8 and 7.
 fn goodbye_http2() -> Vec<u8> {
     const SETTINGS: [u8; 9] = [0, 0, 0, 4, 0, 0, 0, 0, 0];
     const LAST_STREAM_AND_REASON: [u8; 8] = [0, 0, 0, 0, 0, 0, 0, 12];
-    // The text is short: its length fits into the last byte of three.
+    // The text is short, so the frame length fits in the last of its three bytes.
     let goaway = [0, 0, (LAST_STREAM_AND_REASON.len() + TOLD.len()) as u8, 7, 0, 0, 0, 0, 0];
     [&SETTINGS[..], &goaway, &LAST_STREAM_AND_REASON, TOLD.as_bytes()].concat()
 }
@@ -62,7 +61,7 @@ async fn tell(stream: &mut TcpStream, answer: &[u8]) -> io::Result<()> {
     stream.shutdown().await?;
     let mut rest = [0; 1_024];
     let read_all = async { while matches!(stream.read(&mut rest).await, Ok(1..)) {} };
-    // Either way it was told.
+    // The reply was sent either way.
     let _ = timeout(GOODBYE_WAIT, read_all).await;
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! TLS itself, by rustls with ring.
+//! The TLS implementation, based on rustls and ring.
 
 mod client;
 mod handshake;

@@ -1,4 +1,4 @@
-//! What PEM files hold.
+//! PEM parsing.
 
 use crate::TlsError;
 use std::path::{Path, PathBuf};
@@ -8,12 +8,12 @@ use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-/// The one that is built in; whatever else of the process may have chosen one for itself.
+/// Returns the built-in crypto provider, regardless of any process-wide default.
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
 
-/// A certificate with those between it and its authority, and its key.
+/// A certificate chain and its key.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Identity {
     pub(crate) certificate: PathBuf,
@@ -21,32 +21,32 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// What the two files hold.
+    /// Parses the contents of the two files.
     pub(crate) fn parse(&self, certificate: &[u8], key: &[u8]) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), TlsError> {
         let content = |path: &Path, what: String| TlsError::Content { path: path.to_owned(), what };
         let chain = certificates(certificate).map_err(|what| content(&self.certificate, what))?;
-        let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| content(&self.key, format!("it has no private key in PEM: {error}")))?;
+        let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| content(&self.key, format!("no PEM private key found: {error}")))?;
         Ok((chain, key))
     }
 
-    /// Why a certificate and a key that are some do not go together, or are of a kind that is not used.
+    /// The error for a certificate and key that parse but do not match, or are of an unsupported type.
     #[allow(clippy::needless_pass_by_value, reason = "for map_err")]
     pub(crate) fn invalid(&self, error: tokio_rustls::rustls::Error) -> TlsError {
         TlsError::Invalid { certificate: self.certificate.clone(), key: self.key.clone(), reason: error.to_string() }
     }
 }
 
-/// Authorities. One that is none is an error here: the library would leave it out silently.
+/// Parses CA certificates. An invalid one is an error here, whereas the library would skip it silently.
 pub(crate) fn authorities(pem: &[u8]) -> Result<RootCertStore, String> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(pem)? {
-        roots.add(certificate).map_err(|error| format!("it is no authority: {error}"))?;
+        roots.add(certificate).map_err(|error| format!("invalid CA certificate: {error}"))?;
     }
     Ok(roots)
 }
 
-/// The certificates in a file, at least one.
+/// Parses the certificates in a file. There must be at least one.
 fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
-    let certificates = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>().map_err(|error| format!("it is not in PEM: {error}"))?;
-    if certificates.is_empty() { Err("it has no certificate in PEM".to_owned()) } else { Ok(certificates) }
+    let certificates = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>().map_err(|error| format!("invalid PEM: {error}"))?;
+    if certificates.is_empty() { Err("no PEM certificate found".to_owned()) } else { Ok(certificates) }
 }

@@ -1,4 +1,4 @@
-//! The server's side.
+//! Server-side TLS.
 
 use super::handshake::open;
 use super::pem::{Identity, authorities, provider};
@@ -12,27 +12,24 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use tonic::transport::server::Connected;
 
-/// A server's certificate, as its files have it now. Clones share it.
+/// The TLS configuration of a server, reloaded when its files change. Clones share it.
 #[derive(Clone, Debug)]
 pub struct ServerTls {
     config: Arc<Reread<ServerConfig>>,
 }
 
 impl ServerTls {
-    /// Reads the files.
-    ///
-    /// # Errors
-    /// [`TlsError`] names the file that is not read, or does not hold what it should.
+    /// Loads the files. An error names the file that is unreadable or invalid.
     pub fn open(files: ServerFiles) -> Result<Self, TlsError> {
         let ServerFiles { certificate, key, clients } = files;
         let paths = [Some(certificate.clone()), Some(key.clone()), clients.clone()].into_iter().flatten().collect();
         let identity = Identity { certificate, key };
         let make = move |contents: &[Vec<u8>]| config_of(&identity, clients.as_ref(), contents);
-        // Next to a handshake, a look costs nothing, and whoever shows a certificate of a new authority is known at once.
+        // Checking the files is cheap compared with a handshake, and lets a client with a certificate from a new CA connect immediately.
         Ok(Self { config: Arc::new(Reread::open(paths, Duration::ZERO, make)?) })
     }
 
-    /// A connection that was taken. The handshake is made as it is first read or written: it holds up nobody else, and has a time limit.
+    /// Wraps an accepted connection. The handshake runs on the first read or write, so it blocks no other connection, and it has a timeout.
     #[must_use]
     pub fn accept(&self, stream: TcpStream, protocol: Protocol) -> ServerStream {
         let mut config = ServerConfig::clone(&self.config.current());
@@ -40,7 +37,7 @@ impl ServerTls {
         ServerStream::opening(stream.connect_info(), Box::pin(open(stream, Arc::new(config), protocol)))
     }
 
-    /// Why the files as they are now are not used, if they are not.
+    /// Returns the error if the current file contents could not be loaded.
     #[must_use]
     pub fn trouble(&self) -> Option<String> {
         self.config.trouble()
@@ -56,7 +53,7 @@ fn config_of(identity: &Identity, clients: Option<&PathBuf>, contents: &[Vec<u8>
     let roots = authorities(content(2)).map_err(wrong)?;
     let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider()).build().map_err(|error| wrong(error.to_string()))?;
     let mut config = builder.with_client_cert_verifier(verifier).with_single_cert(chain, key).map_err(|error| identity.invalid(error))?;
-    // Who takes up an earlier session shows no certificate: it may have expired since.
+    // Disable session resumption: a resuming client presents no certificate, and its certificate may have expired.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     Ok(config)
 }

@@ -1,10 +1,10 @@
-//! An authority that makes certificates, for the tests of whoever speaks TLS.
+//! A certificate authority for the tests of every crate that uses TLS.
 
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use std::path::PathBuf;
 use tempfile::TempDir;
 
-/// Who signs certificates, and where they lie.
+/// A test CA, and the directory for its certificates.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
@@ -20,29 +20,29 @@ impl Authority {
         Self { issuer: Issuer::new(params, key), pem, dir: TempDir::new().unwrap() }
     }
 
-    /// Its own certificate, in a file.
+    /// Returns the path of the CA certificate.
     pub fn file(&self) -> PathBuf {
         self.write("ca", &self.pem)
     }
 
-    /// Its own certificate.
+    /// Returns the CA certificate.
     pub fn pem(&self) -> &str {
         &self.pem
     }
 
-    /// A certificate for a host and its key, in files. Those of that name are replaced, one after the other.
+    /// Writes a certificate and key for a host. Existing files of that name are replaced one after the other.
     pub fn identity(&self, name: &str, host: &str) -> (PathBuf, PathBuf) {
         self.sign(name, &CertificateParams::new(vec![host.to_owned()]).unwrap())
     }
 
-    /// As [`identity`](Self::identity), with more than a host in the certificate.
+    /// Like [`identity`](Self::identity), with custom certificate parameters.
     pub fn sign(&self, name: &str, params: &CertificateParams) -> (PathBuf, PathBuf) {
         let key = KeyPair::generate().unwrap();
         let certificate = params.signed_by(&key, &self.issuer).unwrap();
         (self.write(&format!("{name}.cert"), &certificate.pem()), self.write(&format!("{name}.key"), &key.serialize_pem()))
     }
 
-    /// Written elsewhere and renamed, as whoever renews certificates does: a half-written file is no certificate.
+    /// Writes a file atomically, as certificate renewal tools do, so that it is never seen half-written.
     fn write(&self, name: &str, text: &str) -> PathBuf {
         let (path, new) = (self.path(name), self.path(&format!("{name}.new")));
         std::fs::write(&new, text).unwrap();
@@ -50,7 +50,7 @@ impl Authority {
         path
     }
 
-    /// Where a file of this name lies, if there is one.
+    /// Returns the path for a file of this name.
     pub fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }

@@ -1,4 +1,4 @@
-//! A server of gRPC's health, with TLS or without.
+//! A gRPC health server, with or without TLS.
 
 mod authority;
 
@@ -30,12 +30,12 @@ pub async fn serve(tls: Option<ServerTls>) -> SocketAddr {
     address
 }
 
-/// A server's certificate, by a name of its files.
+/// Builds a server configuration from certificate and key files.
 pub fn server_of((certificate, key): (PathBuf, PathBuf), clients: Option<PathBuf>) -> ServerTls {
     ServerTls::open(ServerFiles { certificate, key, clients }).unwrap()
 }
 
-/// A client that trusts an authority and shows nothing.
+/// Builds a client that trusts a CA and has no client certificate.
 pub fn client_of(authority: &Authority) -> ClientTls {
     ClientTls::open(ClientFiles { authorities: Authorities::File(authority.file()), identity: None, server_name: None }).unwrap()
 }
@@ -44,7 +44,7 @@ pub fn endpoint(address: SocketAddr) -> Endpoint {
     Endpoint::from_shared(format!("http://{address}")).unwrap()
 }
 
-/// Asks how the server is, and tells with all causes why there is no answer.
+/// Runs a health check. An error includes all of its causes.
 pub async fn ask(channel: Channel) -> Result<(), String> {
     let answer = HealthClient::new(channel).check(HealthCheckRequest::default()).await;
     answer.map(drop).map_err(|status| format!("{status}: {}", std::error::Error::source(&status).map_or_else(String::new, with_causes)))

@@ -1,4 +1,4 @@
-//! Calls over servers that die, pause, refuse, come and go.
+//! Load balancing over servers that crash, pause, reject requests, join and leave.
 
 use super::{Resolver, are_several};
 use crate::{Client, ClientConfig, ClientError};
@@ -18,10 +18,10 @@ use tonic::{Code, Request, Response, Status};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// What the next server that gets a write does instead of answering.
+/// The fault that the next server to receive a write injects.
 enum Fault {
     Refuse(Code),
-    /// Its only thread stands still until the sender is dropped.
+    /// Its only thread blocks until the sender is dropped.
     Pause(mpsc::Receiver<()>),
 }
 
@@ -58,7 +58,7 @@ impl Ingest for Service {
     }
 }
 
-/// A server on a thread of its own, which dies with all its connections when this is dropped.
+/// A server on its own thread. Dropping it kills the server and all of its connections.
 struct Server {
     address: SocketAddr,
     _life: oneshot::Sender<()>,
@@ -88,7 +88,7 @@ async fn three() -> (Arc<Script>, Vec<Server>, Client) {
     (script, servers, client)
 }
 
-/// Reads until a run of calls is answered by exactly these. No read may fail meanwhile.
+/// Sends reads until a run of them is served by exactly these servers. No read may fail.
 async fn until_answered_by(client: &Client, servers: &[Server]) {
     let expected: BTreeSet<u64> = servers.iter().map(|server| server.address.port().into()).collect();
     let reads = async {
@@ -106,7 +106,7 @@ async fn until_answered_by(client: &Client, servers: &[Server]) {
     tokio::time::timeout(PATIENCE, reads).await.expect("calls reach these servers and no others");
 }
 
-/// How a write that meets a fault ends, and whether more than one server saw it.
+/// Returns the status of a write that hits a fault, and whether more than one server saw it.
 async fn write(client: &Client, script: &Script, producer: &str, fault: Fault) -> (Code, bool) {
     *script.fault.lock().unwrap() = Some(fault);
     let written = client.ingest().write(WriteRequest { producer: producer.to_owned(), sequence: 1, ..WriteRequest::default() }).await;
@@ -164,7 +164,7 @@ async fn calls_follow_the_addresses_of_a_name() {
 
 #[tokio::test]
 async fn one_server_that_answers_is_enough_to_connect_and_every_address_must_be_one() {
-    // Bound and not listening: connections are refused, and nobody else gets the port.
+    // Bound but not listening, so connections are refused and no other process gets the port.
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let (dead, server) = (socket.local_addr().unwrap(), start(&Arc::default()));

@@ -1,7 +1,7 @@
-//! Calls over several servers: each goes to the one with the fewest calls under way, and is repeated at another where that is safe.
+//! Client-side load balancing. Each request goes to the server with the fewest requests in flight, and is retried on another if that is safe.
 //!
-//! `servers` knows who answers, `retry` makes one call. What is deliberately not here: repeating a stream that has begun, or a call that a server
-//! refused for its load, which would add to it.
+//! `servers` tracks which servers respond, and `retry` sends one request. A stream that has started is never retried. Neither is a request that a
+//! server rejected because of load, since that would add to the load.
 
 mod retry;
 mod servers;
@@ -17,10 +17,10 @@ use tonic::codegen::http::{Request, Response};
 use tonic::codegen::{BoxFuture, Service, StdError};
 use tonic::transport::Channel;
 
-/// The way to one server or to several. Clones share the connections.
+/// A channel to one or several servers. Clones share the connections.
 #[derive(Clone)]
 pub struct BalancedChannel {
-    /// Where one address was given: used until its name turns out to stand for several servers.
+    /// The channel for a single configured address, used until its name resolves to several servers.
     pub(crate) single: Option<Channel>,
     pub(crate) servers: Arc<Servers>,
     pub(crate) call_timeout: Option<Duration>,

@@ -1,4 +1,4 @@
-//! One call, at as many servers as it takes.
+//! Sends one request, with failover across servers.
 
 use super::send;
 use super::servers::{Chosen, Servers};
@@ -15,23 +15,23 @@ use tonic::codegen::http::{Request, Response};
 use tonic::transport::Channel;
 use tonic::{Code, ConnectError, Status};
 
-/// For so long after its first failure a call is repeated: servers take over each other's work within that time.
+/// How long a request is retried after its first failure. Servers take over each other's work within this time.
 const RETRY_FOR: Duration = Duration::from_secs(3);
 
 /// The pause after all servers were tried.
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
-/// What can't be repeated waits so much longer for a silent server: one that shuts down answers no probe, and still ends its calls.
+/// Extra time that a non-retryable request waits for a silent server. A server that is shutting down ignores probes but still finishes its requests.
 const DRAIN: Duration = Duration::from_secs(1);
 
-/// What a call allows.
+/// When a request may be retried.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Repeat {
-    /// Twice is the same as once.
+    /// Always, because it is idempotent.
     Always,
-    /// Until its stream of answers has begun.
+    /// Until its response stream has started.
     BeforeStream,
-    /// Only where no server has begun with it.
+    /// Only if it was never sent to a server.
     IfNotSent,
 }
 
@@ -45,7 +45,7 @@ impl Repeat {
                 | ("Ingest", "GetReadPositions" | "GetProducer")
                 | ("Admin", "Status" | "Settle" | "ListModels" | "GetRetention"),
             ) => Self::Always,
-            // Not compressed, four bytes of length, and the tag of `producer`: prost writes field 1 first, and only where it is not empty.
+            // Uncompressed flag, four length bytes, then the tag of `producer`. prost writes field 1 first, and only if it is not empty.
             Some(("Ingest", "Write")) if matches!(body, [0, _, _, _, _, 0x0a, ..]) => Self::Always,
             _ => Self::IfNotSent,
         }
@@ -58,7 +58,7 @@ pub(super) async fn call(servers: Arc<Servers>, request: Request<Body>) -> Resul
     let repeat = Repeat::of(head.uri.path(), &body);
     let mut first_failure: Option<Instant> = None;
     loop {
-        timeout(CONNECT_TIMEOUT, servers.ready()).await.map_err(|_| Status::unavailable("call a server: none of them answers"))?;
+        timeout(CONNECT_TIMEOUT, servers.ready()).await.map_err(|_| Status::unavailable("none of the servers is responding"))?;
         let (mut tried, mut failure, mut without_role) = (Vec::new(), None, None);
         while let Some(server) = servers.choose(&tried) {
             let address = server.address();
@@ -70,9 +70,9 @@ pub(super) async fn call(servers: Arc<Servers>, request: Request<Body>) -> Resul
                     Some(Code::Unavailable) if repeat != Repeat::IfNotSent && !is_over(&mut first_failure) => failure = Some(Ok(response)),
                     _ => return Ok(response),
                 },
-                Err(error) if error.is::<LengthLimitError>() => return Err(Status::out_of_range("read an answer: it is too long").into()),
+                Err(error) if error.is::<LengthLimitError>() => return Err(Status::out_of_range("the response is too large").into()),
                 Err(error) => {
-                    let status = Status::unavailable(format!("call {address}: {}", innermost(error.as_ref())));
+                    let status = Status::unavailable(format!("request to {address} failed: {}", innermost(error.as_ref())));
                     if repeat == Repeat::IfNotSent && was_sent(error.as_ref()) {
                         return Err(status.into());
                     }
@@ -80,7 +80,7 @@ pub(super) async fn call(servers: Arc<Servers>, request: Request<Body>) -> Resul
                 }
             }
         }
-        // A server with the role may not have answered its first probe yet, so its absence is waited out as well.
+        // A server with the required role may not have answered its first probe yet, so a missing role is retried too.
         if let Some(outcome) = failure.or(without_role.map(Ok)).filter(|_| is_over(&mut first_failure)) {
             return outcome;
         }
@@ -88,8 +88,8 @@ pub(super) async fn call(servers: Arc<Servers>, request: Request<Body>) -> Resul
     }
 }
 
-/// A call to one address. A server that shuts down closes its connection under calls that wait to be sent; behind a load balancer, the next
-/// connection leads to another server.
+/// Sends a request to a single address. A server that shuts down cancels requests that are queued on its connection; behind a load balancer, the
+/// next connection reaches another server.
 pub(super) async fn call_single(channel: Channel, request: Request<Body>) -> Result<Response<Body>, StdError> {
     let (head, body) = request.into_parts();
     let body = body.collect().await?.to_bytes();
@@ -105,7 +105,7 @@ fn was_cancelled(error: &(dyn Error + 'static)) -> bool {
     std::iter::successors(Some(error), |&error| error.source()).any(|error| error.downcast_ref().is_some_and(hyper::Error::is_canceled))
 }
 
-/// Notes a failure, and says whether the time for repeats is over.
+/// Records a failure, and returns whether the retry period is over.
 fn is_over(first_failure: &mut Option<Instant>) -> bool {
     first_failure.get_or_insert_with(Instant::now).elapsed() >= RETRY_FOR
 }
@@ -114,7 +114,7 @@ fn was_sent(error: &(dyn Error + 'static)) -> bool {
     !std::iter::successors(Some(error), |&error| error.source()).any(|error| error.is::<ConnectError>())
 }
 
-/// A single answer is read to its end here, since a server may die in the midst of it.
+/// A unary response is read completely here, because a server may crash partway through it.
 async fn attempt(server: Chosen, request: Request<Body>, repeat: Repeat) -> Result<Response<Body>, StdError> {
     let answered = async {
         let response = send(server.channel(), request).await?;
@@ -134,18 +134,18 @@ async fn attempt(server: Chosen, request: Request<Body>, repeat: Repeat) -> Resu
     let response = tokio::select! {
         biased;
         response = answered => response?,
-        () = lost => return Err("it has stopped answering".into()),
+        () = lost => return Err("the server stopped responding".into()),
     };
     Ok(if repeat == Repeat::BeforeStream { response.map(|body| until_lost(body, server)) } else { response })
 }
 
-/// A stream that fails, and does not hang, when its server falls silent.
+/// Wraps a stream so that it fails instead of hanging when its server stops responding.
 fn until_lost(body: Body, server: Chosen) -> Body {
     Body::new(StreamBody::new(futures::stream::try_unfold((body, server), |(mut body, server)| async move {
         let frame = tokio::select! {
             biased;
             frame = body.frame() => frame.transpose()?,
-            () = server.lost() => return Err(Status::unavailable(format!("read from {}: it has stopped answering", server.address()))),
+            () = server.lost() => return Err(Status::unavailable(format!("failed to read from {}: the server stopped responding", server.address()))),
         };
         Ok(frame.map(|frame| (frame, (body, server))))
     })))

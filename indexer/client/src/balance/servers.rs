@@ -1,6 +1,6 @@
-//! Which servers answer: names are resolved again and again, and each address is asked for its health.
+//! Server discovery and health: names are resolved periodically, and each address is probed.
 //!
-//! A paused process and a lost machine close no connection. Only silence shows them.
+//! A paused process or a lost machine does not close its connections, so only a probe timeout can detect it.
 
 use crate::client::CONNECT_TIMEOUT;
 use crate::dial::Dialler;
@@ -18,13 +18,13 @@ use tonic::transport::Channel;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 
-/// Together these two are how long a silent server goes unnoticed.
+/// The sum of these two is how long an unresponsive server can go undetected.
 const PROBE_EVERY: Duration = Duration::from_millis(400);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1_200);
 
 const RESOLVE_EVERY: Duration = Duration::from_secs(2);
 
-/// The addresses of `HOST:PORT`; none where they can't be found out.
+/// Resolves `HOST:PORT`. Returns no addresses if resolution fails.
 pub(crate) type Resolver = Arc<dyn Fn(String) -> BoxFuture<'static, Vec<SocketAddr>> + Send + Sync>;
 
 pub(crate) fn system_resolver() -> Resolver {
@@ -38,7 +38,7 @@ pub(crate) fn system_resolver() -> Resolver {
     })
 }
 
-/// Whether addresses are those of several servers. One of IPv4 and one of IPv6, as `localhost` has, are taken for one.
+/// Whether the addresses belong to several servers. One IPv4 and one IPv6 address, as for `localhost`, count as one server.
 pub(crate) fn are_several(addresses: &[SocketAddr]) -> bool {
     addresses.iter().any(|one| addresses.iter().any(|other| one != other && one.is_ipv4() == other.is_ipv4()))
 }
@@ -48,7 +48,7 @@ struct Connection {
     address: SocketAddr,
     channel: Channel,
     calls: AtomicUsize,
-    /// Whether its name still has this address. If not, it ends its calls and gets new ones only where nobody else answers.
+    /// Whether the name still resolves to this address. If not, its requests finish, and it gets new ones only if no other server responds.
     is_listed: Arc<AtomicBool>,
 }
 
@@ -63,7 +63,7 @@ impl Health {
         self.answering.iter().any(|other| Arc::ptr_eq(other, connection))
     }
 
-    /// Says whether that is news.
+    /// Records whether a server responds, and returns whether that changed.
     fn set(&mut self, connection: &Arc<Connection>, answers: bool) -> bool {
         let is_news = self.has(connection) != answers;
         if is_news {
@@ -75,14 +75,14 @@ impl Health {
     }
 }
 
-/// The servers behind some addresses. They are watched until this is dropped.
+/// The servers behind a set of addresses. They are monitored until this is dropped.
 pub(crate) struct Servers {
     health: watch::Sender<Health>,
     turn: AtomicUsize,
     _tasks: JoinSet<()>,
 }
 
-/// A server that was chosen for a call. The call counts as under way until this is dropped.
+/// A server chosen for a request. The request counts as in flight until this is dropped.
 pub(super) struct Chosen {
     servers: Arc<Servers>,
     connection: Arc<Connection>,
@@ -95,7 +95,7 @@ impl Servers {
         for dialler in diallers.iter().filter(|dialler| !is_alone || dialler.is_name()) {
             tasks.spawn(follow_name(dialler.clone(), is_alone, resolver.clone(), health.clone()));
         }
-        // Programs that make one call each do not all begin with the same server.
+        // Start at a different server in each process, so that one-shot commands are spread out.
         Self { health, turn: AtomicUsize::new(std::process::id() as usize), _tasks: tasks }
     }
 
@@ -103,17 +103,17 @@ impl Servers {
         self.health.borrow().has_any_answered
     }
 
-    /// Waits until a server answers.
+    /// Waits until a server responds.
     pub(crate) async fn ready(&self) {
         self.until(|health| !health.answering.is_empty()).await;
     }
 
     async fn until(&self, holds: impl FnMut(&Health) -> bool) {
-        // It fails only without a sender, and here is one.
+        // This fails only if the sender is dropped, and `self` holds it.
         let _ = self.health.subscribe().wait_for(holds).await;
     }
 
-    /// Of those that answer and were not tried, the one with the fewest calls. Equals take turns.
+    /// Chooses the responsive, untried server with the fewest requests in flight. Ties are broken round-robin.
     pub(super) fn choose(self: &Arc<Self>, tried: &[SocketAddr]) -> Option<Chosen> {
         let health = self.health.borrow();
         let first = self.turn.fetch_add(1, Ordering::Relaxed).checked_rem(health.answering.len())?;
@@ -134,7 +134,7 @@ impl Chosen {
         self.connection.channel.clone()
     }
 
-    /// Waits until it is silent while another answers. Where all are silent, the fault may be ours, and giving up gains nothing.
+    /// Waits until this server is unresponsive while another responds. If all are unresponsive, the fault may be local, and giving up gains nothing.
     pub(super) async fn lost(&self) {
         self.servers.until(|health| !health.answering.is_empty() && !health.has(&self.connection)).await;
     }
@@ -146,12 +146,12 @@ impl Drop for Chosen {
     }
 }
 
-/// Has every address of a name watched. A name that is given alone is left alone until it has several.
+/// Monitors every address of a name. If the name is the only one configured, monitoring starts once it has several addresses.
 async fn follow_name(dialler: Dialler, is_alone: bool, resolver: Resolver, health: watch::Sender<Health>) {
     let (mut listed, mut tasks) = (BTreeMap::<SocketAddr, Arc<AtomicBool>>::new(), JoinSet::new());
     loop {
         let addresses = resolver(dialler.place().to_owned()).await;
-        // While the name service is away, the last addresses hold.
+        // While DNS is unavailable, keep the last known addresses.
         if !addresses.is_empty() && (!is_alone || !listed.is_empty() || are_several(&addresses)) {
             for (_, is_listed) in listed.extract_if(.., |address, _| !addresses.contains(address)) {
                 is_listed.store(false, Ordering::Relaxed);
@@ -181,7 +181,7 @@ async fn follow_server(dialler: Dialler, address: SocketAddr, is_listed: Arc<Ato
                 tell(false);
                 answer = timeout(CONNECT_TIMEOUT, probe).await;
             }
-            // TCP tries a silent connection ever more seldom: a new one finds a server that is back sooner.
+            // TCP backs off on a silent connection, so a new connection detects recovery sooner.
             let Ok(answers) = answer else { break };
             tell(answers);
             sleep(PROBE_EVERY).await;
@@ -190,7 +190,7 @@ async fn follow_server(dialler: Dialler, address: SocketAddr, is_listed: Arc<Ato
     }
 }
 
-/// Whether a server is there. One that is not well may still answer some calls, and a proxy before it may not pass the question on.
+/// Whether a server is reachable. An unhealthy server may still serve some requests, and a proxy may not forward the health check.
 async fn answers(channel: Channel) -> bool {
     match HealthClient::new(channel).check(HealthCheckRequest::default()).await {
         Ok(_) => true,
