@@ -23,7 +23,7 @@ async function completeAddress(signal) {
   const state = current();
   if (!state.namespace) {
     const { namespaces } = await ask("namespaces", {}, signal);
-    if (!namespaces.length) throw new Error("There are no logs yet that you have permission to read. To import some: siltstone import FILE --namespace NAME");
+    if (!namespaces.length) throw new Error("There are no logs that you can read yet. To import some: siltstone import FILE --namespace NAME");
     state.namespace = namespaces.length > FIRST_NAMESPACES_MAX ? namespaces[0].name : "*";
   }
   if (!new URLSearchParams(location.search).has("since")) {

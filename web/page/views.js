@@ -20,7 +20,7 @@ const results = byId("results");
 
 /** @param {string} text @param {import("./api.js").Info} [info] */
 export function tell(text, info) {
-  const stale = info && info.view_age_ms >= OLD_VIEW_MS ? ["The server has lost contact with the metadata group: the newest entries are missing."] : [];
+  const stale = info && info.view_age_ms >= OLD_VIEW_MS ? ["The metadata group is unreachable: the newest entries are missing."] : [];
   const told = visible(info ? [`${text} · ${Math.ceil(info.elapsed_ms)} ms`, ...info.hints, ...info.degraded, ...stale].join("\n") : text);
   // Avoid redundant updates, because a screen reader announces each one.
   if (byId("status").textContent !== told) byId("status").textContent = told;

@@ -57,7 +57,8 @@ async def use_every_tool(client: Client, errors: int) -> None:
 
     tools = (await client.list_tools()).tools
     assert {tool.name for tool in tools} == called and all(tool.annotations and tool.annotations.read_only_hint for tool in tools)
-    for wrong, cause in [({"namespace": "platform"}, "permission denied"), ({"query": "(x"}, "unclosed parenthesis"), ({"limit": "500"}, "from 1 to 50")]:
+    invalid = [({"namespace": "platform"}, "permission denied"), ({"query": "(x"}, "unclosed parenthesis"), ({"limit": "500"}, "from 1 to 50")]
+    for wrong, cause in invalid:
         refused = await client.call_tool("search", {"namespace": "shop"} | wrong)
         assert refused.is_error and cause in str(refused.content)
 
