@@ -1,4 +1,4 @@
-//! Certificates and tokens that change while a process serves.
+//! Tests rotating certificates and tokens while a process is running.
 
 use crate::authority::Authority;
 use siltstone_client::{Authorities, Client, ClientConfig, ClientError};
@@ -16,13 +16,13 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, pem::PemObject};
 use tokio_rustls::rustls::{self, RootCertStore};
 
-/// What has not happened by then does not happen.
+/// The timeout for anything that a test waits for.
 const BOUND: Duration = Duration::from_secs(60);
 
 const ADMIN: &str = r#"{"token": "admin-admin-admin", "principal": "admin", "read": ["*"], "write": ["*"], "administer": ["*"]}"#;
 const READER: &str = r#"{"token": "reader-reader-reader", "principal": "alice", "read": ["shop"]}"#;
 
-/// A process, and what its callers need.
+/// A running process, and what clients need to connect to it.
 struct Served {
     process: Process,
     authority: Arc<Authority>,
@@ -68,7 +68,7 @@ async fn write(client: &Client) {
 async fn get_ready<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S) -> String {
     stream.write_all(b"GET /ready HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").await.unwrap();
     let mut answer = Vec::new();
-    // A server may hang up without a goodbye.
+    // A server may close the connection without a TLS close_notify.
     let _ = stream.read_to_end(&mut answer).await;
     String::from_utf8_lossy(&answer).into_owned()
 }
@@ -104,7 +104,7 @@ async fn no_call_fails_while_the_certificate_is_renewed() {
             let answer = get_ready(over_tls(&served.authority, served.process.http).await).await;
             assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
         }
-        // Who speaks in the clear is told what is spoken here.
+        // A plaintext request gets an error that explains that the port uses TLS.
         let answer = get_ready(TcpStream::connect(served.process.http).await.unwrap()).await;
         assert!(answer.starts_with("HTTP/1.1 400 ") && answer.contains("this address speaks TLS"), "{answer}");
         let refused = Client::connect(&ClientConfig::new(served.process.grpc)).await.map(|_| ());

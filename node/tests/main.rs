@@ -1,4 +1,4 @@
-//! One program for all tests of the crate: each further one is linked with all that the crate needs once more.
+//! All integration tests share one binary, because each additional binary would link all dependencies again.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 

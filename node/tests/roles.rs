@@ -1,4 +1,4 @@
-//! Processes that have some of the roles: each does its part, and says why where it is asked for another's.
+//! Tests processes with a subset of the roles: each performs its own, and explains why it rejects requests for the others.
 
 use siltstone_client::{CallError, Client, ClientConfig, ClientError};
 use siltstone_core::ErrorKind;
@@ -10,10 +10,10 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// What has not happened by then does not happen.
+/// The timeout for anything that a test waits for.
 const BOUND: Duration = Duration::from_secs(60);
 
-/// Entries of each life that takes some in.
+/// Entries written by each process that ingests.
 const ENTRIES: u64 = 3_000;
 
 async fn start(data: &Path, roles: &str) -> Result<(Process, Client), ProcessError> {
@@ -34,7 +34,7 @@ async fn count(client: &Client) -> Result<u64, ClientError> {
     Ok(client.search().count(CountRequest { spec: Some(spec) }).await?.into_inner().count)
 }
 
-/// What was asked for takes a role that is not there.
+/// Asserts that a request failed because it needs a role that the process does not have.
 fn assert_absent<T: std::fmt::Debug>(answer: Result<T, ClientError>, role: &str, roles: &str) {
     let Err(ClientError::Call(CallError { kind: ErrorKind::Unsupported, message, .. })) = answer else { panic!("{role}: {answer:?}") };
     assert!(message.contains(&format!("the role {role}")) && message.contains(roles), "{message}");
@@ -59,7 +59,7 @@ async fn build_then_search() {
     let (process, client) = start(data.path(), roles).await.unwrap();
     assert_eq!(write(&client).await, Ok(ENTRIES));
     client.admin().settle(SettleRequest {}).await.unwrap();
-    // What is neither sealed nor in the next process's memory is read back from its batch.
+    // Entries that are neither sealed nor in the next process's memory are read back from their batch.
     assert_eq!(write(&client).await, Ok(ENTRIES));
     let status = client.admin().status(StatusRequest {}).await.unwrap().into_inner();
     let shop = &status.namespaces[0];

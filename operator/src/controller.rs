@@ -1,4 +1,4 @@
-//! Looks at clusters when something of them has changed, and when they want to be looked at again.
+//! The SearchCluster controller. It reconciles a cluster when one of its objects changes, and when a requeue is due.
 
 use crate::cluster::names::Names;
 use crate::cluster::{Context, ReconcileError, forget, reconcile};
@@ -9,13 +9,13 @@ use kube::runtime::controller::{self, Action, applier};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Changes that come close together are looked at once.
+/// Changes in quick succession trigger a single reconciliation.
 const DEBOUNCE: Duration = Duration::from_millis(200);
-/// Clusters that are looked at at the same time. Most of a look is waiting for members.
+/// Maximum number of clusters reconciled concurrently. A reconciliation mostly waits for members.
 const AT_ONCE: u16 = 16;
 const AFTER_ERROR: Duration = Duration::from_secs(5);
 
-/// Runs until the streams end, which they don't.
+/// Runs forever: the watch streams never end.
 pub(crate) async fn run(context: Arc<Context>, wakes: Wakes) {
     let look = |cluster, context: Arc<Context>| {
         async move {
@@ -27,7 +27,7 @@ pub(crate) async fn run(context: Arc<Context>, wakes: Wakes) {
         .boxed()
     };
     let failed = |_: Arc<SearchCluster>, error: &ReconcileError, _: Arc<Context>| {
-        tracing::warn!(%error, kind = ?error.kind(), "a look at a cluster failed; it is tried again");
+        tracing::warn!(%error, kind = ?error.kind(), "failed to reconcile a SearchCluster; retrying");
         Action::requeue(AFTER_ERROR)
     };
     let config = controller::Config::default().debounce(DEBOUNCE).concurrency(AT_ONCE);
@@ -37,12 +37,12 @@ pub(crate) async fn run(context: Arc<Context>, wakes: Wakes) {
             let context = context.clone();
             async move {
                 match outcome {
-                    // It was deleted, or something of it has outlived it.
+                    // The cluster was deleted, or one of its objects has outlived it.
                     Err(controller::Error::ObjectNotFound(gone)) => {
                         let names = Names { namespace: gone.namespace.clone().unwrap_or_default(), cluster: gone.name.clone() };
                         forget(&names, &context).await;
                     }
-                    Err(controller::Error::QueueError(error)) => tracing::warn!(%error, "the API server is not heard; it is tried again"),
+                    Err(controller::Error::QueueError(error)) => tracing::warn!(%error, "watch failed; retrying"),
                     _ => {}
                 }
             }

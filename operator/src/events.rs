@@ -1,4 +1,4 @@
-//! Events: what the operator did, and what a person should look at. `kubectl describe` shows them.
+//! Kubernetes events for the operator's actions and for problems that need attention. `kubectl describe` shows them.
 
 use crate::cluster::names::MANAGER;
 use crate::cluster::told;
@@ -6,11 +6,11 @@ use crate::crd::{Condition, SearchCluster, SearchClusterStatus};
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use kube::{Client, Resource};
 
-/// An event's note may have a kilobyte, its action 128 characters.
+/// An event's note is limited to 1 kB, and its action to 128 characters.
 const NOTE_MAX: usize = 1_000;
 const ACTION_MAX: usize = 120;
 
-/// Who writes events.
+/// The event recorder.
 pub(crate) struct Events(Recorder);
 
 impl Events {
@@ -18,14 +18,14 @@ impl Events {
         Self(Recorder::new(client, Reporter { controller: MANAGER.to_owned(), instance: Some(instance.to_owned()) }))
     }
 
-    /// A step that was done.
+    /// Records a completed step.
     pub(crate) async fn done(&self, cluster: &SearchCluster, what: Option<String>) {
         if let Some(what) = what {
             self.publish(cluster, EventType::Normal, "Changed", what).await;
         }
     }
 
-    /// What a new status says that the one before did not: a condition that has become true or false.
+    /// Records an event for each condition whose status has flipped.
     pub(crate) async fn changed(&self, cluster: &SearchCluster, status: &SearchClusterStatus) {
         let before = cluster.status.as_ref().map_or(&[][..], |status| &status.conditions);
         for condition in turned(before, &status.conditions) {
@@ -34,18 +34,18 @@ impl Events {
         }
     }
 
-    /// An event that is not written is no reason to stop.
+    /// Publishes an event. A failure is only logged.
     async fn publish(&self, cluster: &SearchCluster, type_: EventType, reason: &str, note: String) {
         let cut = |text: &str, max| text.chars().take(max).collect::<String>();
-        // Events of one action are counted, not listed.
+        // Events with the same action are aggregated, so the action includes the note.
         let event = Event { type_, reason: reason.to_owned(), action: cut(&note, ACTION_MAX), note: Some(cut(&note, NOTE_MAX)), secondary: None };
         if let Err(error) = self.0.publish(&event, &cluster.object_ref(&())).await {
-            tracing::warn!(error = told(&error), note, "an event is not written");
+            tracing::warn!(error = told(&error), note, "failed to write an event");
         }
     }
 }
 
-/// Conditions that say the opposite of what they said. What begins as false has not changed yet.
+/// Returns the conditions whose status has flipped. A new condition counts only if it is Ready and true.
 fn turned<'a>(before: &[Condition], after: &'a [Condition]) -> Vec<&'a Condition> {
     let former = |condition: &Condition| before.iter().find(|former| former.kind == condition.kind).map(|former| former.status.clone());
     let has_turned = |condition: &&Condition| match former(condition) {

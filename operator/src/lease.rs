@@ -1,9 +1,9 @@
-//! One operator acts at a time: the one that holds a Lease. Who holds it renews it every five seconds; who could not do so for ten ends its process,
-//! before another may take the Lease after fifteen.
+//! Leader election: only the operator that holds the Lease is active. The holder renews it every five seconds and exits if it cannot do so for
+//! ten, before another operator may take it after fifteen.
 //!
-//! Times of others' clocks are not trusted: a Lease is free when nothing of it has changed for its whole duration, by one's own clock.
+//! Other clocks are not trusted: a Lease is free once it has been unchanged for its whole duration, measured by the local clock.
 //!
-//! What is deliberately not here: fencing of writes that are under way when a process ends. A step that two operators take at once does no harm
+//! Not handled here: fencing writes that are in flight when a process exits. It is harmless if two operators take the same step concurrently
 //! ([`crate::cluster`]).
 
 use crate::cluster::told;
@@ -26,23 +26,23 @@ const AFTER_FAILURE: Duration = Duration::from_secs(1);
 /// Why this operator must stop.
 #[derive(Debug, thiserror::Error)]
 pub enum LeaseError {
-    /// Another one acts, or may soon.
-    #[error("keep the lease {NAME}: not renewed for {} s ({reason}), so another operator may act now", RENEW_WITHIN.as_secs())]
+    /// Another operator is active, or may be soon.
+    #[error("lost the lease {NAME}: not renewed for {} s ({reason}), so another operator may take over", RENEW_WITHIN.as_secs())]
     Lost {
-        /// What happened last.
+        /// The last failure.
         reason: String,
     },
 }
 
 impl LeaseError {
-    /// What the caller should do about it: start again.
+    /// Classifies the error for the caller, which should restart.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         ErrorKind::Unavailable
     }
 }
 
-/// A lease that others may hold.
+/// This operator's handle on the Lease.
 pub(crate) struct Leadership {
     api: Api<Lease>,
     identity: String,
@@ -54,16 +54,16 @@ impl Leadership {
         Self { api: Api::namespaced(client, namespace), identity, clock }
     }
 
-    /// Waits until nobody else holds it, and takes it.
+    /// Waits until the Lease is free, and acquires it.
     pub(crate) async fn acquire(&self) {
         let mut seen: Option<(Option<LeaseSpec>, Instant)> = None;
         loop {
-            // A connection to an API server that lost its power says nothing for ever.
+            // A connection to an API server that lost power can hang forever.
             match timeout(RENEW_WITHIN, self.look(&mut seen)).await {
                 Ok(Ok(true)) => return,
                 Ok(Ok(false)) => {}
-                Ok(Err(error)) => tracing::warn!(error = told(&error), "the lease is not taken; it is tried again"),
-                Err(_) => tracing::warn!("the API server does not answer about the lease; it is asked again"),
+                Ok(Err(error)) => tracing::warn!(error = told(&error), "failed to acquire the lease; retrying"),
+                Err(_) => tracing::warn!("timed out acquiring the lease; retrying"),
             }
             sleep(LOOK_EVERY).await;
         }
@@ -81,7 +81,7 @@ impl Leadership {
         if !is_free(lease.spec.as_ref(), &self.identity, unchanged_since.elapsed()) {
             return Ok(false);
         }
-        // The version that was read goes along, so of two that try at once one is refused.
+        // The update carries the resource version that was read, so only one of two concurrent attempts succeeds.
         taken(self.replace(lease).await)
     }
 
@@ -90,7 +90,7 @@ impl Leadership {
         self.api.replace(NAME, &PostParams::default(), &lease).await
     }
 
-    /// Renews it, and ends when that failed for too long.
+    /// Keeps renewing the Lease. Returns once renewal has failed for too long.
     pub(crate) async fn keep(&self) -> LeaseError {
         let mut renewed_at = Instant::now();
         loop {
@@ -104,7 +104,7 @@ impl Leadership {
                 }
                 Ok(Ok(false)) => return LeaseError::Lost { reason: "another operator holds it".to_owned() },
                 Ok(Err(error)) => told(&error),
-                Err(_) => "the API server does not answer".to_owned(),
+                Err(_) => "the API server is not responding".to_owned(),
             };
             if renewed_at.elapsed() >= RENEW_WITHIN {
                 return LeaseError::Lost { reason };
@@ -118,7 +118,7 @@ impl Leadership {
         if is_mine { taken(self.replace(lease).await) } else { Ok(false) }
     }
 
-    /// Gives it up, so that a successor need not wait.
+    /// Releases the Lease, so that a successor does not have to wait.
     pub(crate) async fn release(&self) {
         let release = async {
             let mut lease = self.api.get(NAME).await?;
@@ -128,7 +128,7 @@ impl Leadership {
             }
             Ok::<_, kube::Error>(())
         };
-        // It runs out by itself otherwise.
+        // If this fails, the Lease expires by itself.
         let _ = timeout(LOOK_EVERY, release).await;
     }
 
@@ -147,7 +147,7 @@ impl Leadership {
     }
 }
 
-/// Somebody else was faster: no error.
+/// Maps a conflict to `false`: another operator was faster.
 fn taken(outcome: kube::Result<Lease>) -> kube::Result<bool> {
     match outcome {
         Ok(_) => Ok(true),
@@ -156,7 +156,7 @@ fn taken(outcome: kube::Result<Lease>) -> kube::Result<bool> {
     }
 }
 
-/// Whether a lease may be taken that has not changed for so long.
+/// Whether a Lease that has been unchanged for this long may be acquired.
 fn is_free(spec: Option<&LeaseSpec>, identity: &str, unchanged: Duration) -> bool {
     let Some(spec) = spec else { return true };
     let duration = spec.lease_duration_seconds.and_then(|seconds| u64::try_from(seconds).ok()).map_or(DURATION, Duration::from_secs);

@@ -1,13 +1,13 @@
-//! The operator: what people apply ([`crd`]), and what runs in Kubernetes for it.
+//! The operator: the custom resources ([`crd`]), and the controllers that reconcile them.
 //!
 //! ```text
 //! watched ─► controller ─► cluster (dereference ─► plan ─► act ─► status)
 //!   ▲                          │
 //!   └──────── API server ◄─────┘
 //! ```
-//! One operator acts at a time (`lease`). All that it must remember stands in the cluster itself, so it may end at any time.
+//! Only one operator is active at a time (`lease`). All of its state is stored in the cluster, so it can exit at any time.
 //!
-//! What is deliberately not here: logs and searches, and admission webhooks: what is wrong is refused by the schemas of the resources.
+//! Not handled here: logs and searches. There are no admission webhooks: the CRD schemas reject invalid resources.
 
 pub mod access;
 mod backup;

@@ -1,4 +1,4 @@
-//! What the operator does, for Prometheus, and whether it lives.
+//! The operator's Prometheus metrics and health checks.
 
 use crate::cluster::Kind;
 use crate::cluster::names::Names;
@@ -9,7 +9,7 @@ use prometheus::{Gauge, GaugeVec, Histogram, HistogramOpts, IntCounterVec, Opts,
 use siltstone_metrics::{MetricFamily, Report};
 use std::time::{Duration, Instant};
 
-/// Counters, and the registry that they are in.
+/// The metrics and their registry.
 pub(crate) struct Metrics {
     registry: Registry,
     writes: IntCounterVec,
@@ -37,18 +37,18 @@ impl Metrics {
         };
         let look_seconds = Histogram::with_opts(HistogramOpts::new(
             "siltstone_operator_reconcile_seconds",
-            "Time of one look at an object, with what is done for it",
+            "Duration of one reconciliation, including its writes",
         ))?;
         registry.register(Box::new(look_seconds.clone()))?;
-        let help = "When the first certificate in use ends, in seconds since 1970";
+        let help = "Earliest expiry of a certificate in use, in seconds since the Unix epoch";
         let certificates = GaugeVec::new(Opts::new("siltstone_operator_certificate_expiry_timestamp_seconds", help), &["namespace", "cluster"])?;
         registry.register(Box::new(certificates.clone()))?;
         Ok(Self {
             writes: counter("siltstone_operator_writes_total", "Writes to the API server, by kind of object and outcome", &["kind", "outcome"])?,
-            looks: counter("siltstone_operator_reconciles_total", "Looks at objects, by kind and outcome", &["kind", "outcome"])?,
-            watch_errors: counter("siltstone_operator_watch_events_total", "Changes and errors that the API server told", &["outcome"])?,
-            watch_silence: gauge("siltstone_operator_watch_silence_seconds", "Time since the API server told anything")?,
-            leads: gauge("siltstone_operator_leads", "1: this operator acts. 0: it waits for another one to end")?,
+            looks: counter("siltstone_operator_reconciles_total", "Reconciliations, by kind and outcome", &["kind", "outcome"])?,
+            watch_errors: counter("siltstone_operator_watch_events_total", "Watch events and errors from the API server", &["outcome"])?,
+            watch_silence: gauge("siltstone_operator_watch_silence_seconds", "Time since the last watch event from the API server")?,
+            leads: gauge("siltstone_operator_leads", "1 if this operator is the leader, 0 if it is on standby")?,
             look_seconds,
             certificates,
             watched_at: Mutex::new(Instant::now()),
@@ -87,7 +87,7 @@ impl Metrics {
     }
 
     pub(crate) fn forget(&self, names: &Names) {
-        // An error means that there was none.
+        // An error means that the series did not exist.
         let _ = self.certificates.remove_label_values(&[&names.namespace, &names.cluster]);
     }
 }
@@ -99,7 +99,7 @@ impl Report for Metrics {
         self.registry.gather()
     }
 
-    /// An operator that waits for the lease is ready too: it can take over.
+    /// An operator on standby is also ready, because it can take over.
     async fn not_ready(&self) -> Option<String> {
         None
     }

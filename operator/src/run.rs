@@ -1,4 +1,4 @@
-//! The operator as a process: `siltstone operator`.
+//! The operator process: `siltstone operator`.
 
 use crate::backup;
 use crate::cluster::{Context, Writer, told};
@@ -17,66 +17,66 @@ use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 
-/// What the operator runs with. It finds the API server as kubectl does: by KUBECONFIG, else as a pod.
+/// Options for the operator. It finds the API server as kubectl does: through KUBECONFIG, or else the in-cluster configuration.
 #[derive(Args, Debug, Clone)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct OperatorArgs {
-    /// Where metrics (/metrics, for Prometheus) and health (/healthz, /readyz) are served over HTTP. Left out: nowhere.
+    /// HTTP address for Prometheus metrics (/metrics) and health checks (/healthz, /readyz). Default: disabled.
     #[arg(long, env = "SILTSTONE_LISTEN_METRICS", value_name = "ADDR")]
     pub listen_metrics: Option<SocketAddr>,
-    /// The image of new clusters that name none.
+    /// Default image for new clusters that do not specify one.
     #[arg(long, env = "SILTSTONE_IMAGE", value_name = "IMAGE")]
     pub image: Option<String>,
-    /// Looks after the clusters of this Kubernetes namespace alone. Left out: after all.
+    /// Manage only the clusters in this Kubernetes namespace. Default: all namespaces.
     #[arg(long, env = "SILTSTONE_WATCH_NAMESPACE", value_name = "NAMESPACE")]
     pub watch_namespace: Option<String>,
-    /// The Kubernetes namespace of its lease: only one operator acts at a time.
+    /// Kubernetes namespace of the Lease used for leader election.
     #[arg(long, env = "POD_NAMESPACE", value_name = "NAMESPACE")]
     pub namespace: Option<String>,
-    /// How it calls itself in its lease and in events.
+    /// This operator's identity in the Lease and in events.
     #[arg(long, env = "POD_NAME", value_name = "NAME")]
     pub name: Option<String>,
     #[command(subcommand)]
     pub command: Option<OperatorCommand>,
 }
 
-/// What else the operator's program does.
+/// Additional operator commands.
 #[derive(Subcommand, Debug, Clone)]
 pub enum OperatorCommand {
-    /// Prints the definitions of its resources, for kubectl apply --server-side -f -
+    /// Print the CustomResourceDefinitions, for `kubectl apply --server-side -f -`.
     Crds,
 }
 
-/// Why the operator ended.
+/// An error that stops the operator.
 #[derive(Debug, thiserror::Error)]
 pub enum OperatorError {
-    /// The API server is not found.
-    #[error("find the API server: {0}\n  help: set KUBECONFIG, or run this in a pod with a service account")]
+    /// No API server configuration was found.
+    #[error("failed to find the API server: {0}\n  help: set KUBECONFIG, or run this in a pod with a service account")]
     Config(#[source] Box<kube::config::InferConfigError>),
-    /// The way to the API server can't be set up.
-    #[error("connect to the API server: {}", told(.0))]
+    /// The API server client could not be created.
+    #[error("failed to connect to the API server: {}", told(.0))]
     Client(#[source] Box<kube::Error>),
-    /// The address is not there, or in use.
-    #[error("listen on {addr}: {source}; choose another with --listen-metrics, or stop what uses it")]
+    /// The address is unavailable or in use.
+    #[error("failed to listen on {addr}: {source}; choose another with --listen-metrics, or stop the process that uses it")]
     Bind {
         /// The address.
         addr: SocketAddr,
-        /// Why not.
+        /// The I/O error.
         source: std::io::Error,
     },
-    /// Metrics can't be set up.
-    #[error("set up metrics: {0}")]
+    /// Metrics could not be set up.
+    #[error("failed to set up metrics: {0}")]
     Metrics(#[from] prometheus::Error),
-    /// Another operator may act.
+    /// The Lease was lost.
     #[error(transparent)]
     Lease(#[from] LeaseError),
-    /// The answer could not be written, or signals can't be heard.
-    #[error("write the answer: {0}")]
+    /// The output could not be written, or signal handlers could not be installed.
+    #[error("failed to write output: {0}")]
     Output(#[from] std::io::Error),
 }
 
 impl OperatorError {
-    /// What the caller should do about it.
+    /// Classifies the error for the caller.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
@@ -87,10 +87,7 @@ impl OperatorError {
     }
 }
 
-/// Runs the operator until it is told to stop.
-///
-/// # Errors
-/// [`OperatorError`], to be printed after "error: ". Start the process again.
+/// Runs the operator until it receives a stop signal. After an error, the process should be restarted.
 pub async fn run(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<(), OperatorError> {
     if let Some(OperatorCommand::Crds) = args.command {
         return Ok(out.write_all(crate::crd::yaml().as_bytes())?);
@@ -104,7 +101,7 @@ pub async fn run(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<(),
     let namespace = args.namespace.clone().or_else(|| args.watch_namespace.clone()).unwrap_or_else(|| config.default_namespace.clone());
     let client = Client::try_from(config).map_err(|error| OperatorError::Client(Box::new(error)))?;
     let identity = args.name.clone().unwrap_or_else(|| format!("process-{}", std::process::id()));
-    writeln!(out, "operator {identity} looks after {}", args.watch_namespace.as_ref().map_or("all namespaces", String::as_str))?;
+    writeln!(out, "operator {identity} is watching {}", args.watch_namespace.as_ref().map_or("all namespaces", String::as_str))?;
     out.flush()?;
 
     let served = async {
@@ -117,7 +114,7 @@ pub async fn run(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<(),
     let leadership = Leadership::new(client.clone(), &namespace, identity.clone(), Arc::new(SystemClock));
     let acting = async {
         leadership.acquire().await;
-        tracing::info!(identity, namespace, "this operator acts now");
+        tracing::info!(identity, namespace, "acquired the lease; this operator is now the leader");
         metrics.lead();
         let (watched, wakes) = Watched::start(&client, args.watch_namespace.as_deref(), &metrics);
         let context = Context {

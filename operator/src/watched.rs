@@ -1,6 +1,7 @@
-//! What the API server tells of clusters and their objects, kept in memory: looking costs no call, and a change wakes the clusters that it concerns.
+//! In-memory caches of clusters and their objects, fed by watches. Reads need no API call, and a change triggers reconciliation of the affected
+//! clusters.
 //!
-//! What is deliberately not here: Secrets. The operator reads those of a cluster by name, and keeps no others' (`cluster::certify`).
+//! Secrets are not watched. The operator reads a cluster's Secrets by name and caches no others (`cluster::certify`).
 
 use crate::cluster::names::{NAMESPACE, Names, SELECTOR};
 use crate::crd::{LogNamespace, SearchCluster};
@@ -23,17 +24,17 @@ use std::sync::Arc;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-/// Clusters that are to be looked at.
+/// The stream of clusters to reconcile.
 pub(crate) type Wakes = mpsc::UnboundedReceiver<Result<ObjectRef<SearchCluster>, watcher::Error>>;
 
-/// All that is watched.
+/// The caches of all watched objects.
 pub(crate) struct Watched {
     pub(crate) clusters: Store<SearchCluster>,
     pub(crate) namespaces: Store<LogNamespace>,
     pub(crate) stateful_sets: Store<StatefulSet>,
     pub(crate) deployments: Store<Deployment>,
     pub(crate) pods: Store<Pod>,
-    /// For the one task that counts pods. `pods` has the change by then.
+    /// Notifies the single task that counts pods. `pods` already reflects the change by then.
     pub(crate) pod_changed: Arc<Notify>,
     pub(crate) claims: Store<PersistentVolumeClaim>,
     pub(crate) config_maps: Store<ConfigMap>,
@@ -44,7 +45,7 @@ pub(crate) struct Watched {
     _tasks: JoinSet<()>,
 }
 
-/// Who follows streams.
+/// Starts and owns the watch tasks.
 struct Follower {
     client: Client,
     namespace: Option<String>,
@@ -87,9 +88,9 @@ impl Watched {
         (watched, woken)
     }
 
-    /// Waits until all that there was at the start is known. What is not known yet would be made anew.
+    /// Waits for the initial list of every cache. An object that is not cached yet would otherwise be created again.
     pub(crate) async fn ready(&self) {
-        // An error means that the task has ended, and with it the process.
+        // An error means that the watch task has ended, and with it the process.
         let _ = tokio::join!(
             self.clusters.wait_until_ready(),
             self.namespaces.wait_until_ready(),
@@ -105,7 +106,7 @@ impl Watched {
         );
     }
 
-    /// Whether there are still objects of a former cluster of the same name. Kubernetes deletes them soon; until then they look like this one's.
+    /// Whether objects of a deleted cluster with the same name still exist. Until Kubernetes deletes them, they look like this cluster's.
     pub(crate) fn has_former(&self, cluster: &SearchCluster) -> bool {
         has_former(&self.stateful_sets, cluster)
             || has_former(&self.deployments, cluster)
@@ -120,7 +121,7 @@ fn has_former<K: Resource<DynamicType = ()> + Clone + 'static>(objects: &Store<K
     of_cluster(objects, &Names::of(cluster)).iter().any(|object| is_of_former(object.owner_references(), cluster))
 }
 
-/// Whether an object with these owners belongs to a former cluster of the same name.
+/// Whether an object with these owners belongs to a deleted cluster with the same name.
 pub(crate) fn is_of_former(owners: &[OwnerReference], cluster: &SearchCluster) -> bool {
     owners.iter().any(|owner| owner.kind == "SearchCluster" && Some(&owner.uid) != cluster.metadata.uid.as_ref())
 }
@@ -133,7 +134,7 @@ impl Follower {
         }
     }
 
-    /// A change of the status alone, which is the operator's own, wakes nobody.
+    /// Watches SearchClusters. A status-only change, which comes from the operator itself, triggers no reconciliation.
     fn clusters(&mut self) -> Store<SearchCluster> {
         let (reader, writer) = store();
         let changes = predicates::generation.combine(predicates::annotations).combine(predicates::finalizers);
@@ -148,7 +149,7 @@ impl Follower {
             let mut stream = Box::pin(stream);
             while let Some(event) = stream.next().await {
                 metrics.watch_event(event.is_ok());
-                // Nobody listens any more when the process ends.
+                // The receiver is gone when the process exits.
                 let _ = wakes.unbounded_send(event.map(|cluster| ObjectRef::from_obj(&cluster)));
             }
         });
@@ -178,19 +179,19 @@ impl Follower {
     }
 }
 
-/// The cluster that an object belongs to, by its labels.
+/// Returns the cluster that an object belongs to, according to its labels.
 fn cluster_of<K: Resource<DynamicType = ()>>(object: &K) -> Vec<ObjectRef<SearchCluster>> {
     names_of(object).map(|names| ObjectRef::new(&names.cluster).within(&names.namespace)).into_iter().collect()
 }
 
-/// The same, as names.
+/// Returns the names of the cluster that an object belongs to.
 fn names_of<K: Resource<DynamicType = ()>>(object: &K) -> Option<Names> {
     let cluster = object.labels().get("app.kubernetes.io/instance")?.clone();
     let namespace = object.namespace().or_else(|| object.labels().get(NAMESPACE).cloned())?;
     Some(Names { namespace, cluster })
 }
 
-/// Objects of this cluster.
+/// Returns the cached objects of a cluster.
 pub(crate) fn of_cluster<K: Resource<DynamicType = ()> + Clone + 'static>(objects: &Store<K>, names: &Names) -> Vec<Arc<K>> {
     objects.state_filter(|object| names_of(object).as_ref() == Some(names))
 }

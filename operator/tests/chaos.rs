@@ -1,6 +1,6 @@
-//! Three indexers on three nodes under one fault after the other, beside the oracle: first each fault once, then at random until the time is over.
+//! Injects faults into three indexers on three nodes while the oracle checks results: each fault once, then at random until the time is up.
 //!
-//! A wrong answer ends it at once. A missed bar is counted, and fails it at the end.
+//! A wrong result fails the run immediately. A missed availability target is counted, and fails the run at the end.
 
 use crate::failure::{Context, Result, ensure};
 use crate::faults;
@@ -19,16 +19,16 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// Writes may pause for so long when a pod or node is lost, and after the object store is back.
+/// The maximum write pause after a pod or node is lost, or after the object store returns.
 const PAUSE_MAX: Duration = Duration::from_secs(3);
 
-/// How long the object store is slow, failing or gone.
+/// How long the object store is slow, failing or down.
 const STORE_FAULT: Duration = Duration::from_secs(30);
 
 /// Long enough for Kubernetes to notice, and to replace the node's indexer.
 const NODE_AWAY: Duration = Duration::from_secs(50);
 
-/// What goes wrong so soon after a fault still counts for it.
+/// Errors within this time after a fault are attributed to it.
 const AFTERMATH: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,7 +57,7 @@ impl Fault {
         }
     }
 
-    /// How long writes may pause; where the store is gone, from its return on.
+    /// The maximum write pause. For a store outage, it is measured from the store's return.
     const fn pause_max(self) -> Option<Duration> {
         match self {
             Self::Kill | Self::Pause | Self::LoseNode | Self::LoseStore => Some(PAUSE_MAX),
@@ -66,7 +66,7 @@ impl Fault {
     }
 }
 
-/// What all faults of a kind came to.
+/// The combined results of all faults of one kind.
 #[derive(Default)]
 struct Tally {
     times: usize,
@@ -84,10 +84,8 @@ struct Chaos<'n> {
     tallies: BTreeMap<Fault, Tally>,
 }
 
-/// Lets faults happen for so long, and each once at least; gives the number of steps.
-///
-/// # Errors
-/// When an answer is wrong, the cluster does not recover, or a bar is missed.
+/// Injects faults for `length`, each at least once, and returns the number of steps. Fails if a result is wrong, the cluster does not recover, or
+/// a target is missed.
 pub(crate) async fn run(nodes: &Nodes, seed: u64, length: Duration) -> Result<usize> {
     ensure!(nodes.are_ours, "chaos loses nodes and kills processes, so it needs a cluster of its own");
     let mut teller = Teller::new();
@@ -123,7 +121,7 @@ pub(crate) async fn run(nodes: &Nodes, seed: u64, length: Duration) -> Result<us
 }
 
 impl Chaos<'_> {
-    /// One fault, until all is as before; tells what callers noticed.
+    /// Injects one fault and waits for recovery. Returns a description of the impact on clients.
     async fn round(&mut self, fault: Fault) -> Result<String> {
         let since = Instant::now();
         let detail = self.inject(fault).await?;
@@ -162,12 +160,12 @@ impl Chaos<'_> {
         Ok(told)
     }
 
-    /// Lets a fault begin and end; tells whom it hit.
+    /// Starts and ends a fault. Returns the name of its target.
     async fn inject(&mut self, fault: Fault) -> Result<String> {
         let quickstart = self.quickstart;
         let mut indexers = quickstart.pods_of("indexer")?;
         if fault == Fault::LoseNode {
-            // The object store has one copy, on one node.
+            // The object store has one replica, on one node.
             let store = quickstart.store_node()?;
             indexers.retain(|pod| pod.node != store);
         }
@@ -175,7 +173,7 @@ impl Chaos<'_> {
         match fault {
             Fault::Kill => {
                 faults::kill(quickstart, &self.oracle, victim).await?;
-                // Kubernetes waits twice as long before each further restart of a pod.
+                // Kubernetes doubles the back-off before each further restart of a pod.
                 if victim.restarts > 0 {
                     quickstart.nodes.kubectl(&["delete", "pod", &victim.name, "-n", NAMESPACE])?;
                 }

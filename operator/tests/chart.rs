@@ -1,4 +1,4 @@
-//! The chart and the samples, without waiting for any pod: what `helm lint` says, what values are refused, and whether the API server takes it all.
+//! Checks the chart and samples without waiting for pods: `helm lint`, rejection of invalid values, and acceptance by the API server.
 
 use crate::failure::{Context, Result, ensure, fail};
 use crate::nodes::{Nodes, root, said};
@@ -6,14 +6,14 @@ use serde_json::json;
 
 const CHART: &str = "charts/siltstone";
 
-/// Values that change what the chart makes.
+/// Values that change the rendered objects.
 const VALUES: [&[&str]; 3] =
     [&[], &["--set=watchNamespace=default"], &["--set=replicas=1,peopleRoles=false,priorityClassName=high,dashboards.enabled=true"]];
 
-/// What makes objects of the Prometheus operator, whose kinds the API server does not know here.
+/// Values that render Prometheus operator objects, whose kinds this API server does not know.
 const MONITORED: &str = "--set=serviceMonitor.enabled=true,alerts.enabled=true";
 
-/// Values that mean nothing, and what the schema must say about them.
+/// Invalid values, and the name that the schema error must contain.
 const WRONG: [(&str, &str); 4] = [
     ("--set=replicas=3", "replicas"),
     ("--set=watchNamespace=A_b", "watchNamespace"),
@@ -21,14 +21,11 @@ const WRONG: [(&str, &str); 4] = [
     ("--set=alerts.pages=docs", "pages"),
 ];
 
-/// The samples that the quickstart does not bring, and where their objects go here.
+/// The samples that are not part of the quickstart, and the namespace to apply them in.
 const SAMPLES: [&str; 4] = ["s3.yaml", "team-access.yaml", "backup.yaml", "grafana.yaml"];
 const SAMPLES_NAMESPACE: &str = "samples";
 
 /// Checks the chart.
-///
-/// # Errors
-/// When it is not as it should be.
 pub(crate) fn check(nodes: &Nodes) -> Result<()> {
     said(&mut nodes.command("helm", &["lint", "--strict", CHART]))?;
     for values in VALUES {
@@ -48,15 +45,12 @@ pub(crate) fn check(nodes: &Nodes) -> Result<()> {
     Ok(())
 }
 
-/// Checks the samples; the resource definitions must be there.
-///
-/// # Errors
-/// When the API server refuses one.
+/// Checks that the API server accepts the samples. The CRDs must be installed.
 pub(crate) fn check_samples(nodes: &Nodes) -> Result<()> {
     nodes.apply(&json!([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": SAMPLES_NAMESPACE}}]))?;
     for name in SAMPLES {
         let sample = std::fs::read_to_string(root().join("deploy/samples").join(name)).context(format!("read {name}"))?;
-        // Elsewhere than the quickstart's cluster, whose bucket can't be changed.
+        // Use a different namespace than the quickstart's cluster, whose bucket is immutable.
         let sample = ["obs", "payments"]
             .iter()
             .fold(sample, |sample, namespace| sample.replace(&format!("namespace: {namespace}}}"), &format!("namespace: {SAMPLES_NAMESPACE}}}")));

@@ -1,4 +1,4 @@
-//! How the tests reach a search cluster with Siltstone's client: through its Service, or knowing every indexer.
+//! Connects Siltstone's client to a cluster, either through its Service or directly to every indexer.
 
 use crate::door::Door;
 use crate::failure::{Context, Failure, Result};
@@ -13,24 +13,24 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tonic::{Response, Status};
 
-/// Calls that take longer are given up: a connection to a lost node's pod hangs rather than fails.
+/// The call timeout. A connection to a pod on a lost node hangs instead of failing.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) const GRPC_PORT: u16 = 7070;
 
-/// As often as the client resolves a name.
+/// The interval at which the client re-resolves a name.
 const RESOLVE_EVERY: Duration = Duration::from_secs(2);
 
-/// Where calls go.
+/// The destination of calls.
 pub(crate) enum Route {
-    /// To one address, behind which Kubernetes chooses a pod for each connection.
+    /// One address, behind which Kubernetes selects a pod for each connection.
     Service(Door),
-    /// To all addresses of the headless Service.
+    /// All addresses of the headless Service.
     Pods(watch::Receiver<String>),
 }
 
 impl Route {
-    /// Follows a headless Service. This machine does not ask the cluster's DNS, so it reads what that is made from.
+    /// Follows a headless Service. This machine does not use the cluster's DNS, so it reads the EndpointSlices.
     pub(crate) fn pods(client: kube::Client, namespace: &str, service: &str) -> Self {
         let slices = Api::<EndpointSlice>::namespaced(client, namespace);
         let of_service = ListParams::default().labels(&format!("kubernetes.io/service-name={service}"));
@@ -57,7 +57,7 @@ impl Route {
     }
 }
 
-/// The way to a search cluster, and how its certificate is checked.
+/// The route to a cluster, and the settings for verifying its certificate.
 pub(crate) struct Server {
     pub(crate) route: Route,
     pub(crate) name: String,
@@ -65,10 +65,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Connects as somebody.
-    ///
-    /// # Errors
-    /// When nobody answers.
+    /// Connects with a token.
     pub(crate) async fn connect(&self, token: &str) -> Result<Client> {
         let mut config = ClientConfig::new(self.route.address());
         config.token = Some(token.to_owned());
@@ -79,11 +76,11 @@ impl Server {
     }
 }
 
-/// Somebody's client, kept from call to call. It repeats no call: what fails here has failed for a user of the client.
+/// One user's client, reused across calls. It never retries, so a failure here is a failure that a user would see.
 pub(crate) struct Connection {
     server: Arc<Server>,
     token: String,
-    /// With the address that it was made for.
+    /// The client, and the address that it was created for.
     client: Mutex<Option<(String, Client)>>,
 }
 
@@ -92,7 +89,7 @@ impl Connection {
         Self { server: server.clone(), token, client: Mutex::default() }
     }
 
-    /// The client that there is, or a new one.
+    /// Returns the existing client, or creates one.
     pub(crate) async fn client(&self) -> Result<Client> {
         let address = self.server.route.address();
         let known = self.client.lock().clone().filter(|(known, _)| *known == address);
@@ -104,7 +101,7 @@ impl Connection {
         Ok(client)
     }
 
-    /// The answer of a call. After a failure, only a new connection lets a Service choose another pod.
+    /// Unwraps a call's result. After a failure, only a new connection lets a Service select another pod.
     pub(crate) fn answer<T>(&self, outcome: std::result::Result<Response<T>, Status>) -> Result<T> {
         if outcome.is_err() && matches!(self.server.route, Route::Service(_)) {
             *self.client.lock() = None;

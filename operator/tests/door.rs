@@ -1,6 +1,6 @@
-//! The way from this machine to a service in the cluster, as a port on loopback that stays the same while pods come and go.
+//! A tunnel from this machine to a Service in the cluster, as a loopback port that is stable while pods are replaced.
 //!
-//! On nodes of our own it leads to the service's address, as from a pod. A given cluster is only reached through its API server, pod by pod.
+//! On a local test cluster it connects to the Service's address, as a pod would. An external cluster is reached through its API server, pod by pod.
 
 use crate::failure::{Context, Result};
 use crate::nodes::Nodes;
@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
-/// A port that leads into the cluster while this lives.
+/// A loopback port that is forwarded into the cluster until this is dropped.
 pub(crate) struct Door {
     pub(crate) port: u16,
     task: JoinHandle<()>,
@@ -29,10 +29,7 @@ enum Way {
 }
 
 impl Door {
-    /// A way to a port of a service.
-    ///
-    /// # Errors
-    /// When there is no such service, or no free port here.
+    /// Opens a tunnel to a port of a Service.
     pub(crate) async fn to(nodes: &Nodes, client: &kube::Client, namespace: &str, service: &str, port: u16) -> Result<Self> {
         let spec = Api::<Service>::namespaced(client.clone(), namespace).get(service).await.context("ask for the service")?.spec.unwrap_or_default();
         let way = if nodes.are_ours {
@@ -51,7 +48,7 @@ impl Door {
 async fn open(listener: TcpListener, way: Way) {
     while let Ok((near, _)) = listener.accept().await {
         let way = way.clone();
-        // Whoever came learns by the closed connection that it led nowhere.
+        // On failure the client sees a closed connection.
         tokio::spawn(async move { pass(near, way).await });
     }
 }

@@ -1,8 +1,8 @@
-//! What is shown when something failed: pods, events, and what the operator and the cluster's pods logged last.
+//! Diagnostics for a failed test: pods, events, and the latest logs of the operator and the cluster's pods.
 
 use crate::nodes::Nodes;
 
-/// What kubectl is asked, one after the other.
+/// The kubectl commands to run.
 const QUESTIONS: [&[&str]; 6] = [
     &["get", "nodes,pods,persistentvolumeclaims", "--all-namespaces", "-o", "wide"],
     &["get", "searchclusters,searchbackups,lognamespaces,costreports", "--all-namespaces", "-o", "yaml"],
@@ -12,10 +12,10 @@ const QUESTIONS: [&[&str]; 6] = [
     &["logs", "--namespace=obs", "--selector=app.kubernetes.io/name=collector", "--prefix", "--tail=20"],
 ];
 
-/// Only the end of what is long is of use.
+/// Only the end of long output is useful.
 const LINES_MAX: usize = 150;
 
-/// Prints all that is known.
+/// Prints all diagnostics.
 pub(crate) fn show(nodes: &Nodes) {
     for question in QUESTIONS {
         println!("\n── kubectl {}", question.join(" "));

@@ -1,9 +1,9 @@
-//! Why the story can't go on, as text: nobody decides by it, and `anyhow` is kept out of libraries, this crate's tests included.
+//! A plain-text test error. No code matches on it, and `anyhow` is kept out of libraries, including this crate's tests.
 
 use siltstone_core::with_causes;
 use std::fmt;
 
-/// What failed, and what that was for.
+/// An error message with its context.
 pub(crate) struct Failure(String);
 
 pub(crate) type Result<T> = std::result::Result<T, Failure>;
@@ -26,9 +26,9 @@ impl<E: std::error::Error + 'static> From<E> for Failure {
     }
 }
 
-/// Says what was tried.
+/// Adds context to an error.
 pub(crate) trait Context<T> {
-    /// What was tried, in words.
+    /// Describes the operation that failed.
     fn context(self, what: impl fmt::Display) -> Result<T>;
 }
 
@@ -44,12 +44,12 @@ impl<T> Context<T> for Option<T> {
     }
 }
 
-/// Ends a function with a failure.
+/// Returns early with a failure.
 macro_rules! fail {
     ($($what:tt)*) => { return Err($crate::failure::Failure::new(format!($($what)*))) };
 }
 
-/// Ends a function with a failure, unless something is so.
+/// Returns early with a failure unless a condition holds.
 macro_rules! ensure {
     ($is_so:expr, $($what:tt)*) => { if !$is_so { $crate::failure::fail!($($what)*); } };
 }

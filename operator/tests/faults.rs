@@ -1,4 +1,4 @@
-//! What is done to a cluster on nodes of our own. Each fault ends only after writes and reads have succeeded in spite of it.
+//! Faults for a local test cluster. Each fault ends only after writes and reads have succeeded despite it.
 
 use crate::failure::Result;
 use crate::oracle::Oracle;
@@ -6,10 +6,10 @@ use crate::quickstart::{Pod, Quickstart};
 use crate::wait::{LONG, until};
 use std::time::Duration;
 
-/// Past every lease: that of ten seconds, and as long again under a leader that was elected meanwhile. The liveness probe waits longer.
+/// Longer than any lease: ten seconds, plus ten more under a newly elected leader. The liveness probe waits longer.
 pub(crate) const PAST_LEASES: Duration = Duration::from_secs(25);
 
-/// Kills the process of a pod, and waits until Kubernetes has started another.
+/// Kills a pod's process, and waits until Kubernetes has restarted it.
 pub(crate) async fn kill(quickstart: Quickstart<'_>, oracle: &Oracle, pod: &Pod) -> Result<()> {
     quickstart.nodes.signal_pod("KILL", &pod.uid)?;
     oracle.works().await?;
@@ -17,14 +17,14 @@ pub(crate) async fn kill(quickstart: Quickstart<'_>, oracle: &Oracle, pod: &Pod)
     until("the pod runs again", LONG, async || Ok(quickstart.pods()?.get(&pod.name).is_some_and(has_restarted).then_some(()))).await
 }
 
-/// Stops the process of a pod past every lease, and lets it go on with all that it believed before.
+/// Pauses a pod's process until all its leases have expired, and then resumes it with its stale state.
 pub(crate) async fn pause(quickstart: Quickstart<'_>, oracle: &Oracle, pod: &Pod) -> Result<()> {
     quickstart.nodes.signal_pod("STOP", &pod.uid)?;
     let (worked, ()) = tokio::join!(oracle.works(), tokio::time::sleep(PAST_LEASES));
     worked.and(quickstart.nodes.signal_pod("CONT", &pod.uid))
 }
 
-/// Cuts the power of a node for so long at least.
+/// Cuts the power of a node for at least `away`.
 pub(crate) async fn lose_node(quickstart: Quickstart<'_>, oracle: &Oracle, node: &str, away: Duration) -> Result<()> {
     quickstart.nodes.lose(node)?;
     let (worked, ()) = tokio::join!(oracle.works(), tokio::time::sleep(away));

@@ -1,26 +1,26 @@
-//! The images that the story needs, made of programs on this machine and brought to all nodes: no node can pull one.
+//! Builds the test images from local binaries and loads them onto all nodes, which cannot pull images.
 
 use crate::failure::{Context, Result, ensure};
 use crate::nodes::{Nodes, root, said};
 use std::path::PathBuf;
 use std::process::Command;
 
-/// The name of Siltstone's own image, in two versions that differ in nothing but their names: what counts is that pods are replaced.
+/// Siltstone's image, in two versions that differ only in their tags. The tests only need pods to be replaced.
 pub(crate) const NAME: &str = "siltstone";
 pub(crate) const OLD: &str = "old";
 pub(crate) const NEW: &str = "new";
 
-/// A shell alone, for pods of the tests. Nodes of our own have it.
+/// A shell image for test pods. Local test nodes have it preloaded.
 pub(crate) const SHELL: &str = "local/busybox:1";
 
-/// The image that the quickstart takes from a repository.
+/// Returns the quickstart's image from a repository.
 fn image_in_sample(repository: &str) -> Result<String> {
     let sample = std::fs::read_to_string(root().join("deploy/samples/quickstart.yaml")).context("read the sample")?;
     let image = sample.lines().filter_map(|line| line.trim().strip_prefix("image: ")).find(|image| image.starts_with(repository));
     Ok(image.context(format!("the sample has no image of {repository}"))?.to_owned())
 }
 
-/// The program `siltstone`, the one that `SILTSTONE_PROGRAM` names, or as `cargo build` left it beside this one.
+/// Returns the `siltstone` binary: `SILTSTONE_PROGRAM`, or the one that `cargo build` put next to this binary.
 pub(crate) fn program() -> Result<PathBuf> {
     if let Some(path) = std::env::var_os("SILTSTONE_PROGRAM") {
         return Ok(path.into());
@@ -31,10 +31,7 @@ pub(crate) fn program() -> Result<PathBuf> {
     Ok(path)
 }
 
-/// Makes all images and brings them to the nodes.
-///
-/// # Errors
-/// When something can't be compiled, packed or loaded.
+/// Builds all images and loads them onto the nodes.
 pub(crate) fn make(nodes: &Nodes) -> Result<()> {
     let folder = tempfile::tempdir().context("make a folder for images")?;
     let archive = folder.path().join("siltstone.tar");

@@ -1,8 +1,8 @@
-//! The operator on a real Kubernetes cluster, as people meet it: `helm install`, `kubectl apply -f deploy/samples/quickstart.yaml`, and what
-//! happens then.
+//! Tests the operator on a real Kubernetes cluster as a user would: `helm install`, `kubectl apply -f deploy/samples/quickstart.yaml`, and what
+//! follows.
 //!
-//! One program with one cluster, whose steps follow each other so that waiting is shared. It has no harness of libtest's, since it starts nodes
-//! and takes minutes: it says what it does while it does it. It needs the program `siltstone`, built beside it; `cluster/README.md` tells of the
+//! One binary runs all steps in sequence on one cluster, so that they share the waiting. It does not use the libtest harness, because it starts
+//! nodes, takes minutes, and prints its progress. It needs the `siltstone` binary to be built next to it. `cluster/README.md` describes the
 //! nodes.
 
 mod chaos;
@@ -31,13 +31,13 @@ use std::time::{Duration, Instant};
 
 const NAME: &str = "kubernetes";
 
-/// Makes it the long tests: `cargo xtask soak kubernetes`. Its value is the seed of the moments at which the operator is killed.
+/// Selects the soak tests (`cargo xtask soak kubernetes`). Its value seeds the moments at which the operator is killed.
 const SOAK: &str = "SILTSTONE_KUBERNETES_SEED";
 
-/// The parts of the long tests that run, with commas between their names; all, where it is not set.
+/// The comma-separated soak scenarios to run. Default: all.
 const PARTS: &str = "SILTSTONE_KUBERNETES_PARTS";
 
-/// Makes it `cargo xtask soak chaos`, for so many hours. The seed then chooses the faults.
+/// Selects the chaos test (`cargo xtask soak chaos`) and its duration in hours. The seed then selects the faults.
 const CHAOS: &str = "SILTSTONE_CHAOS_HOURS";
 
 fn main() -> ExitCode {
@@ -46,7 +46,7 @@ fn main() -> ExitCode {
         println!("{NAME}: test");
         return ExitCode::SUCCESS;
     }
-    // `cargo test NAME` asks every program of the workspace for the tests of that name.
+    // `cargo test NAME` passes the filter to every test binary in the workspace.
     if arguments.iter().any(|argument| !argument.starts_with('-') && !NAME.contains(argument.as_str())) {
         return tell(0, 0, 1, Instant::now());
     }
@@ -85,7 +85,7 @@ async fn run(nodes: &Nodes) -> Result<usize> {
     }
 }
 
-/// The line by which `cargo xtask test` counts.
+/// Prints the result line that `cargo xtask test` parses.
 fn tell(passed: usize, failed: usize, ignored: usize, begin: Instant) -> ExitCode {
     let result = if failed == 0 { "ok" } else { "FAILED" };
     let took = begin.elapsed().as_secs_f64();

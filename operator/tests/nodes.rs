@@ -1,4 +1,4 @@
-//! Where the tests run: a Kubernetes cluster that somebody gives, or one of our own on this machine (`cluster/up`).
+//! The Kubernetes cluster for the tests: an external one, or a local one on this machine (`cluster/up`).
 
 use crate::failure::{Context, Result, ensure, fail};
 use kube::config::{KubeConfigOptions, Kubeconfig};
@@ -12,27 +12,27 @@ use std::process::{Command, Output, Stdio};
 /// A kubeconfig to use instead of starting a cluster.
 const GIVEN: &str = "SILTSTONE_TEST_KUBECONFIG";
 
-/// What brings an archive with an image to the nodes of a given cluster, such as `kind load image-archive`.
+/// The command that loads an image archive onto an external cluster's nodes, such as `kind load image-archive`.
 const LOAD: &str = "SILTSTONE_TEST_LOAD";
 
-/// `cluster/up` ends so where this machine can't have a cluster.
+/// The exit code of `cluster/up` if this machine cannot run a cluster.
 const CAN_NOT: i32 = 3;
 
-/// Nodes of our own.
+/// The number of local nodes.
 const NODES: &str = "3";
 
 /// A running cluster.
 pub(crate) struct Nodes {
     kubeconfig: PathBuf,
-    /// With kubectl and helm.
+    /// A PATH that includes kubectl and helm.
     path: OsString,
-    /// Our own nodes may be lost, and their pods are reached from this machine.
+    /// Whether the cluster is local. Only then can nodes be killed and pods be reached directly.
     pub(crate) are_ours: bool,
-    /// It ends with the tests.
+    /// Whether the tests started the cluster, and must stop it.
     is_started: bool,
 }
 
-/// Where a cluster of our own keeps everything, as its scripts see it.
+/// Returns the state directory of a local cluster, as its scripts define it.
 fn cluster_dir() -> PathBuf {
     let home = || std::env::var_os("HOME").map(PathBuf::from).unwrap_or_default().join(".cache");
     let caches = || std::env::var_os("XDG_CACHE_HOME").map_or_else(home, PathBuf::from);
@@ -47,10 +47,7 @@ fn script(name: &str) -> Command {
     Command::new(root().join("operator/tests/cluster").join(name))
 }
 
-/// The standard output of a command.
-///
-/// # Errors
-/// When it can't be started or fails; the error has what it said.
+/// Runs a command and returns its stdout. The error includes its output.
 pub(crate) fn said(command: &mut Command) -> Result<String> {
     let shown = || std::iter::once(command.get_program()).chain(command.get_args()).map(OsStr::to_string_lossy).collect::<Vec<_>>().join(" ");
     let shown = shown();
@@ -61,8 +58,7 @@ pub(crate) fn said(command: &mut Command) -> Result<String> {
     Ok(String::from_utf8_lossy(&stdout).into_owned())
 }
 
-/// Signals the processes of a program that have something in their command line or the name of their control group. Those of our own nodes are seen
-/// from here.
+/// Signals the processes of a binary whose command line or cgroup contains `mark`. Processes on local nodes are visible from here.
 fn signal(signal: &str, program: &str, mark: &str) -> Result<()> {
     let mut found = Vec::new();
     for process in std::fs::read_dir("/proc").context("list processes")?.flatten() {
@@ -76,10 +72,7 @@ fn signal(signal: &str, program: &str, mark: &str) -> Result<()> {
 }
 
 impl Nodes {
-    /// The cluster that is given, or a new one; the reason where there can't be one.
-    ///
-    /// # Errors
-    /// When a cluster should start and does not.
+    /// Returns the external cluster or starts a local one. The inner error explains why this machine cannot run one.
     pub(crate) fn find() -> Result<std::result::Result<Self, String>> {
         let own = cluster_dir();
         let mut path = std::env::var_os("PATH").unwrap_or_default();
@@ -97,35 +90,26 @@ impl Nodes {
         }
     }
 
-    /// A program that meets this cluster: kubectl, helm.
+    /// Returns a command, such as kubectl or helm, configured for this cluster.
     pub(crate) fn command(&self, program: &str, arguments: &[&str]) -> Command {
-        // Looked up by us: a command is otherwise looked for on our own PATH.
+        // Resolve the binary here, because it would otherwise be looked up on this process's PATH.
         let found = std::env::split_paths(&self.path).map(|folder| folder.join(program)).find(|path| path.is_file());
         let mut command = Command::new(found.unwrap_or_else(|| program.into()));
         command.args(arguments).env("KUBECONFIG", &self.kubeconfig).env("PATH", &self.path).current_dir(root());
         command
     }
 
-    /// What kubectl answers.
-    ///
-    /// # Errors
-    /// When it fails.
+    /// Runs kubectl and returns its output.
     pub(crate) fn kubectl(&self, arguments: &[&str]) -> Result<String> {
         said(&mut self.command("kubectl", arguments))
     }
 
-    /// Applies what is described as JSON.
-    ///
-    /// # Errors
-    /// When the API server refuses it.
+    /// Applies objects given as JSON.
     pub(crate) fn apply(&self, objects: &Value) -> Result<()> {
         self.pipe(&["apply", "-f", "-"], &json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string())
     }
 
-    /// Whether the API server would take what is described as YAML. Nothing is changed.
-    ///
-    /// # Errors
-    /// When it would not.
+    /// Checks with a server-side dry run that the API server accepts the YAML.
     pub(crate) fn would_take(&self, objects: &str) -> Result<()> {
         self.pipe(&["apply", "--dry-run=server", "-f", "-"], objects)
     }
@@ -139,20 +123,14 @@ impl Nodes {
         Ok(())
     }
 
-    /// Calls to the API server.
-    ///
-    /// # Errors
-    /// When the kubeconfig can't be used.
+    /// Returns a client for the API server.
     pub(crate) async fn client(&self) -> Result<kube::Client> {
         let kubeconfig = Kubeconfig::read_from(&self.kubeconfig).context("read the kubeconfig")?;
         let config = kube::Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await.context("understand the kubeconfig")?;
         kube::Client::try_from(config).context("make a client of the API server")
     }
 
-    /// Brings an archive with images to all nodes.
-    ///
-    /// # Errors
-    /// When that fails, or nobody said how it is done on a given cluster.
+    /// Loads an image archive onto all nodes. An external cluster needs a configured load command.
     pub(crate) fn load(&self, archive: &Path) -> Result<()> {
         if self.are_ours {
             return said(script("load").arg(archive)).map(drop);
@@ -161,10 +139,7 @@ impl Nodes {
         said(self.command("sh", &["-c", &format!("{command} \"$0\"")]).arg(archive)).map(drop)
     }
 
-    /// Brings an image of a shell and programs to all nodes; it runs the first of these.
-    ///
-    /// # Errors
-    /// When that fails.
+    /// Loads an image with a shell and `programs` onto all nodes. The first is its entry point.
     pub(crate) fn load_programs(&self, name: &str, programs: &[&str]) -> Result<()> {
         let mut command = script("image");
         if self.are_ours {
@@ -174,48 +149,33 @@ impl Nodes {
     }
 
     /// Cuts the power of a node.
-    ///
-    /// # Errors
-    /// When that fails.
     pub(crate) fn lose(&self, node: &str) -> Result<()> {
         said(script("down").arg(node)).map(drop)
     }
 
-    /// Starts all nodes that do not run.
-    ///
-    /// # Errors
-    /// When one does not start.
+    /// Starts all nodes that are not running.
     pub(crate) fn bring_back(&self) -> Result<()> {
         said(script("up").env("CLUSTER_NODES", NODES)).map(drop)
     }
 
-    /// Signals the program of a pod. After KILL, as when memory runs out, the container starts again in its place.
-    ///
-    /// # Errors
-    /// When it does not run here.
+    /// Signals a pod's process. After KILL, the container restarts in place, as after an OOM kill.
     pub(crate) fn signal_pod(&self, name: &str, uid: &str) -> Result<()> {
         signal(name, "siltstone", &format!("/pod{uid}/"))
     }
 
-    /// Makes the API server hang, or go on.
-    ///
-    /// # Errors
-    /// When it does not run here.
+    /// Pauses or resumes the API server.
     pub(crate) fn pause_api_server(&self, is_paused: bool) -> Result<()> {
         signal(if is_paused { "STOP" } else { "CONT" }, "kube-apiserver", &cluster_dir().to_string_lossy())
     }
 
-    /// Where pods on nodes of our own reach this machine: the last address of the nodes' network.
-    ///
-    /// # Errors
-    /// When the API server does not answer.
+    /// Returns the address at which pods on local nodes reach this machine: the last address of the node network.
     pub(crate) fn own_address(&self) -> Result<IpAddr> {
         let node = self.kubectl(&["get", "node", "node1", "-o", r#"jsonpath={.status.addresses[?(@.type=="InternalIP")].address}"#])?;
         let (network, _) = node.rsplit_once('.').context("the node has no address")?;
         Ok(format!("{network}.254").parse()?)
     }
 
-    /// What pods asked of our own API server, a JSON object a line.
+    /// Returns the path of the local API server's audit log, which has one JSON object per line.
     pub(crate) fn audit_log(&self) -> Option<PathBuf> {
         self.are_ours.then(|| cluster_dir().join("run/control/log/audit"))
     }

@@ -1,4 +1,4 @@
-//! People and programs that call: service accounts with rights in some namespaces, and their tokens.
+//! Test users: ServiceAccounts with permissions in some namespaces, and their tokens.
 
 use crate::failure::{Context, Result};
 use crate::nodes::Nodes;
@@ -7,19 +7,16 @@ use k8s_openapi::api::core::v1::ServiceAccount;
 use kube::api::{Api, PostParams};
 use serde_json::json;
 
-/// The tokens' life: longer than the tests run.
+/// The token lifetime, which is longer than any test run.
 const TOKEN_SECONDS: i64 = 30 * 86_400;
 
-/// The right to search the logs of a namespace.
+/// The permission to search a namespace's logs.
 pub(crate) const READ: (&str, &str, &str) = ("get", "", "pods/log");
 
-/// The right to write them.
+/// The permission to write a namespace's logs.
 pub(crate) const WRITE: (&str, &str, &str) = ("create", "siltstone.dev", "lognamespaces/entries");
 
-/// Makes a service account that has rights in a namespace, as (verb, group, resource), and gives its token for Siltstone.
-///
-/// # Errors
-/// When Kubernetes refuses something.
+/// Creates a ServiceAccount with permissions (verb, group, resource) in a namespace, and returns its token for Siltstone.
 pub(crate) async fn somebody(nodes: &Nodes, client: &kube::Client, name: &str, namespace: &str, rights: &[(&str, &str, &str)]) -> Result<String> {
     let rules: Vec<_> =
         rights.iter().map(|(verb, group, resource)| json!({"apiGroups": [group], "resources": [resource], "verbs": [verb]})).collect();

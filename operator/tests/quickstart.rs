@@ -1,4 +1,4 @@
-//! What the quickstart makes, seen from outside: the operator, the search cluster, its pods, and what they say of themselves.
+//! A black-box view of the quickstart: the operator, the SearchCluster, its pods, and their status.
 
 use crate::connection::{GRPC_PORT, Route, Server};
 use crate::door::Door;
@@ -11,14 +11,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
-/// Where the quickstart puts everything, and what its cluster is called.
+/// The quickstart's namespace and cluster name.
 pub(crate) const NAMESPACE: &str = "obs";
 pub(crate) const CLUSTER: &str = "logs";
 
 const OPERATOR_NAMESPACE: &str = "siltstone-system";
 pub(crate) const OPERATOR: &str = "siltstone-operator";
 
-/// What is known of a pod.
+/// The relevant fields of a pod.
 pub(crate) struct Pod {
     pub(crate) name: String,
     pub(crate) image: String,
@@ -34,7 +34,7 @@ pub(crate) struct Pod {
 #[derive(Clone, Copy)]
 pub(crate) struct Quickstart<'n> {
     pub(crate) nodes: &'n Nodes,
-    /// Of the SearchCluster.
+    /// The name of the SearchCluster.
     pub(crate) name: &'static str,
 }
 
@@ -50,7 +50,7 @@ impl Quickstart<'_> {
         said(&mut self.nodes.command("helm", &[&arguments, more].concat())).map(drop)
     }
 
-    /// The way to the search cluster, once there is one.
+    /// Waits for the cluster's Service, and returns a route to it.
     pub(crate) async fn server(&self, client: &kube::Client, files: &Path) -> Result<Server> {
         let door = async || Door::to(self.nodes, client, NAMESPACE, self.name, GRPC_PORT).await.map(Some);
         let door = until("the cluster has a service", LONG, door).await?;
@@ -63,7 +63,7 @@ impl Quickstart<'_> {
         Ok(Server { route: Route::Service(door), name: format!("{}.{NAMESPACE}.svc", self.name), authority: path })
     }
 
-    /// The way of a client that knows every indexer. The pods of a given cluster are out of reach: there it is the Service still.
+    /// Returns a route to every indexer. The pods of an external cluster are unreachable, so there it still uses the Service.
     pub(crate) async fn every_pod(&self, server: &Arc<Server>) -> Result<Arc<Server>> {
         if !self.nodes.are_ours {
             return Ok(server.clone());
@@ -105,20 +105,20 @@ impl Quickstart<'_> {
         Ok(pods.collect())
     }
 
-    /// The pods of a component, in the order of their nodes.
+    /// The pods of a component, sorted by node.
     pub(crate) fn pods_of(&self, component: &str) -> Result<Vec<Pod>> {
         let mut pods: Vec<Pod> = self.pods()?.into_values().filter(|pod| pod.component == component).collect();
         pods.sort_by(|one, other| one.node.cmp(&other.node));
         Ok(pods)
     }
 
-    /// What tells each process of the cluster from one that has taken its place.
+    /// Returns the pod UID and restart count of each process, which change when it is replaced.
     pub(crate) fn processes(&self) -> Result<BTreeSet<(String, u64)>> {
         Ok(self.pods()?.into_values().map(|pod| (pod.uid, pod.restarts)).collect())
     }
 
-    /// Waits until a cluster of three members is settled, with no two pods of a kind on one node. Kubernetes moves no pod to a node that has come
-    /// back, so one that is too many is deleted.
+    /// Waits until a three-member cluster is stable, with no two pods of a component on one node. Kubernetes does not move pods to a node that
+    /// has returned, so a surplus pod is deleted.
     pub(crate) async fn spread(&self, version: &str) -> Result<()> {
         for _ in 0..10 {
             self.settled(3, version).await?;
@@ -129,7 +129,7 @@ impl Quickstart<'_> {
         fail!("pods of one kind come to the same node again and again")
     }
 
-    /// Waits until the operator says that all is done, and the pods are as they should be.
+    /// Waits until the operator reports that it is done, and the pods match the spec.
     pub(crate) async fn settled(&self, members: usize, version: &str) -> Result<()> {
         until(&format!("the cluster has {members} members and the image {version}"), LONG, async || self.is_settled(members, version)).await
     }
@@ -157,7 +157,7 @@ impl Quickstart<'_> {
         Ok(Some(()))
     }
 
-    /// The operator that acts, as its pod.
+    /// Returns the pod of the leading operator.
     pub(crate) fn leading_operator(&self) -> Result<String> {
         let lease = self.json(&["get", "lease", OPERATOR, "-n", OPERATOR_NAMESPACE])?;
         match lease["spec"]["holderIdentity"].as_str() {
@@ -166,7 +166,7 @@ impl Quickstart<'_> {
         }
     }
 
-    /// Waits until an operator of a version acts.
+    /// Waits until an operator of this version is the leader.
     pub(crate) async fn operator_acts(&self, version: &str) -> Result<()> {
         until(&format!("an operator of the version {version} acts"), LONG, async || {
             let pod = self.json(&["get", "pod", &self.leading_operator()?, "-n", OPERATOR_NAMESPACE])?;
@@ -177,9 +177,9 @@ impl Quickstart<'_> {
         .await
     }
 
-    /// Kills the operator that acts, without a word.
+    /// Force-kills the leading operator.
     pub(crate) async fn kill_operator(&self) -> Result<()> {
-        // For a while the lease names one that was killed before.
+        // The Lease may still name a previously killed operator for a while.
         until("an operator that acts is killed", LONG, async || {
             self.nodes.kubectl(&["delete", "pod", &self.leading_operator()?, "-n", OPERATOR_NAMESPACE, "--grace-period=0", "--force"])?;
             Ok(Some(()))
@@ -187,7 +187,7 @@ impl Quickstart<'_> {
         .await
     }
 
-    /// The memory of the operator that acts, in MiB.
+    /// Returns the memory use of the leading operator, in MiB.
     pub(crate) fn operator_memory(&self) -> Result<u64> {
         let operator = self.leading_operator()?;
         let node = self.nodes.kubectl(&["get", "pod", &operator, "-n", OPERATOR_NAMESPACE, "-o", "jsonpath={.spec.nodeName}"])?;

@@ -1,4 +1,4 @@
-//! Whether the operator rests: nothing that it owns has changed, and it asked the API server for no change but its lease.
+//! Checks that the operator is idle: none of its objects has changed, and it has written nothing except its Lease.
 
 use crate::failure::{Context, Result, ensure};
 use crate::nodes::Nodes;
@@ -7,25 +7,25 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Seek, SeekFrom};
 
-/// Kinds of things that the operator makes or writes to, in the cluster's namespace.
+/// The kinds that the operator creates or writes in the cluster's namespace.
 const KINDS: &str = "searchclusters,searchbackups,lognamespaces,deployments,statefulsets,replicasets,services,secrets,configmaps,serviceaccounts,\
                      persistentvolumeclaims,poddisruptionbudgets,rolebindings,pods";
 
-/// What changes something.
+/// The verbs that modify objects.
 const WRITES: [&str; 5] = ["create", "update", "patch", "delete", "deletecollection"];
 
-/// What somebody asked of the API server.
+/// A request from the audit log.
 struct Request {
     verb: String,
     resource: String,
     uri: String,
 }
 
-/// All that stood there at a moment.
+/// A snapshot from the start of an idle period.
 pub(crate) struct Rest {
     /// The version of each object, by kind and name.
     versions: BTreeMap<String, String>,
-    /// Where the API server's log of requests ended.
+    /// The length of the audit log at that time.
     log_end: u64,
 }
 
@@ -36,19 +36,13 @@ fn versions(nodes: &Nodes, namespace: &str) -> Result<BTreeMap<String, String>> 
 }
 
 impl Rest {
-    /// Remembers what is there.
-    ///
-    /// # Errors
-    /// When the API server does not answer.
+    /// Takes the snapshot.
     pub(crate) fn begin(nodes: &Nodes, namespace: &str) -> Result<Self> {
         let log_end = nodes.audit_log().map(std::fs::metadata).transpose().context("look at the log of requests")?.map_or(0, |file| file.len());
         Ok(Self { versions: versions(nodes, namespace)?, log_end })
     }
 
-    /// Makes sure that nothing has changed since.
-    ///
-    /// # Errors
-    /// When something has; it is named.
+    /// Checks that nothing has changed since the snapshot. The error names any changes.
     pub(crate) fn end(self, nodes: &Nodes, namespace: &str, operator: &str) -> Result<()> {
         let asked = self.changes_asked(nodes, operator)?;
         ensure!(asked.is_empty(), "the operator wrote at rest:\n{}", asked.join("\n"));
@@ -59,19 +53,16 @@ impl Rest {
         Ok(())
     }
 
-    /// What the operator asked for since, but for its lease. Empty where the API server's log can't be read.
+    /// Returns the operator's writes since the snapshot, except to its Lease. Empty if the audit log is not available.
     fn changes_asked(&self, nodes: &Nodes, operator: &str) -> Result<Vec<String>> {
         let is_write = |request: &Request| WRITES.contains(&request.verb.as_str()) && request.resource != "leases";
         let requests = self.requests(nodes, operator)?;
-        // It renews its lease all the time: a log without it is no proof.
+        // The operator renews its Lease constantly, so a log without its requests proves nothing.
         ensure!(nodes.audit_log().is_none() || !requests.is_empty(), "the API server's log knows nothing of {operator}");
         Ok(requests.into_iter().filter(is_write).map(|request| format!("{} {}", request.verb, request.uri)).collect())
     }
 
-    /// How many requests the operator made since, watches that ended included.
-    ///
-    /// # Errors
-    /// When the log can't be read.
+    /// Returns the number of the operator's requests since the snapshot, including completed watches.
     pub(crate) fn calls(&self, nodes: &Nodes, operator: &str) -> Result<usize> {
         Ok(self.requests(nodes, operator)?.len())
     }
@@ -83,7 +74,7 @@ impl Rest {
         let mut requests = Vec::new();
         for line in BufReader::new(log).lines() {
             let line = line.context("read the log of requests")?;
-            // The last line may be half written.
+            // The last line may be incomplete.
             let Ok(request) = serde_json::from_str::<Value>(&line) else { continue };
             let text = |pointer: &str| request.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned();
             if text("/user/username").ends_with(&format!(":{operator}")) {

@@ -1,4 +1,4 @@
-//! What happens to a cluster in its first minutes, step by step.
+//! The end-to-end scenario for a cluster's first minutes.
 
 use crate::chart;
 use crate::connection::{GRPC_PORT, Server};
@@ -19,14 +19,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tonic::{Code, Status};
 
-/// The time at rest in which the operator may write nothing but its lease.
+/// The idle period in which the operator must write nothing except its Lease.
 const REST: Duration = Duration::from_secs(30);
 
-/// Logs of pods come all the time, so the status is rightly written when an amount in it has grown tenfold, and Kubernetes may still be writing of
-/// what came before. That passes; an operator that does not rest fails every time.
+/// Pod logs arrive continuously, so the status is legitimately written when an amount has grown tenfold, and Kubernetes may still be finishing
+/// earlier updates. Both are transient, whereas an operator that is never idle fails every attempt.
 const REST_ATTEMPTS: usize = 4;
 
-/// Says what has been reached, and when.
+/// Prints each completed step with the elapsed time.
 pub(crate) struct Teller {
     begin: Instant,
     pub(crate) steps: usize,
@@ -43,10 +43,7 @@ impl Teller {
     }
 }
 
-/// Tells it from the beginning to the end; gives the number of steps.
-///
-/// # Errors
-/// When something is not as it must be.
+/// Runs the whole scenario and returns the number of steps.
 pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
     let mut teller = Teller::new();
     let files = tempfile::tempdir()?;
@@ -114,7 +111,7 @@ pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
     Ok(teller.steps)
 }
 
-/// From nothing to the first answers.
+/// Installs everything and waits for the first search results.
 pub(crate) async fn begin<'n>(nodes: &'n Nodes, teller: &mut Teller, files: &Path) -> Result<(Quickstart<'n>, Arc<Server>)> {
     teller.tell("the nodes run");
     images::make(nodes)?;
@@ -125,7 +122,7 @@ pub(crate) async fn begin<'n>(nodes: &'n Nodes, teller: &mut Teller, files: &Pat
     let quickstart = Quickstart { nodes, name: CLUSTER };
     let install = Instant::now();
     quickstart.helm("install", OLD, &["--create-namespace"])?;
-    // Definitions that were made a moment ago may not be known yet.
+    // Newly created CRDs may not be served yet.
     until("the quickstart is applied", LONG, async || nodes.kubectl(&["apply", "-f", "deploy/samples/quickstart.yaml"]).map(Some)).await?;
     let client = nodes.client().await?;
     let server = Arc::new(quickstart.server(&client, files).await?);
@@ -148,7 +145,7 @@ pub(crate) async fn begin<'n>(nodes: &'n Nodes, teller: &mut Teller, files: &Pat
     Ok((quickstart, server))
 }
 
-/// A shop with a pod that logs.
+/// A sample namespace with a pod that writes logs.
 fn shop() -> Value {
     let script = "i=0; while :; do i=$((i+1)); echo \"order $i was paid\"; sleep 1; done";
     let container = json!({"name": "checkout", "image": images::SHELL, "command": ["sh", "-c", script]});
@@ -161,7 +158,7 @@ fn shop() -> Value {
     ])
 }
 
-/// The best entry that matches, as somebody who may search or may not.
+/// Returns the best match for the user with this token, or the server's rejection.
 async fn search(server: &Server, token: &str, namespace: &str, query: &str) -> Result<std::result::Result<Option<String>, Status>> {
     let spec = QuerySpec { namespaces: vec![namespace.to_owned()], query: query.to_owned(), ..QuerySpec::default() };
     let request = SearchRequest { spec: Some(spec), limit: 1, ..SearchRequest::default() };
@@ -170,14 +167,14 @@ async fn search(server: &Server, token: &str, namespace: &str, query: &str) -> R
     Ok(answer.map(|answer| answer.get_ref().rows.first().map(shown)))
 }
 
-/// The operator alone is upgraded: it restarts nothing, and then rests.
+/// Upgrades only the operator, which must restart nothing and then be idle.
 async fn operator_is_upgraded(quickstart: Quickstart<'_>) -> Result<()> {
     let before = quickstart.processes()?;
     quickstart.helm("upgrade", NEW, &[])?;
     quickstart.operator_acts(NEW).await?;
     for attempt in 1.. {
         let rest = Rest::begin(quickstart.nodes, NAMESPACE)?;
-        // Not for an event: that there is none is what is tested.
+        // A fixed sleep, because the test is that nothing happens.
         tokio::time::sleep(REST).await;
         match rest.end(quickstart.nodes, NAMESPACE, OPERATOR) {
             Ok(()) => break,
@@ -189,7 +186,7 @@ async fn operator_is_upgraded(quickstart: Quickstart<'_>) -> Result<()> {
     Ok(())
 }
 
-/// One indexer becomes three, which a client in a pod reaches by the name of the headless Service.
+/// Scales from one indexer to three, which a client in a pod reaches through the headless Service.
 async fn indexers_are_scaled(quickstart: Quickstart<'_>) -> Result<()> {
     let (nodes, before) = (quickstart.nodes, quickstart.processes()?);
     quickstart.patch(&json!({"indexers": {"replicas": 3}}))?;
@@ -204,7 +201,7 @@ async fn indexers_are_scaled(quickstart: Quickstart<'_>) -> Result<()> {
     .await
 }
 
-/// The node of the metadata group's leader, once that is not the one with the object store, without which nothing goes on.
+/// Returns the metadata leader's node, once it differs from the object store's node, which must stay up.
 async fn leaders_node(quickstart: Quickstart<'_>) -> Result<String> {
     let store = quickstart.store_node()?;
     for _ in 0..10 {

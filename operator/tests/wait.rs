@@ -1,18 +1,15 @@
-//! Waiting for something to be so: with generous limits, and an error that tells what was seen last.
+//! Polling for a condition, with generous timeouts and an error that includes the last failure.
 
 use crate::failure::{Context, Failure, Result};
 use std::time::{Duration, Instant};
 
-/// How often is looked.
+/// The polling interval.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// A loaded machine takes long; what hangs must still end the tests before whoever started them loses patience.
+/// Long enough for a loaded machine, and short enough that a hang fails the tests in reasonable time.
 pub(crate) const LONG: Duration = Duration::from_secs(180);
 
-/// Looks until there is something. Errors are waited out, too: the API server or a pod may just be away.
-///
-/// # Errors
-/// When the limit has passed; with the last error, if there was one.
+/// Polls until there is a value. Errors are retried, because the API server or a pod may be briefly unavailable. A timeout reports the last error.
 pub(crate) async fn until<T>(what: &str, limit: Duration, mut look: impl AsyncFnMut() -> Result<Option<T>>) -> Result<T> {
     let begin = Instant::now();
     loop {

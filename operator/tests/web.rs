@@ -1,4 +1,4 @@
-//! `kubectl siltstone web`: the page and its API on this machine, with the rights that Kubernetes gives.
+//! Tests `kubectl siltstone web`: the web UI and its API on this machine, with Kubernetes permissions.
 
 use crate::failure::{Context, Result, ensure};
 use crate::images::program;
@@ -8,10 +8,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::{Child, Stdio};
 
-/// `reader` is the token of somebody who may read `shop` alone.
-///
-/// # Errors
-/// When the page is not served, or shows more or less than that.
+/// Checks that the web UI shows exactly what the user may read. `reader` is the token of a user who may read only `shop`.
 pub(crate) async fn check(nodes: &Nodes, reader: &str) -> Result<()> {
     until("the web page is served", LONG, async || {
         let mut command = nodes.command(&program()?.to_string_lossy(), &["kubectl", "web", "--port", "0", "--token", reader]);

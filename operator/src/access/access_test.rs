@@ -3,7 +3,7 @@ use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::{advance, sleep};
 
-/// An API server with some users and roles, which notes what it is asked.
+/// A fake API server with some users and roles, which records its requests.
 #[derive(Default)]
 struct Fake {
     asked: Mutex<Vec<String>>,
@@ -41,7 +41,7 @@ impl Reviews for Fake {
             Some(_) => token.strip_prefix("made-for-siltstone:"),
             None => token.strip_prefix("kubectl:"),
         };
-        // A renewed token is another text for the same user.
+        // A renewed token is a different string for the same user.
         let name = known.and_then(|user| user.split('#').next()).map(str::to_owned);
         Ok(name.map(|name| User { username: Some(name), ..User::default() }))
     }
@@ -94,7 +94,7 @@ async fn who_has_a_right_everywhere_is_asked_about_once() {
     assert!(shipper.may_write("shop") && shipper.may_write("Not Kubernetes") && !shipper.may_read("shop"));
     let user = "system:serviceaccount:logging:shipper";
     assert_eq!(fake.asked(), [format!("whose is {token} for siltstone"), format!("may {user} Write \"\"")]);
-    // Its token is renewed: the name, on which exactly-once keys depend, stays.
+    // After a token renewal the principal stays the same, because exactly-once keys depend on it.
     let renewed = scope(&access, &format!("{token}#2"), Right::Write, &["shop"]).await.unwrap();
     assert_eq!(renewed.principal(), shipper.principal());
     assert_eq!(renewed.principal().0, user);
@@ -188,7 +188,7 @@ async fn a_right_that_is_taken_away_is_gone_after_a_minute() {
 async fn a_steady_caller_never_waits_for_an_api_server_that_hangs() {
     let (fake, access) = access(true);
     scope(&access, ALICE, Right::Read, &["shop"]).await.unwrap();
-    // Longer than any answer is usable: they are renewed in between.
+    // Run for longer than a cached result is usable, so that results must be refreshed along the way.
     for second in 0..1_000 {
         *fake.trouble.lock() = (second % 400 < 200).then_some(Trouble::Hangs);
         sleep(Duration::from_secs(1)).await;

@@ -1,7 +1,7 @@
-//! Answers of the API server, kept for a minute, and used for longer while it is away. Those in use are renewed in the background,
-//! so that a steady caller never waits for the API server.
+//! A cache of API server results. They are valid for a minute, and are used for longer while the API server is unavailable. Results in use are
+//! refreshed in the background, so that a regular caller never waits for the API server.
 //!
-//! What is deliberately not here: what is asked, and what an answer means.
+//! Not handled here: the requests themselves, and what their results mean.
 
 use crate::access::ReviewError;
 use parking_lot::Mutex as ShortMutex;
@@ -14,26 +14,26 @@ use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, timeout};
 
-/// An answer is used for so long without asking again: so long does a change of rights take.
+/// How long a result is used without a new request. Permission changes take up to this long to apply.
 const FRESH: Duration = Duration::from_secs(60);
-/// From this age on an answer that is used is renewed: early enough to learn, while it is fresh, that the API server hangs.
+/// The age at which a result in use is refreshed: early enough to detect a hung API server while the result is still fresh.
 const RENEWED: Duration = Duration::from_secs(50);
-/// An answer is used for so long where there is no new one.
+/// How long a stale result is used if it cannot be refreshed.
 const USABLE: Duration = Duration::from_secs(600);
-/// The API server has so long to answer. It takes milliseconds when all is well.
+/// The request timeout. A healthy API server responds in milliseconds.
 const WAIT: Duration = Duration::from_secs(5);
-/// The same where there is an answer of before: its caller should not notice that the API server is away.
+/// The request timeout if a stale result is available, so that the caller barely notices an outage.
 const WAIT_WITH_ANSWER: Duration = Duration::from_secs(1);
-/// After it did not answer, it is left alone for so long.
+/// How long no requests are sent after the API server failed to respond.
 const LEFT_ALONE: Duration = Duration::from_secs(5);
-/// After it did not answer, known callers do not wait for it for so long: until the next question has had its time.
+/// How long after a failure callers with a cached result do not wait for the API server. Covers the timeout of the next request.
 const DOUBTED: Duration = Duration::from_secs(15);
-/// Questions at the same time: a crowd of new callers, or of wrong tokens, is no flood there.
+/// Maximum concurrent requests, so that a burst of new callers or invalid tokens does not flood the API server.
 const AT_ONCE: usize = 32;
 
-/// What is known about the API server itself.
+/// The health of the API server, and the concurrency limit.
 pub(crate) struct ApiServer {
-    /// When it last did not answer, and why.
+    /// The time and reason of the last failure to respond.
     away: ShortMutex<Option<(Instant, String)>>,
     at_once: Semaphore,
 }
@@ -53,7 +53,7 @@ impl ApiServer {
         self.away.lock().as_ref().is_some_and(|(since, _)| since.elapsed() < DOUBTED)
     }
 
-    /// Asks, if it seems to be there.
+    /// Sends a request, unless the API server failed recently.
     async fn ask<V>(&self, wait: Duration, question: impl Future<Output = Result<V, ReviewError>>) -> Result<V, String> {
         let _turn = self.at_once.acquire().await.map_err(|closed| closed.to_string())?;
         if let Some(reason) = self.is_away() {
@@ -65,25 +65,25 @@ impl ApiServer {
                 return Ok(answer);
             }
             Ok(Err(error)) => error,
-            Err(_) => ReviewError::Away { reason: format!("the API server of Kubernetes did not answer within {} s", wait.as_secs()) },
+            Err(_) => ReviewError::Away { reason: format!("the Kubernetes API server did not respond within {} s", wait.as_secs()) },
         };
         let reason = error.to_string();
         if let ReviewError::Away { .. } = error {
-            tracing::warn!(reason, "who may do what is answered from memory, where it is known");
+            tracing::warn!(reason, "the API server is unavailable; using cached permissions");
             *self.away.lock() = Some((Instant::now(), reason.clone()));
         }
         Err(reason)
     }
 }
 
-/// Answers to questions of one kind. The least useful ones are forgotten when there are too many.
+/// A bounded cache of the results of one kind of request.
 pub(crate) struct Answers<K, V> {
     slots: Cache<K, Arc<Slot<V>>>,
 }
 
 struct Slot<V> {
     known: ShortMutex<Option<(V, Instant)>>,
-    /// Who asks holds it, so the same question at the same time is one request.
+    /// Held during a request, so that concurrent identical lookups share it.
     turn: Arc<Mutex<()>>,
 }
 
@@ -108,7 +108,7 @@ where
         Self { slots: Cache::new(most) }
     }
 
-    /// The answer to `key`, by `question` if it is not known.
+    /// Returns the cached result for `key`, or runs `question` to get it.
     pub(crate) async fn ask<Q>(&self, api: &Arc<ApiServer>, key: K, question: Q) -> Result<V, AuthError>
     where
         Q: Future<Output = Result<V, ReviewError>> + Send + 'static,
@@ -122,7 +122,7 @@ where
             if let Ok(turn) = Arc::clone(&slot.turn).try_lock_owned() {
                 let api = Arc::clone(api);
                 tokio::spawn(async move {
-                    // After a failure the old answer stands, and the next call tries again.
+                    // After a failure the old result remains, and the next call retries.
                     let _ = slot.renew(&api, WAIT_WITH_ANSWER, question).await;
                     drop(turn);
                 });

@@ -1,15 +1,15 @@
-//! Who may search and write, as Kubernetes says it: the API server is asked whose a token is (TokenReview), and what that user may do
-//! (SubjectAccessReview).
+//! Authentication and authorization through Kubernetes. The API server identifies the user of a token (TokenReview) and checks that user's
+//! permissions (SubjectAccessReview).
 //!
-//! | right | who has it |
+//! | permission | required RBAC permission |
 //! |---|---|
-//! | read | who may `get pods/log` in the Kubernetes namespace of that name |
-//! | write | who may `create lognamespaces/entries` (group `siltstone.dev`) there |
-//! | administer | who may `update lognamespaces` there |
+//! | read | `get pods/log` in the Kubernetes namespace with the same name |
+//! | write | `create lognamespaces/entries` (group `siltstone.dev`) in that namespace |
+//! | administer | `update lognamespaces` in that namespace |
 //!
-//! Who may do so in all namespaces has the right for everything, namespaces that Kubernetes does not know included.
+//! A cluster-wide RBAC permission applies to all log namespaces, including those that do not exist in Kubernetes.
 //!
-//! What is deliberately not here: rules of our own. Roles and their bindings stay where people look for them.
+//! Siltstone has no rules of its own here: permissions are managed with ordinary Roles and RoleBindings.
 
 mod answers;
 mod reviews;
@@ -27,25 +27,25 @@ use siltstone_core::{CallerScope, NamespaceSet, Principal};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The audience of tokens that are made for Siltstone: with such a token nobody can call the API server.
+/// The audience of tokens issued for Siltstone. Such a token cannot be used to call the API server.
 pub const AUDIENCE: &str = "siltstone";
 
-/// Tokens that are remembered, good and bad ones. Each takes some 500 bytes.
+/// Maximum number of cached tokens, valid or invalid. Each takes about 500 bytes.
 const TOKENS_MAX: usize = 10_000;
-/// Rights that are remembered. Each takes some 200 bytes.
+/// Maximum number of cached permission checks. Each takes about 200 bytes.
 const RIGHTS_MAX: usize = 50_000;
-/// Namespaces of one call that are asked about at the same time.
+/// Maximum number of namespaces checked concurrently for one call.
 const NAMESPACES_AT_ONCE: usize = 16;
 
-/// Callers and their rights, as Kubernetes knows them.
+/// An authenticator backed by the Kubernetes API server.
 pub struct KubernetesAccess(Arc<Directory>);
 
 struct Directory {
     reviews: Arc<dyn Reviews>,
-    /// Whether tokens for the API server itself are taken.
+    /// Whether tokens issued for the API server itself are accepted.
     api_tokens: bool,
     api_server: Arc<ApiServer>,
-    /// By the hash of the token: what is remembered, and what may end in a dump of memory, opens nothing.
+    /// Keyed by the token's hash, so that the cache, and any memory dump of it, contains no usable credentials.
     users: Answers<blake3::Hash, Option<Arc<KnownUser>>>,
     rights: Answers<(blake3::Hash, Right, String), bool>,
 }
@@ -53,14 +53,14 @@ struct Directory {
 struct KnownUser {
     user: User,
     principal: Principal,
-    /// Of all that a right may depend on.
+    /// A hash of everything that a permission may depend on.
     fingerprint: blake3::Hash,
 }
 
 impl KubernetesAccess {
-    /// Asks these reviews. With `api_tokens`, people may also come with the token that `kubectl` sends for them, which is made for the API server:
-    /// they have no other one. Whoever runs this process then receives tokens that could be used there. Without it, only tokens with the audience
-    /// [`AUDIENCE`] are taken.
+    /// Creates an authenticator. With `api_tokens`, it also accepts the token that `kubectl` sends, which is issued for the API server and is the
+    /// only one that most users have. This process then receives tokens that could be used against the API server. Without it, only tokens with
+    /// the audience [`AUDIENCE`] are accepted.
     #[must_use]
     pub fn new(reviews: Arc<dyn Reviews>, api_tokens: bool) -> Self {
         let (users, rights) = (Answers::new(TOKENS_MAX), Answers::new(RIGHTS_MAX));
@@ -87,7 +87,7 @@ impl Directory {
         Ok(user.and_then(KnownUser::new).map(Arc::new))
     }
 
-    /// Whether a user has a right in a namespace, or in all of them where that is "".
+    /// Whether a user has a permission in a namespace, or cluster-wide if `namespace` is "".
     async fn may(&self, user: &Arc<KnownUser>, right: Right, namespace: &str) -> Result<bool, AuthError> {
         let question = (user.fingerprint, right, namespace.to_owned());
         let (reviews, user, namespace) = (Arc::clone(&self.reviews), Arc::clone(user), namespace.to_owned());
@@ -96,10 +96,10 @@ impl Directory {
 }
 
 impl KnownUser {
-    /// Nobody without a name: exactly-once keys and messages need it.
+    /// Rejects users without a name, which exactly-once keys and error messages need.
     fn new(user: User) -> Option<Self> {
         let principal = Principal(user.username.clone().filter(|name| !name.is_empty())?);
-        // Texts are quoted there, so no two users have the same.
+        // The debug format quotes strings, so different users never produce the same text.
         let fingerprint = blake3::hash(format!("{user:?}").as_bytes());
         Some(Self { user, principal, fingerprint })
     }
@@ -143,7 +143,7 @@ impl KubernetesCaller {
     }
 }
 
-/// Other names are no namespaces of Kubernetes, and nobody has a right in them alone. An empty one would ask about all.
+/// Whether a name can be a Kubernetes namespace. Other names need a cluster-wide permission, and an empty name would check all namespaces.
 fn is_kubernetes_name(name: &str) -> bool {
     (1..=63).contains(&name.len()) && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
 }

@@ -1,4 +1,4 @@
-//! The two questions to the API server.
+//! TokenReview and SubjectAccessReview requests to the API server.
 
 use async_trait::async_trait;
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInfo};
@@ -10,35 +10,29 @@ use siltstone_access::Right;
 /// A user, as Kubernetes describes it.
 pub type User = UserInfo;
 
-/// Whose a token is, and what a user may do.
+/// Identifies the user of a token, and checks a user's permissions.
 #[async_trait]
 pub trait Reviews: Send + Sync + 'static {
-    /// Whose this token is: nobody's where it is wrong, too old, or not made for this audience. Without one: for the API server itself.
-    ///
-    /// # Errors
-    /// [`ReviewError`] where nobody answers that.
+    /// Returns the token's user, or `None` if it is invalid, expired or not issued for `audience`. The default audience is the API server.
     async fn token(&self, token: &str, audience: Option<&str>) -> Result<Option<User>, ReviewError>;
 
-    /// Whether a user has a right in a Kubernetes namespace, or in all of them where that is "".
-    ///
-    /// # Errors
-    /// [`ReviewError`] where nobody answers that.
+    /// Whether a user has a permission in a Kubernetes namespace, or cluster-wide if `namespace` is "".
     async fn may(&self, user: &User, right: Right, namespace: &str) -> Result<bool, ReviewError>;
 }
 
-/// Why there is no answer.
+/// An error from a review request.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ReviewError {
-    /// The API server does not answer, whatever is asked.
+    /// The API server is unavailable for all requests.
     #[error("{reason}")]
     Away {
-        /// What happened.
+        /// The cause.
         reason: String,
     },
-    /// It does not answer this question.
+    /// The API server rejected this request.
     #[error("{reason}")]
     Refused {
-        /// What it said.
+        /// The API server's message.
         reason: String,
     },
 }
@@ -47,13 +41,13 @@ pub enum ReviewError {
 pub struct KubernetesReviews(Client);
 
 impl KubernetesReviews {
-    /// Finds the API server and the ServiceAccount of this pod; outside of pods, what `KUBECONFIG` names.
+    /// Connects with this pod's ServiceAccount or, outside a pod, with `KUBECONFIG`.
     ///
     /// # Errors
-    /// [`ReviewError::Refused`] where there is neither.
+    /// [`ReviewError::Refused`] if neither is available.
     pub async fn connect() -> Result<Self, ReviewError> {
         Client::try_default().await.map(Self).map_err(|error| ReviewError::Refused {
-            reason: format!("find the API server of Kubernetes: {error}; in a pod, its ServiceAccount's token must be mounted"),
+            reason: format!("failed to find the Kubernetes API server: {error}; in a pod, the ServiceAccount token must be mounted"),
         })
     }
 }
@@ -65,7 +59,7 @@ impl Reviews for KubernetesReviews {
         let review = TokenReview { spec, ..TokenReview::default() };
         let review = Api::all(self.0.clone()).create(&PostParams::default(), &review).await.map_err(explain)?;
         let Some(status) = review.status else { return Ok(None) };
-        // An API server that knows no audiences answers without one: the token is then for the API server itself.
+        // An API server without audience support returns none, which means that the token is for the API server itself.
         let made_for = audience.is_none_or(|name| status.audiences.iter().flatten().any(|of| of == name));
         Ok(status.user.filter(|_| status.authenticated == Some(true) && made_for))
     }
@@ -80,7 +74,7 @@ impl Reviews for KubernetesReviews {
     }
 }
 
-/// What a user must be allowed to do in Kubernetes.
+/// Maps a Siltstone permission to the Kubernetes permission that it requires.
 fn attributes(right: Right, namespace: &str) -> ResourceAttributes {
     let (verb, group, resource, subresource) = match right {
         Right::Read => ("get", "", "pods", Some("log")),
@@ -97,16 +91,16 @@ fn attributes(right: Right, namespace: &str) -> ResourceAttributes {
     }
 }
 
-/// Its refusal of one question says nothing about others, unless it refuses the asking itself or has too much to do.
+/// Classifies an error. A rejection affects only one request, unless this process is not allowed to send reviews or is being throttled.
 fn explain(error: kube::Error) -> ReviewError {
     match error {
         kube::Error::Api(status) if status.code == 401 || status.code == 403 => {
-            let reason = "the API server of Kubernetes does not let this process ask about callers; allow its ServiceAccount to create tokenreviews and subjectaccessreviews";
+            let reason = "permission denied by the Kubernetes API server; allow this process's ServiceAccount to create tokenreviews and subjectaccessreviews";
             ReviewError::Away { reason: format!("{reason}: {}", status.message) }
         }
         kube::Error::Api(status) if (400..500).contains(&status.code) && status.code != 429 => {
-            ReviewError::Refused { reason: format!("the API server of Kubernetes refuses the question: {}", status.message) }
+            ReviewError::Refused { reason: format!("the Kubernetes API server rejected the review: {}", status.message) }
         }
-        error => ReviewError::Away { reason: format!("the API server of Kubernetes does not answer: {}", siltstone_core::with_causes(&error)) },
+        error => ReviewError::Away { reason: format!("failed to reach the Kubernetes API server: {}", siltstone_core::with_causes(&error)) },
     }
 }

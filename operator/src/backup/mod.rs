@@ -1,6 +1,6 @@
-//! Backups: what a `SearchBackup` asks for, taken and removed by the metadata group itself.
+//! The `SearchBackup` controller. The metadata group itself takes and removes the backups.
 //!
-//! What is deliberately not here: restoring. A SearchCluster does that ([`crate::cluster`]).
+//! Not handled here: restoring, which is part of reconciling a SearchCluster ([`crate::cluster`]).
 
 mod plan;
 mod reconcile;

@@ -1,34 +1,34 @@
-//! What is done next for a `SearchBackup`: from what it asks for, and from the backups that the group knows.
+//! Decides the next action for a `SearchBackup`, from its spec and the group's existing backups.
 
 use super::schedule::Schedule;
 use crate::crd::SearchBackupSpec;
 use jiff::{SignedDuration, Timestamp};
 use siltstone_proto::metadata::v1::Backup;
 
-/// Clocks of the API server and of the group's members differ by less.
+/// The maximum assumed clock skew between the API server and the group's members.
 const SKEW: SignedDuration = SignedDuration::from_mins(1);
 
-/// What is done next.
+/// The next action for a `SearchBackup`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Next {
-    /// Ask the group for a backup of this name.
+    /// Request a backup with this name.
     Take(String),
-    /// Remove one that is too many.
+    /// Remove a backup that exceeds the retention count.
     Remove(String),
-    /// The group makes it.
+    /// The group is taking this backup.
     Wait(String),
-    /// All is there. The next one is due then.
+    /// Nothing to do until the next backup is due.
     Rest(Option<Timestamp>),
-    /// A person must decide.
+    /// User action is required.
     Failed(String),
 }
 
-/// How backups of a schedule are called: by the time at which they were due.
+/// Returns the name of a scheduled backup, based on its due time.
 fn name_at(object: &str, due: Timestamp) -> String {
     format!("{object}-{}", due.strftime("%Y%m%dT%H%MZ"))
 }
 
-/// Those of the group's backups that belong to this object, newest first.
+/// Returns the group's backups that belong to this object, newest first.
 pub(super) fn own<'a>(object: &str, spec: &SearchBackupSpec, known: &'a [Backup]) -> Vec<&'a Backup> {
     let is_own = |name: &str| match &spec.schedule {
         None => name == object,
@@ -39,7 +39,7 @@ pub(super) fn own<'a>(object: &str, spec: &SearchBackupSpec, known: &'a [Backup]
     own
 }
 
-/// Whether a backup of this name was there before its object was made. It is somebody else's then, and stays.
+/// Whether a backup with this name existed before the object was created. If so, it does not belong to the object and is never removed.
 pub(super) fn is_older(spec: &SearchBackupSpec, created: Timestamp, backup: &Backup) -> bool {
     let at = Timestamp::from_millisecond(backup.at_ms).unwrap_or_default();
     spec.schedule.is_none() && backup.token.is_some() && created.duration_since(at) > SKEW
@@ -50,7 +50,7 @@ fn is_time(text: &str) -> bool {
     text.len() == 14 && digits(0..8) && digits(9..13) && text.as_bytes()[8] == b'T' && text.ends_with('Z')
 }
 
-/// What is done next.
+/// Returns the next action.
 pub(super) fn next(object: &str, spec: &SearchBackupSpec, created: Timestamp, known: &[Backup], now: Timestamp) -> Next {
     let own = own(object, spec, known);
     if let Some(backup) = own.iter().find(|backup| backup.token.is_none()) {
@@ -60,7 +60,7 @@ pub(super) fn next(object: &str, spec: &SearchBackupSpec, created: Timestamp, kn
         let Some(backup) = own.first() else { return Next::Take(object.to_owned()) };
         return if is_older(spec, created, backup) {
             let at = Timestamp::from_millisecond(backup.at_ms).unwrap_or_default();
-            Next::Failed(format!("there was a backup {object} already, of {at}; it is kept. Name this SearchBackup otherwise to take a new one"))
+            Next::Failed(format!("backup {object} already exists, taken at {at}, and is retained; use a different name to take a new one"))
         } else {
             Next::Rest(None)
         };
@@ -69,7 +69,7 @@ pub(super) fn next(object: &str, spec: &SearchBackupSpec, created: Timestamp, kn
         Ok(schedule) => schedule,
         Err(error) => return Next::Failed(error.to_string()),
     };
-    // Of times that were missed the last one is made up for.
+    // Of the missed times, only the latest is caught up.
     if let Some(due) = schedule.last(now).filter(|due| *due > created)
         && own.first().is_none_or(|newest| newest.name < name_at(object, due))
     {
@@ -130,7 +130,7 @@ mod tests {
         assert_eq!(at(&known, "2026-12-24T02:01:00Z"), Next::Remove("nightly-20261222T0200Z".to_owned()));
         known.remove(2);
         assert_eq!(at(&known, "2026-12-24T02:01:00Z"), Next::Rest(Some(time("2026-12-25T02:00:00Z"))));
-        // The operator was away for some days.
+        // The operator was down for some days.
         assert_eq!(at(&known, "2026-12-29T05:00:00Z"), Next::Take("nightly-20261229T0200Z".to_owned()));
     }
 }

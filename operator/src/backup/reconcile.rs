@@ -1,7 +1,7 @@
-//! Looks at a `SearchBackup`, does one thing for it, and writes its status if that has changed.
+//! Reconciles a `SearchBackup`: performs one action, and writes the status if it has changed.
 //!
-//! A finalizer keeps the object until its backups are removed, as nothing else would remember them. It is given up where there is no group to ask,
-//! and after two minutes, so that no namespace waits for it.
+//! A finalizer keeps the object until its backups are removed, because nothing else tracks them. It is dropped if the cluster no longer exists,
+//! or after two minutes, so that it never blocks the deletion of a namespace.
 
 use super::plan::{Next, is_older, next, own};
 use crate::cluster::names::MANAGER;
@@ -22,15 +22,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 const FINALIZER: &str = "siltstone.dev/backups";
-/// How long an object waits for its backups to be removed.
+/// How long deletion of an object waits for its backups to be removed.
 const REMOVAL_MAX: SignedDuration = SignedDuration::from_mins(2);
 const SOON: Duration = Duration::from_secs(1);
 const AFTER_FAILURE: Duration = Duration::from_secs(10);
 const AT_REST: Duration = Duration::from_secs(600);
 
-/// Why a look did not end.
+/// An error that aborted a reconciliation.
 #[derive(Debug, thiserror::Error)]
-#[error("write SearchBackup {name}: {}", told(.source))]
+#[error("failed to update SearchBackup {name}: {}", told(.source))]
 struct BackupError {
     name: String,
     source: Box<kube::Error>,
@@ -42,7 +42,7 @@ impl BackupError {
     }
 }
 
-/// Runs until the streams end, which they don't.
+/// Runs forever: the watch streams never end.
 pub(crate) async fn run(api: Api<SearchBackup>, context: Arc<Context>) {
     let look = |backup, context: Arc<Context>| {
         async move {
@@ -54,7 +54,7 @@ pub(crate) async fn run(api: Api<SearchBackup>, context: Arc<Context>) {
         .boxed()
     };
     let failed = |_: Arc<SearchBackup>, error: &BackupError, _: Arc<Context>| {
-        tracing::warn!(%error, kind = ?error.kind(), "a look at a backup failed; it is tried again");
+        tracing::warn!(%error, kind = ?error.kind(), "failed to reconcile a SearchBackup; retrying");
         Action::requeue(AFTER_FAILURE)
     };
     Controller::new(api, watcher::Config::default()).run(look, failed, context).for_each(|_| async {}).await;
@@ -77,12 +77,12 @@ async fn reconcile(backup: Arc<SearchBackup>, context: &Context) -> Result<Actio
         };
         return match removed {
             Err(error) if waited < REMOVAL_MAX => {
-                tracing::warn!(%error, backup = backup.name_any(), "a backup is not removed yet");
+                tracing::warn!(%error, backup = backup.name_any(), "failed to remove a backup; retrying");
                 Ok(Action::requeue(SOON))
             }
             outcome => {
                 if let Err(error) = outcome {
-                    tracing::warn!(%error, backup = backup.name_any(), "a backup stays, though its object is deleted: siltstone metadata backups remove");
+                    tracing::warn!(%error, backup = backup.name_any(), "gave up removing a backup; run siltstone metadata backups remove");
                 }
                 set_finalizer(&backup, context, false).await?;
                 Ok(Action::await_change())
@@ -94,7 +94,7 @@ async fn reconcile(backup: Arc<SearchBackup>, context: &Context) -> Result<Actio
     }
     let (status, wait) = match cluster {
         None => {
-            let message = format!("there is no SearchCluster {} in namespace {namespace}", backup.spec.cluster);
+            let message = format!("SearchCluster {} not found in namespace {namespace}", backup.spec.cluster);
             (waiting(&backup, message, context.now()), AFTER_FAILURE)
         }
         Some(cluster) => look(&backup, &context.members(&cluster).await, context.now()).await,
@@ -103,7 +103,7 @@ async fn reconcile(backup: Arc<SearchBackup>, context: &Context) -> Result<Actio
     Ok(Action::requeue(wait))
 }
 
-/// Does what is next, and says what there is.
+/// Performs the next action. Returns the new status and the requeue delay.
 async fn look(backup: &SearchBackup, group: &Group, now: Timestamp) -> (BackupStatus, Duration) {
     let name = backup.name_any();
     let known = match group.backups().await {
@@ -125,13 +125,13 @@ async fn look(backup: &SearchBackup, group: &Group, now: Timestamp) -> (BackupSt
         (Next::Rest(due), Ok(())) => {
             let wait = due.map_or(AT_REST, |due| Duration::try_from(due.duration_since(now)).unwrap_or(SOON) + SOON);
             let is_first = own(&name, &backup.spec, &known).is_empty();
-            let message = due.filter(|_| is_first).map(|due| format!("the first one is due at {due}"));
+            let message = due.filter(|_| is_first).map(|due| format!("the first backup is due at {due}"));
             (of(if is_first { "Waiting" } else { "Done" }, message), wait.min(AT_REST))
         }
     }
 }
 
-/// Nobody tells of its backups. What was known stays known: whoever has lost a cluster reads here what to restore.
+/// Returns the status while the backups cannot be listed. It retains the known backups, because a user who lost the cluster needs them to restore.
 fn waiting(backup: &SearchBackup, message: String, now: Timestamp) -> BackupStatus {
     let before = backup.status.clone().unwrap_or_default();
     let ready = Condition::new("Ready", before.newest.is_some(), "Waiting", message.clone(), backup.metadata.generation);
@@ -156,7 +156,7 @@ fn status(backup: &SearchBackup, phase: &str, message: Option<String>, own: &[&B
     }
 }
 
-/// When the object was made.
+/// Returns the object's creation time.
 fn created(backup: &SearchBackup) -> Timestamp {
     let created = backup.metadata.creation_timestamp.as_ref().and_then(|time| Timestamp::from_second(time.0.as_second()).ok());
     created.unwrap_or_default()
@@ -177,7 +177,7 @@ async fn set_finalizer(backup: &SearchBackup, context: &Context, present: bool) 
     let mut finalizers: Vec<&String> = backup.finalizers().iter().filter(|name| *name != FINALIZER).collect();
     let own = FINALIZER.to_owned();
     finalizers.extend(present.then_some(&own));
-    // With the version that was read, so that nobody's change of the list is lost.
+    // Include the resource version, so that a concurrent change to the list is not lost.
     let fields = json!({ "metadata": { "finalizers": finalizers, "resourceVersion": backup.resource_version() } });
     let written = api(backup, context).patch(&backup.name_any(), &PatchParams::default(), &Patch::Merge(&fields)).await;
     done(backup, written.map(drop))
@@ -200,7 +200,7 @@ fn api(backup: &SearchBackup, context: &Context) -> Api<SearchBackup> {
 
 fn done(backup: &SearchBackup, outcome: kube::Result<()>) -> Result<(), BackupError> {
     match outcome {
-        // Deleted meanwhile.
+        // Deleted in the meantime.
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
         outcome => outcome.map_err(|source| BackupError { name: backup.name_any(), source: Box::new(source) }),
     }

@@ -1,21 +1,21 @@
-//! Times as cron writes them: minute, hour, day of the month, month, day of the week, in UTC.
+//! Cron schedules: minute, hour, day of the month, month and day of the week, in UTC.
 
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
 
-/// A schedule comes round within this: the 29th of February on a given weekday.
+/// Every valid schedule fires within this many days. The worst case is 29 February on a given weekday.
 const DAYS_MAX: u32 = 366 * 28;
 
-/// Why a text is no schedule.
+/// An invalid cron schedule.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("read schedule {text:?}: {what}; write minute, hour, day, month and weekday, such as 0 2 * * *")]
+#[error("invalid schedule {text:?}: {what}; expected minute, hour, day, month and weekday, such as 0 2 * * *")]
 pub(super) struct ScheduleError {
     text: String,
     what: String,
 }
 
-/// The numbers that fit, for each field one bit a number.
+/// A parsed schedule, with a bit set of the matching values for each field.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Schedule {
     minutes: u64,
@@ -23,7 +23,7 @@ pub(super) struct Schedule {
     days: u64,
     months: u64,
     weekdays: u64,
-    /// Of day and weekday one is enough, where both are given.
+    /// If both day and weekday are restricted, matching either is sufficient.
     either_day: bool,
 }
 
@@ -31,12 +31,12 @@ impl Schedule {
     pub(super) fn parse(text: &str) -> Result<Self, ScheduleError> {
         let fields: Vec<&str> = text.split_whitespace().collect();
         let wrong = |what: String| ScheduleError { text: text.to_owned(), what };
-        let [minutes, hours, days, months, weekdays] = fields[..] else { return Err(wrong(format!("it has {} fields, not 5", fields.len()))) };
+        let [minutes, hours, days, months, weekdays] = fields[..] else { return Err(wrong(format!("{} fields instead of 5", fields.len()))) };
         let read = |field: &str, name: &str, first: u32, last: u32| {
-            numbers(field, first, last).ok_or_else(|| wrong(format!("{field:?} is no {name}: numbers from {first} to {last}, with * , - and /")))
+            numbers(field, first, last).ok_or_else(|| wrong(format!("{field:?} is not a valid {name} (numbers from {first} to {last}, with * , - and /)")))
         };
         let mut weekday = read(weekdays, "weekday", 0, 7)?;
-        // Sunday is 0 and 7.
+        // Both 0 and 7 mean Sunday.
         weekday |= weekday >> 7;
         let schedule = Self {
             minutes: read(minutes, "minute", 0, 59)?,
@@ -46,8 +46,8 @@ impl Schedule {
             weekdays: weekday,
             either_day: !days.starts_with('*') && !weekdays.starts_with('*'),
         };
-        // The 30th of February.
-        if schedule.next(Timestamp::UNIX_EPOCH).is_none() { Err(wrong("that never comes".to_owned())) } else { Ok(schedule) }
+        // For example, 30 February.
+        if schedule.next(Timestamp::UNIX_EPOCH).is_none() { Err(wrong("it never matches".to_owned())) } else { Ok(schedule) }
     }
 
     fn fits_day(&self, date: Date) -> bool {
@@ -56,19 +56,19 @@ impl Schedule {
         has(self.months, date.month()) && if self.either_day { day || weekday } else { day && weekday }
     }
 
-    /// Minutes of a day that fit.
+    /// Returns the matching times of day, as hour and minute.
     fn minutes_of_day(&self) -> impl DoubleEndedIterator<Item = (i8, i8)> + '_ {
         let hours = (0..24_i8).filter(|hour| self.hours >> hour & 1 == 1);
         hours.flat_map(|hour| (0..60_i8).filter(|minute| self.minutes >> minute & 1 == 1).map(move |minute| (hour, minute)))
     }
 
-    /// The first time after this one.
+    /// Returns the first matching time after `after`.
     pub(super) fn next(&self, after: Timestamp) -> Option<Timestamp> {
         let after = civil(after);
         self.search(after.date(), 1, |time| time > after, |day| day.next())
     }
 
-    /// The last time up to this one.
+    /// Returns the last matching time at or before `until`.
     pub(super) fn last(&self, until: Timestamp) -> Option<Timestamp> {
         let until = civil(until);
         self.search(until.date(), -1, |time| time <= until, |day| day.next_back())
@@ -99,7 +99,7 @@ fn civil(time: Timestamp) -> DateTime {
     time.to_zoned_datetime(TimeZone::UTC).datetime()
 }
 
-/// The numbers of one field, as bits; none where it is wrong.
+/// Parses one field into a bit set. Returns `None` if it is invalid.
 fn numbers(field: &str, first: u32, last: u32) -> Option<u64> {
     let mut all = 0;
     for part in field.split(',') {
@@ -111,7 +111,7 @@ fn numbers(field: &str, first: u32, last: u32) -> Option<u64> {
         let (from, to) = match range.split_once('-') {
             _ if range == "*" => (first, last),
             Some((from, to)) => (number(from)?, number(to)?),
-            // 5/15 is from 5 on.
+            // 5/15 means every 15, starting at 5.
             None if part.contains('/') => (number(range)?, last),
             None => (number(range)?, number(range)?),
         };
@@ -140,7 +140,7 @@ mod tests {
             ("0 0 1 1 *", "2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z"),
             ("0 0 * * 7", "2026-12-20T00:00:00Z", "2026-12-27T00:00:00Z"),
             ("0 0 * * 1-5", "2026-12-24T00:00:00Z", "2026-12-25T00:00:00Z"),
-            // Day or weekday, where both are given.
+            // Either day or weekday, if both are restricted.
             ("0 0 31 * 6", "2026-12-19T00:00:00Z", "2026-12-26T00:00:00Z"),
             ("0 0 29 2 *", "2024-02-29T00:00:00Z", "2028-02-29T00:00:00Z"),
         ];
@@ -157,6 +157,6 @@ mod tests {
         for text in ["", "* * * *", "60 * * * *", "* * 0 * *", "* * * * 8", "5-1 * * * *", "*/0 * * * *", "x * * * *", "0 0 30 2 *", "1,,2 * * * *"] {
             assert!(Schedule::parse(text).is_err(), "{text:?}");
         }
-        assert!(Schedule::parse("0 0 30 2 *").unwrap_err().to_string().contains("never comes"));
+        assert!(Schedule::parse("0 0 30 2 *").unwrap_err().to_string().contains("never matches"));
     }
 }

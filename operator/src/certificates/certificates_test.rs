@@ -17,7 +17,7 @@ fn names(more: &[&str]) -> BTreeSet<String> {
     ["logs.obs.svc", "*.logs-metadata.obs.svc", "localhost", "127.0.0.1"].iter().chain(more).map(|name| (*name).to_owned()).collect()
 }
 
-/// What Kubernetes holds.
+/// The Secrets stored in Kubernetes.
 #[derive(Clone, Default)]
 struct Secrets {
     authority: Option<SecretData>,
@@ -29,7 +29,7 @@ impl Secrets {
         next_step(self.authority.as_ref(), self.certificate.as_ref(), names, now).unwrap()
     }
 
-    /// One write, as an operator does that is killed after each.
+    /// Performs one write, like an operator that is killed after each.
     fn write(&mut self, names: &BTreeSet<String>, now: Timestamp) -> Option<&'static str> {
         match self.step(names, now) {
             Step::WriteAuthority(data) => self.authority = Some(data),
@@ -92,7 +92,7 @@ fn shown(data: &SecretData) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'sta
     (chain, PrivateKeyDer::from_pem_slice(&data[KEY].0).unwrap())
 }
 
-/// A client with one Secret calls a server with another, each showing its certificate.
+/// Runs a mutual TLS handshake between a client with one Secret and a server with another.
 fn shake_hands(client: &SecretData, server: &SecretData, name: &str, now: Timestamp) -> Result<(), Error> {
     let (chain, key) = shown(server);
     let verifier = WebPkiClientVerifier::builder_with_provider(roots(server), provider()).build().unwrap();
@@ -119,7 +119,7 @@ fn shake_hands(client: &SecretData, server: &SecretData, name: &str, now: Timest
     Ok(())
 }
 
-/// Pods that have read their Secret anew and pods that have not yet can call each other.
+/// Checks that pods that have reloaded their Secret and pods that have not can connect to each other.
 fn all_can_talk(old: &SecretData, new: &SecretData, now: Timestamp) {
     for (client, server) in [(old, new), (new, old), (new, new)] {
         shake_hands(client, server, "logs-metadata-1-0.logs-metadata.obs.svc", now).unwrap();
@@ -141,7 +141,7 @@ fn a_fresh_cluster_gets_an_authority_and_one_certificate_for_servers_and_clients
 fn certificates_of_another_cluster_are_refused() {
     let (one, other) = (fresh().certificate.unwrap(), fresh().certificate.unwrap());
     shake_hands(&one, &other, "logs.obs.svc", start()).unwrap_err();
-    // Who trusts another authority is not trusted by it.
+    // Trusting another CA does not make a certificate trusted by it.
     let mut liar = one.clone();
     liar.insert(TRUSTED.to_owned(), other[TRUSTED].clone());
     shake_hands(&liar, &other, "logs.obs.svc", start()).unwrap_err();
@@ -175,7 +175,7 @@ fn changed_names_and_a_lost_or_damaged_certificate_make_a_new_one() {
     assert!(error.to_string().contains("schön"), "{error}");
 }
 
-/// Runs a change of the authority from its first write to its end, and returns how long it took.
+/// Runs a CA rotation from its first write to its end, and returns its duration.
 fn change_of_authority(mut secrets: Secrets, mut now: Timestamp) -> SignedDuration {
     let begun = now;
     let first = secrets.authority.clone().map(|data| text(&data, TRUSTED));
@@ -203,7 +203,7 @@ fn change_of_authority(mut secrets: Secrets, mut now: Timestamp) -> SignedDurati
 fn while_the_authority_changes_every_pod_can_call_every_other() {
     let mut secrets = fresh();
     let late = start() + AUTHORITY_SIGNS;
-    // The certificate in use is some days old when the authority's time is over.
+    // The current certificate is a few days old when the CA's signing period ends.
     secrets.settle(&names(&[]), late - days(5));
     assert_eq!(change_of_authority(secrets, late), days(2));
 }
@@ -213,9 +213,9 @@ fn a_lost_authority_is_replaced_without_a_broken_connection() {
     let mut secrets = fresh();
     secrets.authority = None;
     assert_eq!(change_of_authority(secrets.clone(), start() + days(3)), days(2));
-    // The same where the certificate should have been renewed some days ago.
+    // The same, with a certificate that is a few days overdue for renewal.
     assert_eq!(change_of_authority(secrets.clone(), start() + days(65)), days(2));
-    // Its Secret is there, and the key in it is damaged.
+    // The CA's Secret exists, but its key is corrupt.
     secrets = fresh();
     secrets.authority.as_mut().unwrap().insert(SIGNS.to_owned(), ByteString(b"no key".to_vec()));
     assert_eq!(change_of_authority(secrets, start() + days(3)), days(2));

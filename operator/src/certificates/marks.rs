@@ -1,4 +1,4 @@
-//! What the operator notes in its Secrets beside the certificates, as one key with JSON: when they were made, and for whom.
+//! Metadata that the operator stores in its Secrets as one JSON key: when the certificates were issued, and for which names.
 
 use super::SecretData;
 use jiff::Timestamp;
@@ -7,36 +7,36 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The key of the notes. A Secret without it was brought by somebody else.
+/// The key of the metadata. A Secret without it was provided by the user.
 const MARKS: &str = "siltstone.json";
 
-/// An authority.
+/// A CA.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Issuer {
-    /// Its common name, which no other authority has.
+    /// Its unique common name.
     pub(super) name: String,
     #[serde(with = "moment")]
     pub(super) made: Timestamp,
 }
 
-/// Notes in the Secret of the authority.
+/// The metadata in the CA's Secret.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct AuthorityMarks {
     pub(super) signs: Issuer,
-    /// Who will sign once everybody trusts it.
+    /// The CA that will sign once all pods trust it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) next: Option<Issuer>,
 }
 
-/// Notes in the Secret of the certificate.
+/// The metadata in the certificate's Secret.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct LeafMarks {
     pub(super) names: BTreeSet<String>,
-    /// The common name of the authority that signed it.
+    /// The common name of the signing CA.
     pub(super) issuer: String,
     #[serde(with = "moment")]
     pub(super) made: Timestamp,
-    /// Since when the same authorities are trusted.
+    /// When the set of trusted CAs last changed.
     #[serde(with = "moment")]
     pub(super) trusted_since: Timestamp,
 }
@@ -46,19 +46,19 @@ pub(super) fn are_there(data: &SecretData) -> bool {
     data.contains_key(MARKS)
 }
 
-/// The notes, where they can be read.
+/// Returns the metadata, if it is present and valid.
 pub(super) fn read<M: DeserializeOwned>(data: &SecretData) -> Option<M> {
     serde_json::from_slice(&data.get(MARKS)?.0).ok()
 }
 
-/// A Secret's data: notes and texts. Texts that are empty are left out.
+/// Builds a Secret's data from metadata and PEM texts. Empty texts are omitted.
 pub(super) fn data(marks: &impl Serialize, texts: impl IntoIterator<Item = (&'static str, String)>) -> SecretData {
-    let notes = serde_json::to_vec(marks).expect("notes are texts and times, and their keys are names of fields");
+    let notes = serde_json::to_vec(marks).expect("the metadata has only strings and timestamps");
     let texts = texts.into_iter().filter(|(_, text)| !text.is_empty()).map(|(key, text)| (key.to_owned(), ByteString(text.into_bytes())));
     texts.chain([(MARKS.to_owned(), ByteString(notes))]).collect()
 }
 
-/// Times as people read them.
+/// Serializes timestamps in a human-readable form.
 mod moment {
     use jiff::Timestamp;
     use serde::{Deserialize, Deserializer, Serializer, de::Error};

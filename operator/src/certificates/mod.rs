@@ -1,14 +1,12 @@
-//! Certificates of a cluster: an authority of its own, and one certificate for all its ports, which is also the client certificate between its pods.
+//! The certificates of a cluster: its own CA, and one certificate for all its ports, which is also the client certificate between its pods.
 //!
-//! Data of Secrets in, data of a Secret or nothing out. [`next_step`] decides from what two Secrets hold, so an operator that was killed between any
-//! two writes goes on where it was. Call it again after each write, and at [`Step::Rest`]'s time.
+//! Pure: takes the data of the two Secrets and returns at most one write. [`next_step`] decides from their contents alone, so an operator that is
+//! killed between any two writes resumes correctly. Call it again after each write, and at the time given by [`Step::Rest`].
 //!
-//! When the authority is replaced, connections must work between pods that have read their files anew and pods that have not yet. So first both
-//! authorities are trusted, a day later the new one signs, and another day later the old one goes. The same happens when somebody deletes the
-//! authority's Secret.
+//! During a CA rotation, pods that have reloaded their files and pods that have not must still be able to connect. So both CAs are trusted first,
+//! the new one starts signing a day later, and the old one is removed a day after that. The same happens if the CA's Secret is deleted.
 //!
-//! What is deliberately not here: calls to Kubernetes, reading X.509 (what the operator must know later, it notes beside the certificate), and
-//! revocation.
+//! Not handled here: calls to Kubernetes, X.509 parsing (the operator stores the metadata that it needs next to the certificate), and revocation.
 
 mod marks;
 mod sign;
@@ -25,46 +23,46 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The `data` of a Secret.
 pub type SecretData = BTreeMap<String, ByteString>;
 
-/// The certificates that are trusted, one after the other. It stands in both Secrets.
+/// The concatenated trusted CA certificates. Present in both Secrets.
 pub const TRUSTED: &str = "ca.crt";
-/// The certificate of every port.
+/// The certificate for all ports.
 pub const CERTIFICATE: &str = "tls.crt";
-/// Its key.
+/// The certificate's private key.
 pub const KEY: &str = "tls.key";
 
-/// How long the authority signs. Its certificates live for ten years, and those that it signed last must end before it does.
+/// How long a CA is used for signing. Its own certificate is valid for ten years, and the last ones that it signs must expire before it does.
 const AUTHORITY_SIGNS: SignedDuration = days(9 * 365);
-/// How long a certificate is used before it is renewed. It would be valid for another month, in which an operator that is down can be noticed.
+/// How long a certificate is used before renewal. It remains valid for another month, which leaves time to notice that the operator is down.
 const LEAF_USED: SignedDuration = days(60);
-/// After this time everybody has read a changed Secret. Pods have it after two minutes; the rest is for copies that people made of [`TRUSTED`].
+/// The time allowed for a changed Secret to propagate. Pods have it within two minutes; the rest is for users' copies of [`TRUSTED`].
 const SPREAD: SignedDuration = days(1);
 
 const fn days(count: i64) -> SignedDuration {
     SignedDuration::from_secs(count * 86_400)
 }
 
-/// What is to be done next.
+/// The next action for a cluster's certificates.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Step {
-    /// Write this data to the Secret of the authority. Only the operator may read that one.
+    /// Write this data to the CA's Secret, which only the operator may read.
     WriteAuthority(SecretData),
-    /// Write this data to the Secret of the certificate, which all pods of the cluster mount.
+    /// Write this data to the certificate's Secret, which all pods of the cluster mount.
     WriteCertificate(SecretData),
-    /// All is as it should be.
+    /// Nothing to do.
     Rest {
-        /// When there may be something to do.
+        /// When to check again.
         until: Timestamp,
-        /// When the first of the certificates in use ends.
+        /// The earliest expiry of a certificate in use.
         expires: Timestamp,
     },
-    /// Somebody else brings the certificate. It is never written.
+    /// The user provides the certificate. The operator never writes it.
     Brought {
-        /// Keys of the Secret that pods need and that are not there yet.
+        /// Required keys that are missing from the Secret.
         missing: Vec<&'static str>,
     },
 }
 
-/// Without the data: it holds keys, and what can be printed ends in a log some day.
+/// Omits the data, so that private keys never end up in a log.
 impl std::fmt::Debug for Step {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
@@ -76,37 +74,34 @@ impl std::fmt::Debug for Step {
     }
 }
 
-/// Why there is no certificate.
+/// An error issuing a certificate.
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
-    /// The Secret of the authority is somebody else's.
+    /// The CA's Secret was not written by the operator.
     #[error(
-        "use the authority of the cluster: its Secret holds data that the operator did not write; delete that Secret, or bring a Secret with ca.crt, tls.crt and tls.key for the certificate itself"
+        "the cluster's CA Secret contains data that the operator did not write; delete that Secret, or provide your own certificate in a Secret with ca.crt, tls.crt and tls.key"
     )]
     AuthorityNotOurs,
-    /// The names are no DNS names, or there is no randomness.
-    #[error("make a certificate for {names:?}: {source}")]
+    /// The names are not valid DNS names, or no randomness is available.
+    #[error("failed to issue a certificate for {names:?}: {source}")]
     Make {
-        /// The names it was for.
+        /// The requested names.
         names: Vec<String>,
-        /// Why.
+        /// The cause.
         source: rcgen::Error,
     },
 }
 
 impl CertificateError {
-    /// What the caller should do about it.
+    /// Classifies the error for the caller.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         ErrorKind::InvalidInput
     }
 }
 
-/// What is to be done next for a cluster whose ports have these names (DNS names or IP addresses), from the data of its two Secrets, where they
-/// exist.
-///
-/// # Errors
-/// [`CertificateError`]: somebody has to change something.
+/// Returns the next action, given the data of the cluster's two Secrets, if they exist, and the DNS names or IP addresses of its ports. An error
+/// requires user action.
 pub fn next_step(
     authority: Option<&SecretData>,
     certificate: Option<&SecretData>,
@@ -133,7 +128,7 @@ fn missing(data: &SecretData) -> Vec<&'static str> {
     [TRUSTED, CERTIFICATE, KEY].into_iter().filter(|key| data.get(*key).is_none_or(|value| value.0.is_empty())).collect()
 }
 
-/// There is no authority. Where certificates of a former one are in use, that one stays trusted, and a new one follows it as in a planned change.
+/// Creates a missing CA. If a certificate from a previous CA is in use, that CA stays trusted and the new one takes over as in a planned rotation.
 fn replace_lost(leaf: Option<Leaf>, now: Timestamp) -> Result<Step, CertificateError> {
     let new = sign::authority(now)?;
     let issuer = Issuer { name: new.name, made: now };
@@ -144,15 +139,15 @@ fn replace_lost(leaf: Option<Leaf>, now: Timestamp) -> Result<Step, CertificateE
     Ok(Step::WriteAuthority(marks::data(&marks, [(TRUSTED, text(data, TRUSTED)), (NEXT, new.certificate), (NEXT_KEY, new.key)])))
 }
 
-/// In the authority's Secret: the key of the authority that signs. It is missing where it was lost.
+/// In the CA's Secret: the signing CA's private key. Absent if it was lost.
 const SIGNS: &str = "ca.key";
-/// The authority that will sign once everybody trusts it.
+/// The CA that will sign once all pods trust it.
 const NEXT: &str = "next.crt";
 const NEXT_KEY: &str = "next.key";
-/// The authority that signed before, trusted until no certificate of it is in use.
+/// The previous CA, trusted until none of its certificates is in use.
 const OLD: &str = "old.crt";
 
-/// The text of a key, empty where there is none.
+/// Returns the text under a key, or an empty string if it is absent.
 fn text(data: &SecretData, key: &str) -> String {
     data.get(key).map(|value| String::from_utf8_lossy(&value.0).into_owned()).unwrap_or_default()
 }
@@ -187,7 +182,7 @@ impl Authority<'_> {
             let marks = LeafMarks { names: names.clone(), issuer: self.marks.signs.name.clone(), made: now, trusted_since };
             return Ok(Step::WriteCertificate(marks::data(&marks, [(TRUSTED, trusted), (CERTIFICATE, made.certificate), (KEY, made.key)])));
         }
-        // Without a signer there is a next one, which signs at once where no certificate is in use.
+        // Without a signer there is a next CA, which signs immediately if no certificate is in use.
         let Some(Leaf { data, marks }) = leaf else { return self.announce_next(now) };
         if !same_trust {
             let texts = [(TRUSTED, trusted), (CERTIFICATE, text(data, CERTIFICATE)), (KEY, text(data, KEY))];
@@ -199,12 +194,12 @@ impl Authority<'_> {
         }
         let next_signs = self.marks.next.as_ref().map(|_| after(marks.trusted_since, SPREAD));
         let times = [Some(after(marks.made, LEAF_USED)), Some(signs_until), old_goes, next_signs].into_iter().flatten();
-        // A time that is over waits for another of them.
+        // A time that has already passed is waiting for one of the others.
         let until = times.filter(|time| *time > now).min().unwrap_or_else(|| after(now, SPREAD));
         Ok(Step::Rest { until, expires: after(marks.made, sign::LEAF_VALID).min(after(self.marks.signs.made, sign::AUTHORITY_VALID)) })
     }
 
-    /// Whether there must be a new certificate. One from the future was made while the operator's clock was wrong: nobody would accept it.
+    /// Whether a new certificate is needed. One dated in the future was issued while the operator's clock was wrong, and peers would reject it.
     fn is_due(&self, leaf: &LeafMarks, names: &BTreeSet<String>, now: Timestamp) -> bool {
         let from_the_future = leaf.made > after(now, sign::BACKDATED);
         leaf.names != *names || leaf.issuer != self.marks.signs.name || now >= after(leaf.made, LEAF_USED) || from_the_future
@@ -217,7 +212,7 @@ impl Authority<'_> {
         Ok(Step::WriteAuthority(marks::data(&marks, texts)))
     }
 
-    /// When everybody trusts the next authority, or when waiting for that would leave the cluster without a valid certificate.
+    /// Whether the next CA may sign: all pods trust it, or waiting for that would leave the cluster without a valid certificate.
     fn next_may_sign(&self, leaf: Option<&Leaf>, can_sign: bool, trusted: &str, now: Timestamp) -> bool {
         let soon = after(now, SPREAD);
         let Some(Leaf { data, marks }) = leaf else { return !can_sign };
@@ -236,7 +231,7 @@ impl Authority<'_> {
     }
 }
 
-/// Times are read from Secrets, so their sum must not panic.
+/// Saturating addition. The times come from Secrets, so an overflow must not panic.
 fn after(time: Timestamp, duration: SignedDuration) -> Timestamp {
     time.saturating_add(duration).unwrap_or(Timestamp::MAX)
 }

@@ -1,4 +1,4 @@
-//! Keys and certificates: ECDSA P-256. Their randomness is the system's, never a seed.
+//! Generates ECDSA P-256 keys and certificates, always with system randomness and never from a seed.
 
 use super::{CertificateError, days};
 use jiff::{SignedDuration, Timestamp};
@@ -6,14 +6,14 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How long an authority's certificate is valid.
+/// The validity period of a CA certificate.
 pub(super) const AUTHORITY_VALID: SignedDuration = days(3652);
-/// How long a certificate of a port is valid.
+/// The validity period of a leaf certificate.
 pub(super) const LEAF_VALID: SignedDuration = days(90);
-/// Certificates are valid from a little before they were made: clocks of nodes differ.
+/// Certificates are backdated by this much to tolerate clock skew between nodes.
 pub(super) const BACKDATED: SignedDuration = SignedDuration::from_hours(1);
 
-/// Who signs.
+/// A CA that can sign.
 pub(super) type Signer = rcgen::Issuer<'static, KeyPair>;
 
 /// A new certificate.
@@ -24,7 +24,7 @@ pub(super) struct Made {
     pub(super) key: String,
 }
 
-/// A new authority. Its name has a part of its key's fingerprint: programs look for an issuer by name.
+/// Creates a CA. Its name includes part of its key's fingerprint, because TLS libraries look up an issuer by name.
 pub(super) fn authority(now: Timestamp) -> Result<Made, CertificateError> {
     let make = || {
         let key = KeyPair::generate()?;
@@ -36,12 +36,12 @@ pub(super) fn authority(now: Timestamp) -> Result<Made, CertificateError> {
     make().map_err(|source| CertificateError::Make { names: Vec::new(), source })
 }
 
-/// The authority of this name, if the key can be read.
+/// Returns the signer for the CA with this name, if the key is valid.
 pub(super) fn signer(name: &str, key: &str) -> Option<Signer> {
     Some(Signer::new(authority_params(name), KeyPair::from_pem(key).ok()?))
 }
 
-/// A certificate with which a process serves these names and shows itself to others.
+/// Issues a certificate for these names, for use as both server and client.
 pub(super) fn leaf(names: &BTreeSet<String>, signer: &Signer, now: Timestamp) -> Result<Made, CertificateError> {
     let make = || {
         let key = KeyPair::generate()?;
@@ -75,5 +75,5 @@ fn params(mut params: CertificateParams, now: Timestamp, valid: SignedDuration) 
     params
 }
 
-/// The end of the year 9998: certificates know no fifth digit.
+/// The end of the year 9998. Certificates support only four-digit years.
 const LAST_SECOND: i64 = 253_370_764_799;

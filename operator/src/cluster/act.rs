@@ -1,4 +1,4 @@
-//! Does a step. Each write may be the last before the operator is killed: the next look at the cluster goes on from there.
+//! Executes a step. The operator may be killed after any write; the next reconciliation resumes from there.
 
 use super::apply::{ApplyError, Writer};
 use super::build::{self, Kind};
@@ -11,23 +11,23 @@ use jiff::Timestamp;
 use serde_json::json;
 use siltstone_metadata_client::admin::AdminError;
 
-/// Why a step failed. It is tried again.
+/// An error executing a step. The step is retried.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StepError {
-    /// The API server did not take a write.
+    /// A write to the API server failed.
     #[error(transparent)]
     Apply(#[from] ApplyError),
-    /// The metadata group refused, or does not answer.
-    #[error("{verb}: {source}")]
+    /// The metadata group rejected the request or did not respond.
+    #[error("failed to {verb}: {source}")]
     Group {
-        /// What was tried.
+        /// The operation that failed.
         verb: String,
-        /// Why it failed.
+        /// The cause.
         source: AdminError,
     },
 }
 
-/// What a step needs.
+/// The inputs for executing a step.
 pub(crate) struct Act<'a> {
     pub(crate) cluster: &'a SearchCluster,
     pub(crate) names: &'a Names,
@@ -39,7 +39,7 @@ pub(crate) struct Act<'a> {
 }
 
 impl Act<'_> {
-    /// Does it. What was done, for people; none where there is nothing to tell.
+    /// Executes the step. Returns the text of an event, if there is anything to report.
     pub(crate) async fn act(&self, step: &Step) -> Result<Option<String>, StepError> {
         let group = async |verb: String, outcome: Result<(), AdminError>| match outcome {
             Ok(()) => Ok(Some(verb)),
@@ -51,11 +51,11 @@ impl Act<'_> {
             Step::Found(number) => {
                 self.start(Start::Found(*number)).await?;
                 self.member(*number).await?;
-                Some(format!("metadata member {number} founds the group"))
+                Some(format!("bootstrapping the metadata group with member {number}"))
             }
             Step::EndFounding => {
                 self.start(Start::Join).await?;
-                Some("the metadata group is founded".to_owned())
+                Some("bootstrapped the metadata group".to_owned())
             }
             Step::StartMember(number) => {
                 if self.seen.observed.start != Some(Start::Join) {
@@ -66,17 +66,17 @@ impl Act<'_> {
                     self.writer.change(self.names, Kind::PersistentVolumeClaim, &self.names.claim(*number), &fields).await?;
                 }
                 self.member(*number).await?;
-                Some(format!("metadata member {number} starts"))
+                Some(format!("starting metadata member {number}"))
             }
             Step::UpdateMember(number) => {
                 self.member(*number).await?;
-                Some(format!("metadata member {number} restarts with {}", self.image))
+                Some(format!("restarting metadata member {number} with {}", self.image))
             }
             Step::StopMember(number) => {
                 let fields = json!({ "metadata": { "labels": { LEFT: "true" } } });
                 self.writer.change(self.names, Kind::PersistentVolumeClaim, &self.names.claim(*number), &fields).await?;
                 self.writer.delete(self.names, Kind::StatefulSet, &self.names.member(*number)).await?;
-                Some(format!("metadata member {number} is stopped for good"))
+                Some(format!("permanently stopped metadata member {number}"))
             }
             Step::Restore(number) => self.restore(*number).await?,
             Step::EndRestore => {
@@ -85,33 +85,33 @@ impl Act<'_> {
             }
             Step::Admit(number) => {
                 let outcome = members.add_learner(*number, &self.names.member_address(*number)).await;
-                group(format!("take in metadata member {number}"), outcome.map(drop)).await?
+                group(format!("add metadata member {number} as a learner"), outcome.map(drop)).await?
             }
             Step::SetVoters(voters) => {
-                group(format!("give metadata members {voters:?} the votes"), members.change_voters(voters).await.map(drop)).await?
+                group(format!("make metadata members {voters:?} the voters"), members.change_voters(voters).await.map(drop)).await?
             }
             Step::Dismiss(number) => group(format!("remove metadata member {number}"), members.remove_member(*number).await.map(drop)).await?,
             Step::HandOver(number) => {
-                group(format!("hand the lead over from metadata member {number}"), members.transfer_lead().await.map(drop)).await?
+                group(format!("transfer leadership from metadata member {number}"), members.transfer_lead().await.map(drop)).await?
             }
             Step::UpdateIndexer => {
                 let object = build::indexer(self.cluster, &self.voters(), self.image, &self.wanted.asked.indexer).changed_at(self.now);
                 self.writer.apply(self.names, &object).await?;
-                Some(format!("the indexers start with {}", self.image))
+                Some(format!("starting the indexers with {}", self.image))
             }
             Step::UpdateEmbedder => {
                 let asked = self.wanted.asked.embedder.as_deref().unwrap_or_default();
                 self.writer.apply(self.names, &build::embedder(self.cluster, &self.voters(), self.image, asked).changed_at(self.now)).await?;
-                Some(format!("the embedders start with {}", self.image))
+                Some(format!("starting the embedders with {}", self.image))
             }
             Step::Scale(component, replicas) => {
                 let fields = json!({ "metadata": { "annotations": { CHANGED_AT: format!("{:.0}", self.now) } }, "spec": { "replicas": replicas } });
                 self.writer.change(self.names, Kind::Deployment, &self.names.of_component(*component), &fields).await?;
-                Some(format!("the {}s are scaled to {replicas}", component.as_str()))
+                Some(format!("scaled the {}s to {replicas}", component.as_str()))
             }
             Step::StopEmbedder => {
                 self.writer.delete(self.names, Kind::Deployment, &self.names.of_component(Component::Embedder)).await?;
-                Some("the embedders are stopped".to_owned())
+                Some("stopped the embedders".to_owned())
             }
         })
     }
@@ -132,10 +132,10 @@ impl Act<'_> {
     async fn restore(&self, number: u64) -> Result<Option<String>, StepError> {
         let Some((from, wanted)) = self.cluster.spec.restore_from.as_ref().zip(self.wanted.restore.as_ref()) else { return Ok(None) };
         self.writer.apply(self.names, &build::restore_volume(self.cluster, number)).await?;
-        // The life that this cluster had is known to be lost. Another owner of the store is named by a person.
+        // This cluster's own incarnation is known to be lost. Any other owner of the store must be named by the user.
         let owner = from.owner.as_deref().or(self.seen.observed.incarnation.as_deref());
         let pod = build::restore(self.cluster, number, self.image, from, owner, &wanted.asked);
         self.writer.apply(self.names, &pod).await?;
-        Ok(Some(format!("backup {} is restored", from.backup)))
+        Ok(Some(format!("restoring backup {}", from.backup)))
     }
 }

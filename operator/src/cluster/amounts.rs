@@ -1,9 +1,9 @@
-//! Numbers in a status: short, and written anew only when they have changed by a tenth and it is time, or tenfold. A status that follows every entry
-//! would be a write each second.
+//! Rounded numbers for the status. They are rewritten only when they have changed by a tenth and a refresh is due, or have changed tenfold.
+//! Tracking every entry would cause a status write each second.
 
 const UNITS: [(&str, f64); 5] = [("", 1.0), ("k", 1e3), ("M", 1e6), ("G", 1e9), ("T", 1e12)];
 
-/// A number in the greatest unit of which there is one: 237 k, 1.2 MB.
+/// Formats a number in the largest unit that gives a value of at least 1: 237 k, 1.2 MB.
 pub(crate) fn short_number(value: u64, unit: &str) -> String {
     let number = value as f64;
     let (prefix, size) = UNITS.into_iter().rev().find(|(_, size)| number >= *size).unwrap_or(UNITS[0]);
@@ -12,7 +12,7 @@ pub(crate) fn short_number(value: u64, unit: &str) -> String {
     format!("{shown:.digits$} {prefix}{unit}").trim_end().to_owned()
 }
 
-/// What the status shows: what it showed before, if that is still right to a tenth, or to its size while it is not time yet.
+/// Returns the text to show. The previous text is retained if it is within a tenth of `value` or, if no refresh is due, within a factor of ten.
 pub(super) fn refreshed(before: Option<&str>, value: u64, unit: &str, is_time: bool) -> String {
     let now = value as f64;
     let holds = |known: f64| if is_time { (known - now).abs() <= known / 10.0 } else { now <= known * 10.0 && known <= now * 10.0 };
@@ -29,7 +29,7 @@ fn read(text: &str, unit: &str) -> Option<f64> {
     Some(number.parse::<f64>().ok()? * size)
 }
 
-/// Bytes of an amount as Kubernetes writes it, such as 2Gi.
+/// Parses a Kubernetes quantity such as 2Gi into bytes.
 pub(crate) fn bytes_of(amount: &str) -> Option<f64> {
     const POWERS: [(&str, f64); 9] = [
         ("Ki", 1024.0),

@@ -1,6 +1,6 @@
-//! Writes to the API server. Objects are applied with the fields that the operator decides on, and with no others.
+//! Writes to the API server. Objects are applied with only the fields that the operator manages.
 //!
-//! What is deliberately not here: whether something is written. Who calls this has seen that it must be.
+//! Not handled here: deciding whether a write is needed, which the caller does.
 
 use super::build::{Kind, Object};
 use super::names::{MANAGER, Names};
@@ -11,9 +11,9 @@ use serde_json::Value;
 use siltstone_core::with_causes;
 use std::sync::Arc;
 
-/// Why a write failed.
+/// A failed write.
 #[derive(Debug, thiserror::Error)]
-#[error("{verb} {kind:?} {name}: {}", told(.source))]
+#[error("failed to {verb} {kind:?} {name}: {}", told(.source))]
 pub(crate) struct ApplyError {
     verb: &'static str,
     kind: Kind,
@@ -21,7 +21,7 @@ pub(crate) struct ApplyError {
     source: Box<kube::Error>,
 }
 
-/// What the API server said, without what the library says around it.
+/// Returns the API server's message without the library's wrapping.
 pub(crate) fn told(error: &kube::Error) -> String {
     match error {
         kube::Error::Api(status) => status.message.clone(),
@@ -29,7 +29,7 @@ pub(crate) fn told(error: &kube::Error) -> String {
     }
 }
 
-/// Who writes.
+/// Writes objects and counts the writes.
 #[derive(Clone)]
 pub(crate) struct Writer {
     pub(crate) client: Client,
@@ -45,21 +45,21 @@ impl Writer {
         }
     }
 
-    /// Writes an object. Fields that somebody else wrote are taken over where the operator decides on them.
+    /// Applies an object, taking ownership of the fields that the operator manages.
     pub(crate) async fn apply(&self, names: &Names, object: &Object) -> Result<(), ApplyError> {
         let params = PatchParams::apply(MANAGER).force();
         let written = self.api(names, object.kind).patch(&object.name, &params, &Patch::Apply(&object.body)).await;
         self.done("apply", object.kind, &object.name, written.map(drop))
     }
 
-    /// Changes some fields of an object; null removes one. Nothing happens where there is no such object.
+    /// Patches some fields of an object; null removes a field. Does nothing if the object does not exist.
     pub(crate) async fn change(&self, names: &Names, kind: Kind, name: &str, fields: &Value) -> Result<(), ApplyError> {
         let params = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
         let written = self.api(names, kind).patch(name, &params, &Patch::Merge(fields)).await;
-        self.done("change", kind, name, missing_is_fine(written.map(drop)))
+        self.done("patch", kind, name, missing_is_fine(written.map(drop)))
     }
 
-    /// Deletes an object, and what it owns.
+    /// Deletes an object and its dependents.
     pub(crate) async fn delete(&self, names: &Names, kind: Kind, name: &str) -> Result<(), ApplyError> {
         let deleted = self.api(names, kind).delete(name, &DeleteParams::background()).await;
         self.done("delete", kind, name, missing_is_fine(deleted.map(drop)))
@@ -69,7 +69,7 @@ impl Writer {
         self.metrics.write(kind, outcome.is_ok());
         match outcome {
             Ok(()) => {
-                tracing::info!(verb, ?kind, name, "written");
+                tracing::info!(verb, ?kind, name, "wrote object");
                 Ok(())
             }
             Err(source) => Err(ApplyError { verb, kind, name: name.to_owned(), source: Box::new(source) }),

@@ -1,22 +1,22 @@
-//! What a spec asks of each workload, as a short text that stands on the workload. While it is the same, the workload is left as it is: a newer
-//! operator, whose templates differ, restarts nothing. Its templates come with the next change that a person makes, or with the annotation
-//! [`super::names::RESTART`].
+//! Digests of the spec fields that affect each workload, stored in an annotation on the workload. While the digest is unchanged the workload is
+//! left alone, so a newer operator with different templates restarts nothing. Its templates apply with the user's next change, or with the
+//! annotation [`super::names::RESTART`].
 //!
-//! The text must stay the same in later versions of the operator: `tests` holds one. So a new field of the spec is left out where it is not given.
+//! The digest must be stable across operator versions, and a test pins one. A new spec field must therefore be omitted when it is unset.
 
 use super::names::RESTART;
 use crate::crd::{Pods, Resources, SearchCluster, Store};
 use kube::ResourceExt;
 use serde::Serialize;
 
-/// What workloads are asked to be.
+/// The spec digest of each workload.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Asked {
     /// Each metadata member.
     pub member: String,
     /// The indexers.
     pub indexer: String,
-    /// The embedder, where there shall be one.
+    /// The embedders, if there are any.
     pub embedder: Option<String>,
 }
 
@@ -38,14 +38,14 @@ struct Indexer<'a> {
     common: Common<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     tokens: Option<&'a str>,
-    /// Whether another process embeds.
+    /// Whether embedding runs in separate pods.
     embedder: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     cache_size: Option<&'a str>,
 }
 
 impl Asked {
-    /// What this cluster asks for, with this image.
+    /// Computes the digests for a cluster and image.
     #[must_use]
     pub(crate) fn of(cluster: &SearchCluster, image: &str) -> Self {
         let spec = &cluster.spec;
@@ -70,9 +70,9 @@ impl Asked {
     }
 }
 
-/// Equal values have equal digests, in all versions of the operator.
+/// Hashes a value. Equal values have equal digests in all versions of the operator.
 pub(crate) fn digest(value: &impl Serialize) -> String {
-    let text = serde_json::to_vec(value).expect("a spec has texts, numbers, lists and maps with texts as keys");
+    let text = serde_json::to_vec(value).expect("a spec is serializable as JSON");
     blake3::hash(&text).to_hex()[..16].to_owned()
 }
 
@@ -89,7 +89,7 @@ mod tests {
     #[test]
     fn the_same_spec_asks_for_the_same_in_every_version_of_the_operator() {
         let small = cluster(json!({"store": {"bucket": "logs", "secretName": "s3"}}));
-        // A change of this text restarts every cluster when the operator is upgraded.
+        // Changing this digest would restart every cluster when the operator is upgraded.
         assert_eq!(Asked::of(&small, "siltstone:1").member, "64b157107e0343fb");
         let indexer = br#"{"image":"siltstone:1","store":{"bucket":"logs","secretName":"s3"},"embedder":false}"#;
         assert!(blake3::hash(indexer).to_hex().starts_with(&Asked::of(&small, "siltstone:1").indexer));

@@ -1,7 +1,7 @@
-//! Keeps the certificates of a cluster valid, and remembers the operator's own way in. Secrets are read by name, at the first look and then every ten
-//! minutes.
+//! Keeps a cluster's certificates valid, and caches the operator's own client credentials. Secrets are read by name, on the first reconciliation
+//! and then every ten minutes.
 //!
-//! What is deliberately not here: what is to be done ([`crate::certificates`]).
+//! Not handled here: deciding what to write ([`crate::certificates`]).
 
 use super::apply::{ApplyError, Writer, told};
 use super::build::Kind;
@@ -15,43 +15,43 @@ use kube::{Api, Resource, ResourceExt};
 use serde_json::{Value, json};
 use siltstone_tls::{ClientTls, TlsError};
 
-/// How long what was read is taken for what is there.
+/// How long the contents of the Secrets are cached.
 const KEPT: SignedDuration = SignedDuration::from_mins(10);
 
-/// Writes in a row: an authority, a certificate, and what a change of authorities needs.
+/// Maximum consecutive writes: a CA, a certificate, and the steps of a CA rotation.
 const STEPS_MAX: usize = 5;
 
-/// Why there is no certificate.
+/// An error obtaining a cluster's certificate.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CertifyError {
-    /// A Secret is not read.
-    #[error("read Secret {name}: {}", told(.source))]
+    /// A Secret could not be read.
+    #[error("failed to read Secret {name}: {}", told(.source))]
     Read {
-        /// Its name.
+        /// The Secret's name.
         name: String,
-        /// Why not.
+        /// The cause.
         source: Box<kube::Error>,
     },
-    /// A Secret is not written.
+    /// A Secret could not be written.
     #[error(transparent)]
     Apply(#[from] ApplyError),
-    /// Somebody has to change something.
+    /// User action is required.
     #[error(transparent)]
     Certificate(#[from] CertificateError),
-    /// A Secret holds something else than a certificate.
-    #[error("use Secret {name}: {source}")]
+    /// A Secret does not contain a valid certificate.
+    #[error("invalid Secret {name}: {source}")]
     Unusable {
-        /// Its name.
+        /// The Secret's name.
         name: String,
-        /// What is wrong.
+        /// The cause.
         source: TlsError,
     },
-    /// Who brings the certificate has not brought all of it.
-    #[error("use Secret {name}: it was not made by the operator, and has no {}", missing.join(", "))]
+    /// A user-provided Secret is incomplete.
+    #[error("invalid Secret {name}: it is not managed by the operator and is missing {}", missing.join(", "))]
     Brought {
-        /// Its name.
+        /// The Secret's name.
         name: String,
-        /// What it has not.
+        /// The missing keys.
         missing: Vec<&'static str>,
     },
 }
@@ -59,27 +59,27 @@ pub(crate) enum CertifyError {
 /// A certificate that was valid when it was read.
 #[derive(Clone)]
 pub(crate) struct Certified {
-    /// With it the operator calls metadata members, wherever it reaches them.
+    /// The TLS configuration for calling metadata members at any address.
     pub(crate) tls: ClientTls,
-    /// When the Secrets are looked at again.
+    /// When the Secrets are next read.
     pub(crate) until: Timestamp,
-    /// When the first certificate in use ends, where that is known.
+    /// The earliest expiry of a certificate in use, if known.
     pub(crate) expires: Option<Timestamp>,
 }
 
-/// Looks at the Secrets of a cluster, and writes what is due.
+/// Reads a cluster's Secrets and performs any writes that are due.
 pub(crate) async fn certify(cluster: &SearchCluster, writer: &Writer, now: Timestamp) -> Result<Certified, CertifyError> {
     let names = Names::of(cluster);
     let secrets: Api<Secret> = Api::namespaced(writer.client.clone(), &names.namespace);
     let read = async |name: String| match secrets.get_opt(&name).await {
-        // That of a former cluster of the same name is about to be deleted.
+        // The Secret of a deleted cluster with the same name is about to be garbage-collected.
         Ok(Some(secret)) if is_of_former(secret.owner_references(), cluster) => Ok(None),
         Ok(secret) => Ok(secret.map(|secret| secret.data.unwrap_or_default())),
         Err(source) => Err(CertifyError::Read { name, source: Box::new(source) }),
     };
     let mut authority = read(names.authority()).await?;
     let mut certificate = read(names.tls()).await?;
-    // What was just written is looked at once more: it may have gone with a former cluster.
+    // After a write, read again on the next reconciliation: the Secret may have been deleted along with a previous cluster.
     let mut latest = later(now);
     for _ in 0..STEPS_MAX {
         match next_step(authority.as_ref(), certificate.as_ref(), &names.certified(), now)? {
@@ -113,13 +113,12 @@ fn later(now: Timestamp) -> Timestamp {
 
 fn certified(names: &Names, data: Option<&SecretData>, until: Timestamp, expires: Option<Timestamp>) -> Result<Certified, CertifyError> {
     let bytes = |key: &str| data.and_then(|data| data.get(key)).map(|value| value.0.clone()).unwrap_or_default();
-    // Members are dialled by the addresses of their pods, and known by the name that all certificates of the cluster have.
+    // Members are dialled by pod IP, and verified against the name that all of the cluster's certificates contain.
     let tls = ClientTls::from_pem(bytes(TRUSTED), bytes(CERTIFICATE), bytes(KEY), Some(names.host()));
     Ok(Certified { tls: tls.map_err(|source| CertifyError::Unusable { name: names.tls(), source })?, until, expires })
 }
 
-/// Clients check the cluster's certificate with what stands in a `ConfigMap`: most people may read no Secret. The cluster itself does not wait for
-/// it.
+/// Publishes the CA certificates in a `ConfigMap`, because most users cannot read Secrets. A failure does not block the cluster.
 async fn publish(cluster: &SearchCluster, writer: &Writer, names: &Names, data: Option<&SecretData>) {
     let trusted = data.and_then(|data| data.get(TRUSTED)).map(|value| String::from_utf8_lossy(&value.0).into_owned());
     let maps: Api<ConfigMap> = Api::namespaced(writer.client.clone(), &names.namespace);
@@ -129,7 +128,7 @@ async fn publish(cluster: &SearchCluster, writer: &Writer, names: &Names, data: 
             tracing::warn!(
                 error = told(&error),
                 name = names.authority(),
-                "the ConfigMap for clients is not read; this is tried again in some minutes"
+                "failed to read the CA ConfigMap; retrying in a few minutes"
             );
             return;
         }
@@ -138,7 +137,7 @@ async fn publish(cluster: &SearchCluster, writer: &Writer, names: &Names, data: 
         return;
     }
     if let Err(error) = write_object(cluster, writer, names, Kind::ConfigMap, &names.authority(), json!({ TRUSTED: trusted })).await {
-        tracing::warn!(%error, "the ConfigMap for clients is not written; this is tried again in some minutes");
+        tracing::warn!(%error, "failed to write the CA ConfigMap; retrying in a few minutes");
     }
 }
 

@@ -1,6 +1,6 @@
-//! Reads what is there: what Kubernetes tells of a cluster's objects, and what its metadata members say.
+//! Collects the observed state: a cluster's Kubernetes objects, and the status of its metadata members.
 //!
-//! What is deliberately not here: decisions.
+//! No decisions are made here.
 
 use super::build::{Kind, KnownVolume};
 use super::names::{ASKED, BACKUP, CHANGED_AT, Component, LEFT, MEMBER, MEMBER_PORT, Names, PEER_PORT_NAME, RESTORING};
@@ -21,23 +21,23 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// All that is known of a cluster.
+/// Everything observed about a cluster.
 pub(crate) struct Seen {
-    /// What decisions are made from.
+    /// The input to planning.
     pub(crate) observed: Observed,
-    /// What members answered, by number.
+    /// The members' status responses, by member ID.
     pub(crate) answers: BTreeMap<u64, StatusResponse>,
-    /// Members of the group by the addresses at which the operator reaches them.
+    /// A client for the group, using the addresses at which the operator reaches its members.
     pub(crate) members: Members,
-    /// Other objects, and what was asked for when they were written.
+    /// The supporting objects, with their spec digests.
     pub(crate) parts: BTreeMap<(Kind, String), String>,
-    /// The claims of members' workloads.
+    /// The volume claim templates of the members' StatefulSets.
     pub(crate) volumes: BTreeMap<u64, KnownVolume>,
     /// Volumes of former members.
     pub(crate) left: Vec<String>,
 }
 
-/// Reads it.
+/// Collects the observed state of a cluster.
 pub(crate) async fn dereference(cluster: &SearchCluster, watched: &Watched, tls: Option<ClientTls>, now: Timestamp) -> Seen {
     let names = Names::of(cluster);
     let pods = of_cluster(&watched.pods, &names);
@@ -77,41 +77,41 @@ pub(crate) async fn dereference(cluster: &SearchCluster, watched: &Watched, tls:
     Seen { observed, answers, members, parts: parts_of(watched, &names), volumes, left }
 }
 
-/// The metadata group, by the addresses of its pods: the operator may run where the names of a cluster mean nothing.
+/// Returns a group client that uses pod IPs, because the operator may run where cluster DNS names do not resolve.
 fn members_of(names: &Names, pods: &BTreeMap<u64, Arc<Pod>>, tls: Option<ClientTls>) -> (Members, BTreeMap<u64, String>) {
     let reached: BTreeMap<u64, String> = pods.iter().filter_map(|(number, pod)| Some((*number, address(pod)?))).collect();
     let by_name = reached.iter().map(|(number, address)| (names.member_address(*number), address.clone())).collect();
     (Members::new(reached.values().cloned().collect(), tls).reached_at(by_name), reached)
 }
 
-/// The same for those who look at nothing else.
+/// Returns a group client, for callers that need no other state.
 pub(super) fn members(watched: &Watched, names: &Names, tls: Option<ClientTls>) -> Members {
     let pods = of_cluster(&watched.pods, names);
     members_of(names, &pods.iter().filter(|pod| is_of(pod.as_ref(), Component::Metadata)).filter_map(numbered).collect(), tls).0
 }
 
-/// Whether a node has a pod and has not started it: it may miss a Secret. A pod that no node takes does not.
+/// Whether a pod is scheduled but still pending, which may mean that a Secret is missing. Unscheduled pods do not count.
 pub(super) fn is_starting_on_node(watched: &Watched, names: &Names) -> bool {
     let is_pending = |pod: &Pod| pod.status.as_ref().and_then(|status| status.phase.as_deref()) == Some("Pending");
     let has_node = |pod: &Pod| pod.spec.as_ref().is_some_and(|spec| spec.node_name.is_some());
     of_cluster(&watched.pods, names).iter().any(|pod| is_pending(pod) && has_node(pod))
 }
 
-/// A pod that Kubernetes has not called ready for so long is sick: elections and restarts are over sooner.
+/// A pod that has been unready for this long is unhealthy. Elections and restarts take less time.
 const SICK_MS: u64 = 20_000;
 
-/// A group's life, as people see it.
+/// Formats an incarnation for display.
 pub(super) fn life_text(incarnation: u64) -> String {
     format!("{incarnation:016x}")
 }
 
-/// What members say of themselves. All are asked at once: one that hangs costs three seconds.
+/// Requests the status of all members concurrently. A hung member costs three seconds.
 async fn ask(members: &Members, reached: &BTreeMap<u64, String>) -> BTreeMap<u64, StatusResponse> {
     let answers = reached.iter().map(|(number, address)| async move {
         match members.ask(address).await {
             Ok((_, answer)) => Some((*number, answer)),
             Err(error) => {
-                tracing::debug!(member = number, %error, "a metadata member does not answer");
+                tracing::debug!(member = number, %error, "a metadata member is not responding");
                 None
             }
         }
@@ -121,11 +121,11 @@ async fn ask(members: &Members, reached: &BTreeMap<u64, String>) -> BTreeMap<u64
 
 fn address(pod: &Pod) -> Option<String> {
     let ip = pod.status.as_ref()?.pod_ip.as_ref()?.parse().ok()?;
-    // A process that is told to end hands its lead over, and soon says nothing.
+    // A terminating member transfers leadership and soon stops responding.
     pod.metadata.deletion_timestamp.is_none().then(|| SocketAddr::new(ip, MEMBER_PORT).to_string())
 }
 
-/// The group as the member sees it that knows most: one of the known life, the leader, the newest term.
+/// Returns the group as seen by the best-informed member: preferring the known incarnation, then the leader, then the highest term.
 fn group_of(answers: &BTreeMap<u64, StatusResponse>, pods: &BTreeMap<u64, Arc<Pod>>, life: Option<&str>, now: Timestamp) -> Option<Group> {
     let taking_part = answers.values().filter(|answer| !answer.members.is_empty() && answer.incarnation != 0);
     let best = taking_part.max_by_key(|answer| {
@@ -137,7 +137,7 @@ fn group_of(answers: &BTreeMap<u64, StatusResponse>, pods: &BTreeMap<u64, Arc<Po
     let text = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
     let refusal = text(&best.refusal);
     let store_trouble = leading.and_then(|answer| text(&answer.publish_failure));
-    // A new leader publishes at once, where nothing was published yet; who was started again does so when it is time.
+    // A new leader publishes immediately if nothing has been published yet. A restarted one waits until it is due.
     let runs_ms = pods.get(&best.leader).and_then(|pod| runs_since(pod, now)).unwrap_or(0);
     let has_published = leading.is_some_and(|answer| answer.published_index > 0 || runs_ms > 60_000);
     Some(Group {
@@ -184,14 +184,14 @@ fn restore_of(pod: &Pod) -> Option<Restore> {
 fn volume_of(claim: &PersistentVolumeClaim, has_workload: bool) -> Volume {
     let phase = claim.status.as_ref().and_then(|status| status.phase.as_deref());
     let is_lost = phase == Some("Lost");
-    // It never got a disk, nor is it to get one that holds something.
+    // The claim was never bound, and will not be bound to a volume with data.
     let is_blank = phase == Some("Pending")
         && claim.spec.as_ref().is_none_or(|spec| spec.volume_name.is_none() && spec.data_source.is_none() && spec.data_source_ref.is_none());
     match claim.labels() {
         labels if labels.contains_key(LEFT) => Volume::Left,
         labels if labels.contains_key(RESTORING) => Volume::Restoring,
         _ if is_lost => Volume::Lost,
-        // A member that starts on it would find nothing, and wait for a group that there is not.
+        // A member started on it would find no data, and wait for a group that does not exist.
         _ if !has_workload && (is_blank || claim.metadata.deletion_timestamp.is_some()) => Volume::None,
         _ => Volume::Used,
     }
@@ -213,7 +213,7 @@ fn workload_of<'a, K: Resource>(object: &K, is_rolled: bool, is_available: bool,
     }
 }
 
-/// Whether its pod has its newest template, and is ready. Revisions are compared, not images: others may rewrite those.
+/// Whether the pod runs the latest template and is ready. Compares revisions instead of images, which other controllers may rewrite.
 fn is_rolled(set: &StatefulSet, pod: Option<&Pod>) -> bool {
     let Some((status, pod)) = set.status.as_ref().zip(pod) else { return false };
     let revision = pod.labels().get("controller-revision-hash");

@@ -1,12 +1,12 @@
-//! One look at a cluster: read what is there, decide, write one step, tell.
+//! One reconciliation of a SearchCluster: observe, plan, execute one step, and update the status.
 //!
 //! ```text
 //! dereference ─► validate ─► plan ─► act (build, apply) ─► update_status
-//!  what is        what        one      writes                once, if
-//!                 is wanted   step                           changed
+//!  observed       desired     one      writes                once, if
+//!  state          state       step                           changed
 //! ```
-//! Everything but `dereference`, `act`, `apply` and `certify` is pure. No state is kept between looks but what spares calls: certificates that were
-//! read, and the last status that was written.
+//! Everything except `dereference`, `act`, `apply` and `certify` is pure. The only state between reconciliations is a cache that saves API calls:
+//! the certificates, and the last status written.
 
 mod act;
 mod amounts;

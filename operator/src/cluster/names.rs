@@ -1,30 +1,30 @@
-//! Names and labels of what belongs to a cluster.
+//! Names and labels of a cluster's objects.
 
 use crate::crd::SearchCluster;
 use kube::ResourceExt;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// Who manages all objects of clusters, by the label `app.kubernetes.io/managed-by`. It is also the owner of fields.
+/// The value of the label `app.kubernetes.io/managed-by` on all cluster objects. Also the field manager.
 pub const MANAGER: &str = "siltstone-operator";
-/// The label with a member's number.
+/// The label with a member's ID.
 pub const MEMBER: &str = "siltstone.dev/member";
-/// The label of a volume whose member is no more.
+/// The label on the volume of a removed member.
 pub const LEFT: &str = "siltstone.dev/left";
 /// The label of a volume into which a backup is restored.
 pub const RESTORING: &str = "siltstone.dev/restoring";
-/// The label with the Kubernetes namespace of a cluster, on objects that belong to none.
+/// The label with a cluster's Kubernetes namespace, on cluster-scoped objects.
 pub const NAMESPACE: &str = "siltstone.dev/namespace";
 /// The annotation with the name of a backup.
 pub const BACKUP: &str = "siltstone.dev/backup";
-/// The annotation with what the spec asked for when the object was written. See `asked`.
+/// The annotation with the spec digest from when the object was written.
 pub const ASKED: &str = "siltstone.dev/asked";
 /// The annotation with the time at which the object was written.
 pub const CHANGED_AT: &str = "siltstone.dev/changed-at";
-/// The annotation of a SearchCluster whose change makes all its pods start anew, with the newest templates.
+/// Changing this annotation on a SearchCluster restarts all of its pods with the latest templates.
 pub const RESTART: &str = "siltstone.dev/restart";
 
-/// Objects of all clusters.
+/// Selects the objects of all clusters.
 pub const SELECTOR: &str = "app.kubernetes.io/managed-by=siltstone-operator";
 
 /// The port of each metadata member.
@@ -33,12 +33,12 @@ pub const MEMBER_PORT: u16 = 7401;
 /// The name of the port at which indexers and embedders call each other.
 pub const PEER_PORT_NAME: &str = "peers";
 
-/// Which process runs in a pod.
+/// The process that runs in a pod.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Component {
     /// A member of the metadata group.
     Metadata,
-    /// Takes logs in and answers searches.
+    /// Ingests logs and serves searches.
     Indexer,
     /// Computes vectors.
     Embedder,
@@ -62,7 +62,7 @@ impl Component {
     }
 }
 
-/// A cluster's name and Kubernetes namespace, from which all other names follow.
+/// A cluster's name and Kubernetes namespace, from which all other names are derived.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Names {
     /// The Kubernetes namespace.
@@ -72,7 +72,7 @@ pub struct Names {
 }
 
 impl Names {
-    /// Those of a cluster.
+    /// Returns the names for a cluster.
     #[must_use]
     pub fn of(cluster: &SearchCluster) -> Self {
         Self { namespace: cluster.namespace().unwrap_or_default(), cluster: cluster.name_any() }
@@ -84,19 +84,19 @@ impl Names {
         format!("{}-metadata-{number}", self.cluster)
     }
 
-    /// The volume of a member.
+    /// The PersistentVolumeClaim of a member.
     #[must_use]
     pub fn claim(&self, number: u64) -> String {
         format!("data-{}-0", self.member(number))
     }
 
-    /// Where members reach a member.
+    /// The address at which other members reach a member.
     #[must_use]
     pub fn member_address(&self, number: u64) -> String {
         format!("{}-0.{}:{MEMBER_PORT}", self.member(number), self.group_host())
     }
 
-    /// The name that leads to all members.
+    /// The DNS name that resolves to all members.
     #[must_use]
     pub fn group_host(&self) -> String {
         format!("{}.{}.svc", self.group(), self.namespace)
@@ -108,7 +108,7 @@ impl Names {
         format!("{}-metadata", self.cluster)
     }
 
-    /// The `ConfigMap` that tells members with an empty volume whether they found a group or join one.
+    /// The `ConfigMap` that determines whether members with an empty volume bootstrap a group or join one.
     #[must_use]
     pub fn start(&self) -> String {
         format!("{}-metadata-start", self.cluster)
@@ -120,25 +120,25 @@ impl Names {
         format!("{}-{}", self.cluster, component.as_str())
     }
 
-    /// The Secret with the certificate of all ports.
+    /// The Secret with the certificate for all ports.
     #[must_use]
     pub fn tls(&self) -> String {
         format!("{}-tls", self.cluster)
     }
 
-    /// The Secret with the authority's key.
+    /// The Secret with the CA's private key.
     #[must_use]
     pub fn authority(&self) -> String {
         format!("{}-ca", self.cluster)
     }
 
-    /// The binding of the indexers' rights, which belongs to no namespace.
+    /// The indexers' ClusterRoleBinding.
     #[must_use]
     pub fn binding(&self) -> String {
         format!("siltstone:{}:{}", self.namespace, self.cluster)
     }
 
-    /// The name by which every port of the cluster can be checked.
+    /// The server name that is valid for every port of the cluster.
     #[must_use]
     pub fn host(&self) -> String {
         format!("{}.{}.svc", self.cluster, self.namespace)
@@ -167,7 +167,7 @@ impl Names {
         })
     }
 
-    /// The labels by which pods of a component are found.
+    /// The labels that select a component's pods.
     #[must_use]
     pub fn selector(&self, component: Component) -> Value {
         json!({ "app.kubernetes.io/instance": self.cluster, "app.kubernetes.io/component": component.as_str() })

@@ -1,4 +1,4 @@
-//! Tells clusters how long entries are kept, and each LogNamespace what came of it.
+//! Applies retention settings to clusters, and reports the result in each LogNamespace's status.
 
 use super::apply::told;
 use super::dereference::Seen;
@@ -13,10 +13,10 @@ use kube::{Api, CustomResourceExt, ResourceExt};
 use serde_json::json;
 use std::sync::Arc;
 
-/// How long a cluster is taken to have the settings that it was told. A restored one has older ones.
+/// How long applied settings are assumed to be current. A restored cluster has older ones.
 const KEPT: SignedDuration = SignedDuration::from_mins(10);
 
-/// Makes the group's settings what the SearchCluster and all LogNamespaces say. At rest the group is asked every ten minutes.
+/// Syncs the group's retention settings with the SearchCluster and all LogNamespaces. If nothing changes, the group is checked every ten minutes.
 pub(super) async fn keep_entries(cluster: &SearchCluster, names: &Names, context: &Context, seen: &Seen, failures: &mut Vec<String>) {
     let group = seen.observed.group.as_ref().filter(|group| group.is_live && group.refusal.is_none());
     if group.is_none() || seen.observed.start != Some(Start::Join) {
@@ -33,14 +33,14 @@ pub(super) async fn keep_entries(cluster: &SearchCluster, names: &Names, context
         return tell(context, &namespaces).await;
     }
     let failure =
-        apply(&seen.members, &settings, context.namespace.as_deref()).await.err().map(|error| format!("set how long entries are kept: {error}"));
+        apply(&seen.members, &settings, context.namespace.as_deref()).await.err().map(|error| format!("failed to set retention: {error}"));
     failures.extend(failure.clone());
     let until = now.saturating_add(KEPT).unwrap_or(now);
     context.kept.lock().entry(names.clone()).or_default().told = Some((until, Told { settings, failure }));
     tell(context, &namespaces).await;
 }
 
-/// Writes the status of each LogNamespace, once all clusters have been told.
+/// Writes the status of each LogNamespace, once all clusters have been updated.
 async fn tell(context: &Context, namespaces: &[Arc<LogNamespace>]) {
     let clusters = context.watched.clusters.state();
     let failure = {
@@ -69,7 +69,7 @@ async fn tell(context: &Context, namespaces: &[Arc<LogNamespace>]) {
         context.writer.metrics.status_write(written.is_ok());
         match written {
             Ok(_) => drop(context.written.lock().insert(name, (namespace.resource_version(), status))),
-            Err(error) => tracing::warn!(error = told(&error), namespace = name, "the status of a LogNamespace is not written"),
+            Err(error) => tracing::warn!(error = told(&error), namespace = name, "failed to write the status of a LogNamespace"),
         }
     }
 }

@@ -1,79 +1,79 @@
-//! What is there: the workloads of a cluster, its volumes, and what its metadata members say. All decisions are made from this and from what is
-//! wanted.
+//! The observed state: a cluster's workloads, its volumes, and the status of its metadata members. All decisions are based on this and on the
+//! desired state.
 //!
-//! What is deliberately not here: where it comes from ([`super::dereference`]).
+//! Not handled here: collecting it ([`super::dereference`]).
 
 use jiff::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// All that decisions look at.
+/// The observed state of a cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Observed {
-    /// Members that have a workload or a volume, by number.
+    /// Members that have a workload or a volume, by ID.
     pub members: BTreeMap<u64, Member>,
-    /// The group, as the member that knows most sees it; none where no member belongs to one.
+    /// The group as seen by the best-informed member, or `None` if no member belongs to one.
     pub group: Option<Group>,
-    /// What members with an empty volume do.
+    /// How members with an empty volume start.
     pub start: Option<Start>,
     /// The indexers.
     pub indexer: Option<Pool>,
     /// The embedders.
     pub embedder: Option<Pool>,
-    /// A restore that is under way, or has ended.
+    /// A running or finished restore.
     pub restore: Option<Restore>,
-    /// The life of the group that the cluster had last.
+    /// The cluster's last known incarnation.
     pub incarnation: Option<String>,
-    /// The backup that it was restored from last.
+    /// The backup that the cluster was last restored from.
     pub restored_from: Option<String>,
 }
 
-/// What members with an empty volume do.
+/// How members with an empty volume start.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Start {
-    /// This one founds a group.
+    /// This member bootstraps a new group.
     Found(u64),
-    /// They wait to be taken in.
+    /// They wait to be added to the group.
     Join,
 }
 
 /// A workload: a StatefulSet or a Deployment.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Workload {
-    /// What was asked of it.
+    /// Its spec digest.
     pub asked: String,
-    /// When it was written last.
+    /// When it was last written.
     pub changed_at: Option<Timestamp>,
-    /// Its pods are what was asked for, and ready.
+    /// Whether all of its pods run the latest template and are ready.
     pub is_rolled: bool,
-    /// A pod is ready, whatever was asked for.
+    /// Whether any pod is ready, on any template.
     pub is_available: bool,
-    /// What keeps its pods from starting.
+    /// Why its pods are not starting.
     pub trouble: Option<String>,
 }
 
-/// Indexers or embedders: any number of equal pods.
+/// Indexers or embedders: any number of identical pods.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Pool {
     /// Its Deployment.
     pub workload: Workload,
-    /// How many pods that asks for.
+    /// The Deployment's replica count.
     pub replicas: i32,
-    /// How many are ready.
+    /// The number of ready pods.
     pub ready: i32,
-    /// Whether its pods can reach each other. Those of an earlier operator's template can't.
+    /// Whether its pods can reach each other. Pods from an older operator's template cannot.
     pub has_peer_port: bool,
 }
 
-/// A member of the metadata group, or what is left of it.
+/// A current or former member of the metadata group.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Member {
     /// Its StatefulSet.
     pub workload: Option<Workload>,
     /// Its volume.
     pub volume: Volume,
-    /// What its process says.
+    /// The state that its process reports.
     pub says: Says,
-    /// Kubernetes says that its pod does not start, or has not been ready for a while. That the operator does not reach it is no sign of sickness.
+    /// Whether Kubernetes reports that its pod fails to start or has been unready for a while. Being unreachable from the operator does not count.
     pub is_sick: bool,
 }
 
@@ -85,32 +85,32 @@ pub(crate) enum Volume {
     None,
     /// It belongs to the member.
     Used,
-    /// A backup is restored into it. Its member has not run yet.
+    /// A backup is being restored into it. Its member has not run yet.
     Restoring,
-    /// Its member is no more.
+    /// Its member was removed.
     Left,
-    /// Kubernetes says that what it was bound to is gone.
+    /// Kubernetes reports that the bound volume is gone.
     Lost,
 }
 
-/// What a member's process says.
+/// The state that a member's process reports.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) enum Says {
-    /// Nothing: it does not run, or is not reached.
+    /// No response: the process is not running or is unreachable.
     #[default]
     Nothing,
-    /// It belongs to no group. `since_ms` says how long its process has run.
+    /// It does not belong to a group.
     Empty {
         /// Milliseconds since its process started.
         since_ms: u64,
     },
-    /// It belongs to a group of this life.
+    /// It belongs to a group.
     Part {
-        /// The life.
+        /// The group's incarnation.
         incarnation: u64,
-        /// Why it is not ready; empty when it is.
+        /// Why it is not ready, or empty if it is.
         not_ready: String,
-        /// The last place that it has applied.
+        /// The last applied log position.
         applied: u64,
     },
 }
@@ -118,25 +118,25 @@ pub(crate) enum Says {
 /// The group, as one member sees it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Group {
-    /// Its life.
+    /// The group's incarnation.
     pub incarnation: u64,
-    /// Who leads.
+    /// The leader.
     pub leader: Option<u64>,
-    /// The leader says that a quorum answers it.
+    /// Whether the leader reports that it has a quorum.
     pub is_live: bool,
-    /// Why it takes in nothing for good: the object store is another group's.
+    /// Why the group permanently rejects writes: another group owns the object store.
     pub refusal: Option<String>,
-    /// Why the leader can't use the object store now.
+    /// Why the leader currently cannot use the object store.
     pub store_trouble: Option<String>,
-    /// The object store is certainly this group's.
+    /// Whether this group is known to own the object store.
     pub owns_store: bool,
-    /// Its members, and whether each has a vote.
+    /// Its members, and whether each is a voter.
     pub members: BTreeMap<u64, bool>,
-    /// A change of the members is under way.
+    /// Whether a membership change is in progress.
     pub is_changing: bool,
-    /// The numbers of former members.
+    /// The IDs of removed members.
     pub removed: BTreeSet<u64>,
-    /// The end of the log.
+    /// The last log position.
     pub end: u64,
 }
 
@@ -147,36 +147,36 @@ pub(crate) struct Restore {
     pub member: u64,
     /// The backup.
     pub backup: String,
-    /// All that the spec said of it.
+    /// The digest of the restore spec.
     pub asked: String,
-    /// How far it is.
+    /// Its progress.
     pub phase: RestorePhase,
 }
 
-/// How far a restore is.
+/// The progress of a restore.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum RestorePhase {
-    /// It waits or runs.
+    /// Pending or running.
     Running,
-    /// The member's volume is made.
+    /// The member's volume is ready.
     Done,
-    /// What it said when it failed last. It tries again.
+    /// Failed with this message. The pod keeps retrying.
     Failed(String),
 }
 
-/// Places of the log that a member may be behind and still count as one that has caught up: what a busy group decides in a moment.
+/// The log entries by which a member may lag and still count as caught up. A busy group commits this many in a moment.
 const LAG_MAX: u64 = 1_000;
 
-/// A process that has run for so long has read its directory, if there is anything in it.
+/// A process that has run for this long has loaded its directory, if it has any data.
 const READ_MS: u64 = 15_000;
 
 impl Group {
-    /// Members with a vote.
+    /// The voting members.
     pub(crate) fn voters(&self) -> impl Iterator<Item = u64> + '_ {
         self.members.iter().filter(|(_, votes)| **votes).map(|(number, _)| *number)
     }
 
-    /// How many of the voters make a decision.
+    /// The number of voters that form a quorum.
     #[must_use]
     pub(crate) fn majority(&self) -> usize {
         self.voters().count() / 2 + 1
@@ -184,7 +184,7 @@ impl Group {
 }
 
 impl Observed {
-    /// Whether this member is up, and has what the others have.
+    /// Whether a member is up and has caught up with the group.
     #[must_use]
     pub(crate) fn has_caught_up(&self, number: u64) -> bool {
         let (Some(group), Some(member)) = (&self.group, self.members.get(&number)) else { return false };
@@ -196,13 +196,13 @@ impl Observed {
         }
     }
 
-    /// Whether a member does no good as it is, so that a restart can't make it worse.
+    /// Whether a member is unhealthy, so that restarting it cannot make things worse.
     #[must_use]
     pub(crate) fn is_sick(&self, number: u64) -> bool {
         !self.has_caught_up(number) && self.members.get(&number).is_some_and(|member| member.is_sick)
     }
 
-    /// Whether the group counts on a member whose data is gone. Only a group that lives can say so.
+    /// Whether the group still counts on a member whose data is gone. Only a group with a quorum can determine this.
     #[must_use]
     pub(crate) fn has_lost_data(&self, number: u64) -> bool {
         let Some(group) = self.group.as_ref().filter(|group| group.is_live) else { return false };
@@ -210,22 +210,22 @@ impl Observed {
         let Some(member) = self.members.get(&number) else { return *votes };
         match &member.says {
             _ if member.volume == Volume::Lost => true,
-            // A learner says so until the leader's first entries have come.
+            // A learner reports this until it receives the leader's first entries.
             Says::Empty { since_ms } => *votes && *since_ms >= READ_MS,
             Says::Part { incarnation, .. } => *incarnation != group.incarnation && *incarnation != 0,
-            // Its volume was deleted, and nothing runs there.
+            // Its volume was deleted, and it has no workload.
             Says::Nothing => member.workload.is_none() && member.volume == Volume::None,
         }
     }
 
-    /// Whether a member runs that has read its directory and found nothing, or whose volume is gone.
+    /// Whether a member is running and found its directory empty, or its volume is gone.
     #[must_use]
     pub(crate) fn is_empty(&self, number: u64) -> bool {
         let Some(member) = self.members.get(&number) else { return true };
         member.volume == Volume::Lost || matches!(member.says, Says::Empty { since_ms } if since_ms >= READ_MS)
     }
 
-    /// A number that no member ever had, as far as anybody knows.
+    /// Returns an ID that no known member has ever had.
     #[must_use]
     pub(crate) fn next_number(&self) -> u64 {
         let of_group = self.group.iter().flat_map(|group| group.members.keys().chain(&group.removed));

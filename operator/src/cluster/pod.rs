@@ -1,18 +1,18 @@
-//! What a pod's status says: whether it is ready, since when it runs, and what keeps it from running.
+//! Interprets a pod's status: readiness, uptime, and why it is not running.
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
 
-/// The longest text of a pod that is told on.
+/// The maximum length of a pod message that is copied into the status.
 const TEXT_MAX: usize = 400;
 
-/// Whether it takes part.
+/// Whether the pod is ready.
 pub(super) fn is_ready(pod: &Pod) -> bool {
     let conditions = pod.status.as_ref().and_then(|status| status.conditions.as_ref());
     conditions.into_iter().flatten().any(|condition| condition.type_ == "Ready" && condition.status == "True")
 }
 
-/// Milliseconds since it was ready last; 0 if it is, or if nobody knows yet.
+/// Returns the milliseconds since the pod was last ready, or 0 if it is ready or its readiness is unknown.
 pub(super) fn unready_for(pod: &Pod, now: Timestamp) -> u64 {
     let conditions = pod.status.as_ref().and_then(|status| status.conditions.as_ref());
     let unready = conditions.into_iter().flatten().find(|condition| condition.type_ == "Ready" && condition.status != "True");
@@ -30,12 +30,12 @@ pub(super) fn runs_since(pod: &Pod, now: Timestamp) -> Option<u64> {
     u64::try_from(now.as_millisecond() - started.as_millisecond()).ok()
 }
 
-/// What keeps it from running, if anything does.
+/// Returns the reason why the pod is not running, if any.
 pub(super) fn trouble(pod: &Pod) -> Option<String> {
     let conditions = pod.status.as_ref().and_then(|status| status.conditions.as_ref());
     let unscheduled = conditions.into_iter().flatten().find(|condition| condition.type_ == "PodScheduled" && condition.status == "False");
     if let Some(condition) = unscheduled {
-        return Some(short(&format!("no node takes its pod: {}", condition.message.clone().unwrap_or_default())));
+        return Some(short(&format!("pod cannot be scheduled: {}", condition.message.clone().unwrap_or_default())));
     }
     let waiting = main_container(pod)?.state.as_ref()?.waiting.as_ref();
     let reason = waiting.and_then(|waiting| waiting.reason.clone()).filter(|reason| reason != "ContainerCreating" && reason != "PodInitializing");
@@ -54,17 +54,17 @@ fn last_end(pod: &Pod) -> Option<&ContainerStateTerminated> {
     state.as_ref()?.terminated.as_ref()
 }
 
-/// Whether its program has ended with an error, and not ended well since.
+/// Whether the container's last exit was an error.
 pub(super) fn has_failed(pod: &Pod) -> bool {
     last_end(pod).is_some_and(|end| end.exit_code != 0)
 }
 
-/// What its program said when it ended last.
+/// Returns the container's last termination message.
 pub(super) fn told_at_end(pod: &Pod) -> Option<String> {
     let end = last_end(pod)?;
     let message = end.message.clone().unwrap_or_default();
     let message = message.trim();
-    // All from the error on; before it stand lines of the log.
+    // Use the text from the error onwards. Log lines precede it.
     let error = message.rfind("error: ").map_or(message, |at| &message[at + "error: ".len()..]);
     match (error.is_empty(), end.reason.as_deref()) {
         (false, _) => Some(error.to_owned()),
@@ -73,7 +73,7 @@ pub(super) fn told_at_end(pod: &Pod) -> Option<String> {
     }
 }
 
-/// In one line, and not too long for a status.
+/// Collapses text to one line and truncates it for a status.
 pub(super) fn short(text: &str) -> String {
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
     match line.char_indices().nth(TEXT_MAX) {

@@ -1,4 +1,4 @@
-//! One look at a cluster, from the first read to the status.
+//! One reconciliation of a SearchCluster, from the first read to the status write.
 
 use super::act::Act;
 use super::apply::{Writer, told};
@@ -28,63 +28,63 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// After a step the next one follows soon: what was written is seen by then.
+/// The requeue delay after a step, long enough for the write to reach the caches.
 const AFTER_STEP: Duration = Duration::from_millis(400);
-/// What must happen by itself is looked at again, where no change wakes the operator: members tell nobody that they have caught up.
+/// The polling interval while waiting. No watch event signals that a member has caught up.
 const WHILE_WAITING: Duration = Duration::from_secs(2);
-/// What failed is tried again.
+/// The retry delay after a failure.
 const AFTER_FAILURE: Duration = Duration::from_secs(5);
-/// Metadata members are asked how they are.
+/// The interval for checking the metadata members of a stable cluster.
 const AT_REST: Duration = Duration::from_secs(30);
-/// Amounts in a status stay for so long, unless they change tenfold: logs come all the time.
+/// The refresh interval for amounts in the status, unless they change tenfold. Logs arrive continuously.
 const COUNTED: SignedDuration = SignedDuration::from_mins(10);
-/// Where no entries came for so long, they are right at once, and then nothing is left to write.
+/// If no entries have arrived for this long, the amounts are refreshed immediately, after which no more writes are needed.
 const STILL: SignedDuration = SignedDuration::from_mins(1);
 
-/// While a pod starts, the certificate that was read is taken for the one that is there for so long.
+/// How long the certificate is cached while a pod is pending.
 const DOUBTED: SignedDuration = SignedDuration::from_secs(15);
 
-/// What all looks share.
+/// The state shared by all reconciliations.
 pub(crate) struct Context {
     pub(crate) watched: Watched,
     pub(crate) writer: Writer,
     pub(crate) events: Events,
-    /// The image of new clusters that name none.
+    /// The default image for new clusters.
     pub(crate) image: Option<String>,
     pub(crate) clock: Arc<dyn Clock>,
-    /// The one Kubernetes namespace that is looked after; none: all.
+    /// The Kubernetes namespace to manage, or `None` for all.
     pub(crate) namespace: Option<String>,
     pub(crate) kept: Mutex<HashMap<Names, Kept>>,
-    /// The status of LogNamespaces as they were written last, by Kubernetes namespace, with the version of the object that was replaced.
+    /// The last status written for each LogNamespace, by Kubernetes namespace, with the resource version that it replaced.
     pub(crate) written: Mutex<HashMap<String, (Option<String>, LogNamespaceStatus)>>,
 }
 
-/// What spares calls.
+/// A per-cluster cache that saves API calls.
 #[derive(Clone, Default)]
 pub(crate) struct Kept {
-    /// Which cluster of this name all that is about.
+    /// The UID of the cluster that the cache belongs to.
     uid: Option<String>,
     certified: Option<Certified>,
-    /// The status that was written last, and the version of the object that it replaced: until a newer one is seen, this is the status.
+    /// The last status written, and the resource version that it replaced. It is the current status until a newer version is observed.
     written: Option<(Option<String>, SearchClusterStatus)>,
-    /// When the amounts in the status were written; for those of an earlier operator, when this one saw them first.
+    /// When the amounts in the status were written or, if a previous operator wrote them, when this one first saw them.
     counted_at: Option<Timestamp>,
-    /// How many entries there were at the last look, and since when.
+    /// The entry count at the last reconciliation, and when it last changed.
     entries: Option<(u64, Timestamp)>,
-    /// How long entries are kept, as the cluster was told, and until when that is taken for true.
+    /// The retention settings applied to the cluster, and until when they are assumed to be current.
     pub(super) told: Option<(Timestamp, Told)>,
 }
 
-/// Why a look did not end. All other failures stand in the status.
+/// An error that aborted a reconciliation. All other failures are reported in the status.
 #[derive(Debug, thiserror::Error)]
-#[error("write the status of SearchCluster {name}: {}", told(.source))]
+#[error("failed to write the status of SearchCluster {name}: {}", told(.source))]
 pub(crate) struct ReconcileError {
     name: String,
     source: Box<kube::Error>,
 }
 
 impl ReconcileError {
-    /// What the caller should do about it.
+    /// Classifies the error for the caller.
     pub(crate) const fn kind(&self) -> ErrorKind {
         ErrorKind::Unavailable
     }
@@ -95,7 +95,7 @@ impl Context {
         Timestamp::from_millisecond(self.clock.now_ms()).unwrap_or_default()
     }
 
-    /// The certificate of a cluster: as it was read, while that is not long ago.
+    /// Returns a cluster's certificate, from the cache if it is recent.
     async fn certified(&self, cluster: &SearchCluster, names: &Names, failures: &mut Vec<String>) -> Option<Certified> {
         let now = self.now();
         let known = self.kept.lock().get(names).and_then(|kept| kept.certified.clone());
@@ -115,7 +115,7 @@ impl Context {
         }
     }
 
-    /// Pods may wait for a Secret that somebody has deleted: it is looked at again soon.
+    /// Expires the cached certificate soon, because pods may be waiting for a deleted Secret.
     fn doubt_certificate(&self, names: &Names) {
         let soon = self.now().saturating_add(DOUBTED).unwrap_or(Timestamp::MAX);
         if let Some(certified) = self.kept.lock().get_mut(names).and_then(|kept| kept.certified.as_mut()) {
@@ -123,24 +123,24 @@ impl Context {
         }
     }
 
-    /// The metadata group of a cluster.
+    /// Returns a client for a cluster's metadata group.
     pub(crate) async fn members(&self, cluster: &SearchCluster) -> Group {
         let names = Names::of(cluster);
         let certified = self.certified(cluster, &names, &mut Vec::new()).await;
         members(&self.watched, &names, certified.map(|certified| certified.tls))
     }
 
-    /// The certificate that the last look at a cluster had, for those who must not make one beside that look.
+    /// Returns the cached certificate, for tasks that must not issue one concurrently with a reconciliation.
     pub(crate) fn known_tls(&self, names: &Names) -> Option<ClientTls> {
         Some(self.kept.lock().get(names)?.certified.as_ref()?.tls.clone())
     }
 
-    /// The metadata group, called with that certificate.
+    /// Returns a client for the metadata group that uses the cached certificate.
     pub(crate) fn known_members(&self, names: &Names) -> Option<Group> {
         Some(members(&self.watched, names, Some(self.known_tls(names)?)))
     }
 
-    /// What is known of a former cluster of the same name is of no use.
+    /// Discards the cache of a deleted cluster with the same name.
     fn keep_for(&self, cluster: &SearchCluster, names: &Names) {
         let uid = cluster.uid();
         let mut all = self.kept.lock();
@@ -149,7 +149,7 @@ impl Context {
         }
     }
 
-    /// Whether it is time to correct the amounts in the status.
+    /// Whether the amounts in the status are due for a refresh.
     fn counts(&self, names: &Names, seen: &Seen) -> bool {
         let now = self.now();
         let mut all = self.kept.lock();
@@ -160,7 +160,7 @@ impl Context {
         now.duration_since(*kept.counted_at.get_or_insert(now)) >= COUNTED || now.duration_since(since) >= STILL
     }
 
-    /// The cluster with its newest status, which may not have come back from the API server yet.
+    /// Returns the cluster with its latest status, which the watch may not have delivered yet.
     fn newest(&self, cluster: &SearchCluster, names: &Names) -> SearchCluster {
         let mut cluster = cluster.clone();
         if let Some((replaced, status)) = self.kept.lock().get(names).and_then(|kept| kept.written.clone())
@@ -172,9 +172,9 @@ impl Context {
     }
 }
 
-/// Looks at a cluster, and does one step.
+/// Reconciles a cluster, executing at most one step.
 pub(crate) async fn reconcile(cluster: Arc<SearchCluster>, context: Arc<Context>) -> Result<Action, ReconcileError> {
-    // What belongs to it goes by itself; volumes stay, unless it says otherwise.
+    // Owned objects are garbage-collected. Volumes are retained unless the deletion policy is Delete.
     if cluster.metadata.deletion_timestamp.is_some() {
         return Ok(Action::await_change());
     }
@@ -205,7 +205,7 @@ pub(crate) async fn reconcile(cluster: Arc<SearchCluster>, context: Arc<Context>
     }
     let act = Act { cluster: &cluster, names: &names, seen: &seen, wanted: &wanted, image: &image, writer: &context.writer, now: context.now() };
     let gpu_pool = act.gpu_pool(&context.watched, &mut failures).await;
-    // Pods don't start without a certificate, and members that can't be called look as if they were away.
+    // Without a certificate, pods cannot start and members appear unreachable.
     if certified.is_some() {
         match act.act(&step).await {
             Ok(done) => context.events.done(&cluster, done).await,
@@ -223,7 +223,7 @@ pub(crate) async fn reconcile(cluster: Arc<SearchCluster>, context: Arc<Context>
     }))
 }
 
-/// What stands around the workloads. One that can't be written does not keep the others from being written.
+/// Writes the supporting objects. A failure for one does not block the others.
 async fn write_parts(cluster: &SearchCluster, names: &Names, context: &Context, seen: &Seen, failures: &mut Vec<String>) {
     for part in parts(cluster) {
         if seen.parts.get(&(part.kind, part.name.clone())) != Some(&part.asked) {
@@ -238,7 +238,7 @@ async fn write_parts(cluster: &SearchCluster, names: &Names, context: &Context, 
     }
 }
 
-/// The status of a spec that can't be carried out.
+/// Returns the status for a spec that cannot be applied.
 fn refused(cluster: &SearchCluster, message: &str, now: Timestamp) -> SearchClusterStatus {
     let before = cluster.status.clone().unwrap_or_default();
     let conditions = ["Ready", "Progressing"]
@@ -268,15 +268,15 @@ async fn write_status(cluster: &SearchCluster, names: &Names, context: &Context,
             kept.written = Some((cluster.resource_version(), status));
             Ok(())
         }
-        // Deleted meanwhile.
+        // Deleted in the meantime.
         Err(kube::Error::Api(answer)) if answer.code == 404 => Ok(()),
         Err(source) => Err(ReconcileError { name: names.cluster.clone(), source: Box::new(source) }),
     }
 }
 
-/// A cluster is gone: what no namespace owns is removed.
+/// Cleans up the cluster-scoped objects of a deleted cluster.
 pub(crate) async fn forget(names: &Names, context: &Context) {
-    // Bindings of all namespaces are seen. Those of clusters that another operator looks after are not this one's.
+    // Bindings are watched cluster-wide. Skip those of clusters that another operator manages.
     if context.namespace.as_ref().is_some_and(|namespace| *namespace != names.namespace) {
         return;
     }
@@ -285,7 +285,7 @@ pub(crate) async fn forget(names: &Names, context: &Context) {
     context.writer.metrics.forget(names);
     for binding in of_cluster(&context.watched.bindings, names) {
         if let Err(error) = context.writer.delete(names, Kind::ClusterRoleBinding, &binding.name_any()).await {
-            tracing::warn!(%error, "the rights of a cluster that is gone are not removed; this is tried again when the operator starts");
+            tracing::warn!(%error, "failed to delete a deleted cluster's ClusterRoleBinding; retrying when the operator restarts");
         }
     }
 }

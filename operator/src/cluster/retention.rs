@@ -1,9 +1,9 @@
-//! How long entries are kept: what a SearchCluster says for all namespaces, and each LogNamespace for its own, as settings of the metadata group.
+//! Stores retention as settings in the metadata group: the SearchCluster's default, and each LogNamespace's override.
 //!
-//! Who sets one by hand for a namespace without a LogNamespace keeps it: to remove it might delete entries. So the operator notes in the group which
-//! ones are its own.
+//! A retention that was set manually for a namespace without a LogNamespace is preserved, because removing it might delete entries. The operator
+//! therefore marks its own settings in the group.
 //!
-//! What is deliberately not here: who removes what is too old. The indexers do.
+//! Not handled here: removing expired entries, which the indexers do.
 
 use crate::crd::{LogNamespace, SearchCluster};
 use kube::ResourceExt;
@@ -12,21 +12,21 @@ use siltstone_metadata_client::admin::{AdminError, Group, Setting};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The operator's notes: settings with this before the key of each retention that it looks after.
+/// The key prefix of the markers. There is one for each retention setting that the operator manages.
 const NOTED: &str = "kubernetes/";
 
 /// Values by key.
 pub(crate) type Settings = BTreeMap<String, Vec<u8>>;
 
-/// What a cluster was told, and what came of it.
+/// The settings applied to a cluster, and the outcome.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Told {
     pub(crate) settings: Settings,
-    /// Why it was not told.
+    /// Why they could not be applied.
     pub(crate) failure: Option<String>,
 }
 
-/// A retention as a schema lets it through. More than the group can count is as good as for ever: one namespace's 999y must not hold up all others.
+/// Parses a schema-valid retention. One that is too long means forever, so that one namespace's 999y does not block all the others.
 fn read(text: &str) -> Result<Retention, RetentionError> {
     match text.parse::<Retention>() {
         Err(RetentionError::TooLong { .. }) => Ok(Retention::Forever),
@@ -34,7 +34,7 @@ fn read(text: &str) -> Result<Retention, RetentionError> {
     }
 }
 
-/// The settings that a cluster shall have.
+/// Returns the desired settings of a cluster.
 pub(crate) fn wanted(cluster: &SearchCluster, namespaces: &[Arc<LogNamespace>]) -> Result<Settings, RetentionError> {
     let all = cluster.spec.retention.as_ref().map(|retention| (None, retention));
     let own = namespaces.iter().filter_map(|namespace| Some((namespace.namespace(), namespace.spec.retention.as_ref()?)));
@@ -42,23 +42,23 @@ pub(crate) fn wanted(cluster: &SearchCluster, namespaces: &[Arc<LogNamespace>]) 
     all.into_iter().chain(own).map(setting).collect()
 }
 
-/// Changes from what is set to what is wanted; none removes a setting. An operator that looks after one Kubernetes namespace knows nothing of
-/// others'.
+/// Returns the changes from the current settings to the desired ones; `None` removes a setting. An operator that manages one Kubernetes namespace
+/// leaves the settings of the others alone.
 fn changes(known: &[Setting], notes: &[Setting], wanted: &Settings, watched: Option<&str>) -> Vec<(String, Option<Vec<u8>>)> {
     let noted: BTreeSet<&str> = notes.iter().filter_map(|note| note.key.strip_prefix(NOTED)).collect();
     let is_watched = |key: &str| watched.is_none_or(|namespace| key == retention_key(None) || key == retention_key(Some(namespace)));
     let is_known = |key: &str, value: &[u8]| known.iter().any(|setting| setting.key == key && setting.value == value);
-    // That of all comes last: until a longer one of a namespace is set, it would hold for that namespace.
+    // Set the default last. It would otherwise apply to a namespace until that namespace's longer retention is set.
     let put = wanted.iter().rev().filter(|(key, value)| !is_known(key, value)).map(|(key, value)| (key.clone(), Some(value.clone())));
-    // A note comes before its setting and goes after it: an operator that ends in between leaves nothing that nobody looks after.
+    // A marker is written before its setting and removed after it, so a crash in between never leaves an unmanaged setting.
     let note = wanted.keys().filter(|key| !noted.contains(key.as_str())).map(|key| (format!("{NOTED}{key}"), Some(vec![1])));
     let over = noted.iter().copied().filter(|key| !wanted.contains_key(*key) && is_watched(key));
     let removed = over.flat_map(|key| [(key.to_owned(), None), (format!("{NOTED}{key}"), None)]);
-    // First what is kept longer or anew: nothing may be removed by a setting that is about to change.
+    // Write new and changed settings before removing any, so that no entries expire under a setting that is about to change.
     note.chain(put).chain(removed).collect()
 }
 
-/// Makes the group's settings what is wanted.
+/// Applies the desired settings to the group.
 pub(crate) async fn apply(group: &Group, wanted: &Settings, watched: Option<&str>) -> Result<(), AdminError> {
     let (known, notes) = (group.settings(RETENTION_KEY_PREFIX).await?, group.settings(NOTED).await?);
     for (key, value) in changes(&known, &notes, wanted, watched) {

@@ -1,6 +1,6 @@
-//! The status of a cluster, from what was seen and what is done next. Pure: it is written once, at the end, and only if it is another than before.
+//! Computes a cluster's status from the observed state and the next step. Pure. It is written once, at the end, and only if it has changed.
 //!
-//! So nothing stands in it that changes by itself: no times of now, no positions of the log, no exact sums.
+//! It therefore contains nothing that changes by itself: no current times, log positions or exact totals.
 
 use super::amounts::refreshed;
 use super::dereference::{Seen, life_text};
@@ -9,21 +9,21 @@ use super::plan::Step;
 use crate::crd::{Condition, LeftVolume, MemberState, MetadataState, SearchCluster, SearchClusterStatus};
 use jiff::{SignedDuration, Timestamp};
 
-/// Whatever must happen by itself takes less. Then a person should look.
+/// The progress deadline. A wait that takes longer needs attention.
 const DEADLINE: SignedDuration = SignedDuration::from_mins(10);
 
-/// What a look at a cluster came to.
+/// The outcome of a reconciliation.
 pub(crate) struct Outcome<'a> {
     pub(crate) seen: &'a Seen,
     pub(crate) step: &'a Step,
     pub(crate) image: &'a str,
-    /// What failed, in the order of its weight.
+    /// The failures, most important first.
     pub(crate) failures: &'a [String],
-    /// Whether amounts that are a little off are corrected.
+    /// Whether slightly outdated amounts are refreshed.
     pub(crate) counts: bool,
 }
 
-/// The new status.
+/// Returns the new status.
 pub(crate) fn status(cluster: &SearchCluster, outcome: &Outcome<'_>, now: Timestamp) -> SearchClusterStatus {
     let before = cluster.status.clone().unwrap_or_default();
     let Outcome { seen, step, image, failures, counts } = outcome;
@@ -42,7 +42,7 @@ pub(crate) fn status(cluster: &SearchCluster, outcome: &Outcome<'_>, now: Timest
         None => before.clone(),
     };
     SearchClusterStatus {
-        // What was not carried out was not observed.
+        // A generation that was not applied does not count as observed.
         observed_generation: if failures.is_empty() { generation } else { before.observed_generation },
         message,
         image: Some((*image).to_owned()),
@@ -65,26 +65,26 @@ fn ready_pods(pool: Option<&Pool>, wanted: i32) -> Option<String> {
     (wanted > 0).then(|| format!("{}/{wanted}", pool.map_or(0, |pool| pool.ready)))
 }
 
-/// Whether people can use it.
+/// Returns the Ready condition: whether the cluster is usable.
 fn ready(observed: &Observed, step: &Step, generation: Option<i64>) -> Condition {
     let no = |reason: &str, message: &str| Condition::new("Ready", false, reason, message, generation);
-    let why = |workload: &Workload| workload.trouble.clone().unwrap_or_else(|| "an indexer starts".to_owned());
+    let why = |workload: &Workload| workload.trouble.clone().unwrap_or_else(|| "an indexer is starting".to_owned());
     match (observed.indexer.as_ref().map(|pool| &pool.workload), step) {
         (_, Step::Blocked { reason, message }) => no(reason, message),
         (_, Step::Wait(wait)) if !has_quorum(observed) => no(wait.reason, &wait.message),
         (_, step) if !has_quorum(observed) => no("NoQuorum", &doing(step)),
-        (Some(indexer), _) if indexer.is_available => Condition::new("Ready", true, "Ready", "logs are taken in and searched", generation),
+        (Some(indexer), _) if indexer.is_available => Condition::new("Ready", true, "Ready", "logs can be ingested and searched", generation),
         (Some(indexer), _) => no("IndexerStarts", &why(indexer)),
         (None, Step::Wait(wait)) => no(wait.reason, &wait.message),
-        (None, _) => no("Starting", "the metadata group starts"),
+        (None, _) => no("Starting", "the metadata group is starting"),
     }
 }
 
-/// Whether a majority is up, as Kubernetes sees it where the operator does not reach a member.
+/// Whether a majority is up. For members that the operator cannot reach, pod readiness is used.
 fn has_quorum(observed: &Observed) -> bool {
     match &observed.group {
         Some(group) => group.voters().filter(|number| is_up(observed, *number)).count() >= group.majority(),
-        // None of them says who the others are.
+        // No member has reported the membership.
         None => observed.members.keys().any(|number| is_up(observed, *number)),
     }
 }
@@ -94,12 +94,12 @@ fn is_up(observed: &Observed, number: u64) -> bool {
     observed.has_caught_up(number) || is_ready()
 }
 
-/// Whether a change goes on. It stands still when a person must act, or when something has taken too long.
+/// Returns the Progressing condition. It is false if user action is required, a step failed, or the deadline has passed.
 fn progressing(step: &Step, failures: &[String], generation: Option<i64>, now: Timestamp) -> Condition {
     let condition = |is_true, reason: &str, message: &str| Condition::new("Progressing", is_true, reason, message, generation);
     match step {
         _ if !failures.is_empty() => condition(false, "Failed", &failures.join("; ")),
-        Step::Rest => condition(true, "Done", "the cluster is what the spec asks for"),
+        Step::Rest => condition(true, "Done", "the cluster matches the spec"),
         Step::Blocked { reason, message } => condition(false, reason, message),
         Step::Wait(wait) if wait.since.is_some_and(|since| now.duration_since(since) > DEADLINE) => {
             condition(false, wait.reason, &format!("{} (for more than {} minutes)", wait.message, DEADLINE.as_mins()))
@@ -109,16 +109,16 @@ fn progressing(step: &Step, failures: &[String], generation: Option<i64>, now: T
     }
 }
 
-/// A step that was just done, as what goes on.
+/// Describes the change in progress after a step.
 fn doing(step: &Step) -> String {
     match step {
-        Step::UpdateMember(number) | Step::HandOver(number) => format!("metadata member {number} gets the new settings"),
-        Step::UpdateIndexer => "the indexers get the new settings".to_owned(),
-        Step::UpdateEmbedder | Step::StopEmbedder => "the embedders change".to_owned(),
-        Step::Scale(component, replicas) => format!("the {}s are scaled to {replicas}", component.as_str()),
-        Step::Restore(_) | Step::EndRestore => "the metadata is restored from the backup".to_owned(),
-        Step::Found(_) | Step::EndFounding => "the metadata group starts".to_owned(),
-        _ => "the members of the metadata group change".to_owned(),
+        Step::UpdateMember(number) | Step::HandOver(number) => format!("updating metadata member {number}"),
+        Step::UpdateIndexer => "updating the indexers".to_owned(),
+        Step::UpdateEmbedder | Step::StopEmbedder => "updating the embedders".to_owned(),
+        Step::Scale(component, replicas) => format!("scaling the {}s to {replicas}", component.as_str()),
+        Step::Restore(_) | Step::EndRestore => "restoring the metadata from the backup".to_owned(),
+        Step::Found(_) | Step::EndFounding => "the metadata group is starting".to_owned(),
+        _ => "changing the metadata group's membership".to_owned(),
     }
 }
 
@@ -136,13 +136,13 @@ fn metadata(observed: &Observed) -> Option<MetadataState> {
         votes: *votes,
         state: state_of(observed, *number),
     });
-    // While it is founded it may turn out that the store has another owner.
+    // During bootstrap, the store may still turn out to have another owner.
     let is_ours = observed.start == Some(Start::Join) && group.refusal.is_none();
     let incarnation = if is_ours { Some(life_text(group.incarnation)) } else { observed.incarnation.clone() };
     Some(MetadataState { quorum: format!("{up}/{}", group.voters().count()), incarnation, members: members.collect() })
 }
 
-/// What was known of the group before none of its members answered.
+/// Returns the last known state of the group, for when no member responds.
 fn unknown(observed: &Observed, mut before: MetadataState) -> Option<MetadataState> {
     let is_known_up = |member: &&MemberState| u64::try_from(member.number).is_ok_and(|number| is_up(observed, number));
     let voters = || before.members.iter().filter(|member| member.votes);
@@ -154,19 +154,19 @@ fn unknown(observed: &Observed, mut before: MetadataState) -> Option<MetadataSta
 }
 
 fn state_of(observed: &Observed, number: u64) -> String {
-    let Some(member) = observed.members.get(&number) else { return "it has no pod".to_owned() };
+    let Some(member) = observed.members.get(&number) else { return "no pod".to_owned() };
     let trouble = member.workload.as_ref().and_then(|workload| workload.trouble.clone());
     match &member.says {
-        _ if observed.has_lost_data(number) => "its data is lost; another member takes its place".to_owned(),
+        _ if observed.has_lost_data(number) => "data lost; being replaced by a new member".to_owned(),
         _ if observed.has_caught_up(number) => "ready".to_owned(),
-        Says::Nothing => trouble.unwrap_or_else(|| "it does not answer".to_owned()),
-        Says::Empty { .. } => "it waits for the leader".to_owned(),
+        Says::Nothing => trouble.unwrap_or_else(|| "not responding".to_owned()),
+        Says::Empty { .. } => "waiting for the leader".to_owned(),
         Says::Part { not_ready, .. } if !not_ready.is_empty() => not_ready.clone(),
-        Says::Part { .. } => "it catches up".to_owned(),
+        Says::Part { .. } => "catching up".to_owned(),
     }
 }
 
-/// Remembered while the spec names it.
+/// Returns the restored backup, which is recorded for as long as the spec names it.
 fn restored_from(cluster: &SearchCluster, observed: &Observed) -> Option<String> {
     let asked = &cluster.spec.restore_from.as_ref()?.backup;
     let is_live = observed.group.as_ref().is_some_and(|group| group.is_live);

@@ -14,7 +14,7 @@ fn up() -> Workload {
     Workload { is_rolled: true, is_available: true, ..Workload::default() }
 }
 
-/// Three members that are well.
+/// Three healthy members.
 fn seen() -> Seen {
     let says = || Says::Part { incarnation: 0x5f, not_ready: String::new(), applied: 9 };
     let member = || Member { workload: Some(up()), volume: Volume::Used, says: says(), is_sick: false };

@@ -1,19 +1,18 @@
-//! What a spec wants, with what it leaves open filled in. What is wrong in itself was refused by the API server already.
+//! Derives the desired state from a spec, filling in defaults. The API server has already rejected invalid specs.
 
 use super::asked::{Asked, digest};
 use super::plan::{Wanted, WantedRestore};
 use crate::crd::SearchCluster;
 
-/// Why a spec can't be carried out.
+/// Why a spec cannot be applied.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub(crate) enum SpecError {
     /// No image is known.
-    #[error("choose an image: set spec.image; the operator was started without SILTSTONE_IMAGE, which would say it")]
+    #[error("no image specified: set spec.image, or start the operator with a default in SILTSTONE_IMAGE")]
     NoImage,
 }
 
-/// The image of a cluster's pods. One that was chosen by the operator stays until the spec asks for something else, whatever the operator brings
-/// later.
+/// Returns the image for a cluster's pods. An image chosen by the operator is pinned until the spec changes, even if the operator's default does.
 pub(crate) fn image_of(cluster: &SearchCluster, brought: Option<&str>) -> Result<String, SpecError> {
     let spec = &cluster.spec;
     if let Some(image) = &spec.image {
@@ -33,7 +32,7 @@ pub(crate) fn image_of(cluster: &SearchCluster, brought: Option<&str>) -> Result
     })
 }
 
-/// An image without its tag and digest. A colon before the last slash is that of a port.
+/// Strips an image's tag and digest. A colon before the last slash belongs to a port.
 fn repository(image: &str) -> &str {
     let image = image.split('@').next().unwrap_or(image);
     match image.rfind(':') {
@@ -42,7 +41,7 @@ fn repository(image: &str) -> &str {
     }
 }
 
-/// What the cluster shall be, with this image.
+/// Returns the desired state of a cluster with this image.
 #[must_use]
 pub(crate) fn wanted(cluster: &SearchCluster, image: &str) -> Wanted {
     let restore = cluster.spec.restore_from.as_ref().map(|from| WantedRestore { backup: from.backup.clone(), asked: digest(&(from, image)) });
@@ -80,7 +79,7 @@ mod tests {
         assert_eq!(image_of(&kept, Some("new/siltstone:9")), Ok("old/siltstone:7".to_owned()));
         let named = cluster(json!({"image": "x:3"}), json!({"image": "r:5000/siltstone:1"}));
         assert_eq!(image_of(&named, None), Ok("x:3".to_owned()));
-        // Whoever takes spec.image away again wants what the operator brings.
+        // Removing spec.image reverts to the operator's default.
         let unnamed = cluster(json!({}), json!({"image": "x:3", "imageIsAsked": true}));
         assert_eq!(image_of(&unnamed, Some("r/siltstone:2")), Ok("r/siltstone:2".to_owned()));
     }

@@ -1,4 +1,4 @@
-//! What the spec says of volumes that exist: how large they are, and whether they go with their members. Neither restarts anything.
+//! Applies the spec to existing volumes: their size, and whether they are deleted with their members. Neither change restarts anything.
 
 use super::amounts::bytes_of;
 use super::build::Kind;
@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
-/// A change of some fields of an object.
+/// A patch for an object.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Change {
     pub(super) kind: Kind,
@@ -17,7 +17,7 @@ pub(super) struct Change {
     pub(super) fields: Value,
 }
 
-/// What must be changed.
+/// Returns the required patches.
 pub(super) fn changes<'a>(
     cluster: &SearchCluster,
     sets: impl Iterator<Item = &'a StatefulSet>,
@@ -33,7 +33,7 @@ pub(super) fn changes<'a>(
     let asked = |claim: &PersistentVolumeClaim| Some(claim.spec.as_ref()?.resources.as_ref()?.requests.as_ref()?.get("storage")?.0.clone());
     let is_smaller = |claim: &&PersistentVolumeClaim| {
         let known = asked(claim).and_then(|known| bytes_of(&known)).zip(bytes_of(size));
-        // Before it has a disk its size can't be changed.
+        // A claim cannot be resized before it is bound.
         let is_pending = claim.status.as_ref().and_then(|status| status.phase.as_deref()) == Some("Pending");
         !is_pending && !claim.labels().contains_key(LEFT) && known.is_some_and(|(known, wanted)| known < wanted)
     };

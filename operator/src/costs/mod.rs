@@ -1,6 +1,6 @@
-//! Costs: tells each cluster its prices, pods and teams (`settings`), and has its indexers answer each `CostReport` (`report`).
+//! Costs: sends each cluster its prices, pods and teams (`settings`), and has its indexers compute each `CostReport` (`report`).
 //!
-//! What is deliberately not here: usage and arithmetic. Indexers keep the one and do the other, also while no operator runs.
+//! Not handled here: recording usage and computing costs. Indexers do both, even while no operator is running.
 
 mod plan;
 mod report;
@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use std::sync::Arc;
 
-/// Runs until the streams end, which they don't.
+/// Runs forever: the watch streams never end.
 pub(crate) async fn run(context: Arc<Context>) {
     context.watched.ready().await;
     tokio::join!(report::run(context.clone()), settings::run(&context));

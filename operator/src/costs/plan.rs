@@ -1,30 +1,30 @@
-//! Which period a `CostReport` is about, when it is computed, and what its status says. Pure.
+//! Determines a `CostReport`'s period, when it is computed, and its status. Pure.
 
 use crate::crd::{Condition, CostLine, CostReport, CostReportStatus};
 use jiff::Timestamp;
 use siltstone_cost::{HOUR_MS, Micros, Period, Summary};
 
-/// A period is final so long after its end: the clocks of all indexers have passed it by then.
+/// A period is final this long after its end, by which time the clocks of all indexers have passed it.
 const FINAL_AFTER_MS: i64 = 5 * 60_000;
 
 const OPEN: &str = "Open";
 const FINAL: &str = "Final";
 
 pub(super) fn period(report: &CostReport) -> Result<Period, String> {
-    let time_ms = |text: &String| text.parse::<Timestamp>().map(|time| time.as_millisecond()).map_err(|error| format!("read {text:?}: {error}"));
+    let time_ms = |text: &String| text.parse::<Timestamp>().map(|time| time.as_millisecond()).map_err(|error| format!("invalid time {text:?}: {error}"));
     let (since_ms, until_ms) = (report.spec.since.as_ref().map(time_ms).transpose()?, report.spec.until.as_ref().map(time_ms).transpose()?);
     let made_ms = report.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_millisecond());
     let month = Period::month_of(since_ms.or(until_ms.map(|until_ms| until_ms - 1)).unwrap_or(made_ms));
     let period = Period { start_ms: since_ms.unwrap_or(month.start_ms), end_ms: until_ms.unwrap_or(month.end_ms) };
-    if period.start_ms < period.end_ms { Ok(period.in_hours()) } else { Err("since must lie before until".to_owned()) }
+    if period.start_ms < period.end_ms { Ok(period.in_hours()) } else { Err("since must be before until".to_owned()) }
 }
 
-/// The status, if it is about the present spec.
+/// Returns the status if it belongs to the current generation.
 fn current(report: &CostReport) -> Option<&CostReportStatus> {
     report.status.as_ref().filter(|status| status.conditions.iter().any(|ready| ready.observed_generation == report.metadata.generation))
 }
 
-/// When the report is computed next; never, once it is final.
+/// Returns when the report is next computed, or `None` once it is final.
 pub(super) fn due_ms(report: &CostReport, period: Period) -> Option<i64> {
     match current(report).map(|status| (status.phase.as_str(), status.computed_at.as_ref().and_then(|at| at.parse::<Timestamp>().ok()))) {
         Some((FINAL, _)) => None,
@@ -41,7 +41,7 @@ fn ready(report: &CostReport, is_ready: bool, phase: &str, message: String, now:
     vec![Condition::new("Ready", is_ready, phase, message, report.metadata.generation).after(before, now)]
 }
 
-/// Figures of the same spec stay: they outlast their cluster.
+/// Returns the status for a report that was not computed. Existing results for the same spec are retained, so they outlive their cluster.
 pub(super) fn not_computed(report: &CostReport, phase: &str, message: String, now: Timestamp) -> CostReportStatus {
     CostReportStatus {
         phase: phase.to_owned(),

@@ -1,6 +1,6 @@
-//! Looks at a `CostReport`, and has it computed when that is due.
+//! Reconciles a `CostReport`, and has it computed when it is due.
 //!
-//! An indexer is asked at its port for peers, with the cluster's certificate: so the operator needs no right to anybody's logs.
+//! The operator calls an indexer's peer port with the cluster's certificate, so it needs no permission to read logs.
 
 use super::{component_of, is_ready, plan};
 use crate::cluster::names::{Component, MANAGER, Names};
@@ -26,7 +26,7 @@ use tonic::transport::Endpoint;
 const AFTER_FAILURE: Duration = Duration::from_secs(10);
 const AT_REST: Duration = Duration::from_secs(3_600);
 const CONNECT_WAIT: Duration = Duration::from_secs(5);
-/// A year of a large cluster is thousands of objects.
+/// A year of a large cluster takes thousands of objects to read.
 const ANSWER_WAIT: Duration = Duration::from_secs(600);
 
 pub(super) async fn run(context: Arc<Context>) {
@@ -42,7 +42,7 @@ pub(super) async fn run(context: Arc<Context>) {
         .boxed()
     };
     let failed = |report: Arc<CostReport>, error: &kube::Error, _: Arc<Context>| {
-        tracing::warn!(error = told(error), report = report.name_any(), "the status of a CostReport is not written; it is tried again");
+        tracing::warn!(error = told(error), report = report.name_any(), "failed to write CostReport status; retrying");
         Action::requeue(AFTER_FAILURE)
     };
     Controller::new(api, watcher::Config::default()).run(look, failed, context).for_each(|_| async {}).await;
@@ -69,28 +69,28 @@ async fn reconcile(report: &CostReport, context: &Context) -> kube::Result<Actio
         context.writer.metrics.status_write(written.is_ok());
         written?;
     }
-    // After a success, the next look finds when it is due again.
+    // After a success, the next reconciliation determines when the report is due again.
     Ok(Action::requeue(AFTER_FAILURE))
 }
 
-/// The error is the message of the status.
+/// Requests the summary from an indexer. The error becomes the status message.
 async fn ask(report: &CostReport, period: Period, context: &Context) -> Result<Summary, String> {
     let names = Names { namespace: report.namespace().unwrap_or_default(), cluster: report.spec.cluster.clone() };
     let cluster = context.watched.clusters.get(&ObjectRef::<SearchCluster>::new(&names.cluster).within(&names.namespace));
-    cluster.ok_or_else(|| format!("there is no SearchCluster {} in namespace {}", names.cluster, names.namespace))?;
+    cluster.ok_or_else(|| format!("SearchCluster {} not found in namespace {}", names.cluster, names.namespace))?;
     let pods = of_cluster(&context.watched.pods, &names);
     let indexers = pods.iter().filter(|pod| component_of(pod) == Component::Indexer.as_str() && is_ready(pod));
     let ip = indexers.filter_map(|pod| pod.status.as_ref()?.pod_ip.as_ref()?.parse::<IpAddr>().ok()).min().ok_or("no indexer is ready")?;
     let tls = context.known_tls(&names).ok_or("the cluster has no certificate yet")?;
-    let failed = |reason: &str| format!("ask the indexer at {ip}: {reason}");
+    let failed = |reason: &str| format!("failed to query the indexer at {ip}: {reason}");
     let endpoint = Endpoint::from_shared(format!("http://{}", SocketAddr::new(ip, PEER_PORT))).map_err(|error| failed(&with_causes(&error)))?;
     let mut client = PeerClient::new(tls.connect_lazy(endpoint.connect_timeout(CONNECT_WAIT).timeout(ANSWER_WAIT)));
     let request = CallRequest { method: SUMMARY_METHOD.to_owned(), body: json!(period).to_string().into(), ..CallRequest::default() };
     let answer = client.call(request).await.map_err(|status| failed(status.message()))?.into_inner();
     if !answer.error_kind.is_empty() {
-        // Its text may differ each time, and every new message is a write.
-        tracing::warn!(error = answer.error, report = report.name_any(), "an indexer does not compute a CostReport");
-        return Err(failed(&format!("{}; the operator's log has the reason", answer.error_kind)));
+        // The error text may differ each time, and every new message causes a status write.
+        tracing::warn!(error = answer.error, report = report.name_any(), "an indexer failed to compute a CostReport");
+        return Err(failed(&format!("{}; see the operator's log for details", answer.error_kind)));
     }
     serde_json::from_slice(&answer.body).map_err(|error| failed(&error.to_string()))
 }

@@ -1,6 +1,6 @@
-//! Tells each cluster's metadata group its prices, the pods that hold room on a node, and the teams of namespaces, when they change.
+//! Updates each cluster's metadata group when its prices, scheduled pods or namespace teams change.
 //!
-//! Apart from the looks at clusters: pods come and go just when a group is slow to answer, and no step of a roll should wait for this.
+//! This runs separately from cluster reconciliation: pods change exactly when a group is slow to respond, and no rollout step should wait for it.
 
 use super::{component_of, is_ready};
 use crate::cluster::names::{Component, Names};
@@ -17,13 +17,13 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// A look reads only what is watched anyway.
+/// A pass only reads the watch caches.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// A change of a pod brings the next look forward, but no closer than this: each looks at all clusters.
+/// A pod change triggers the next pass early, but no sooner than this, because each pass covers all clusters.
 const LOOK_PAUSE_MIN: Duration = Duration::from_millis(25);
-/// How long a cluster is taken to have what it was told. A restored one has older settings.
+/// How long applied settings are assumed to be current. A restored cluster has older ones.
 const KEPT: Duration = Duration::from_secs(60);
-/// How long one group may hold up the others.
+/// The timeout per group, so that one cannot block the others.
 const GROUP_WAIT: Duration = Duration::from_secs(5);
 
 type Told = (CostSettings, Instant);
@@ -41,10 +41,10 @@ pub(super) async fn run(context: &Context) {
     }
 }
 
-/// Gives what the group is known to have.
+/// Syncs a cluster's cost settings. Returns the settings that the group is known to have.
 async fn tell(cluster: &SearchCluster, before: Option<Told>, context: &Context) -> Option<Told> {
     let pods = of_cluster(&context.watched.pods, &Names::of(cluster));
-    // A group that is still being founded or restored has no indexers.
+    // A group that is still being bootstrapped or restored has no indexers.
     let has_indexer = pods.iter().any(|pod| component_of(pod) == Component::Indexer.as_str());
     if cluster.metadata.deletion_timestamp.is_some() || !has_indexer || !pods.iter().any(|pod| component_of(pod) == METADATA_POOL && is_ready(pod)) {
         return None;
@@ -55,7 +55,7 @@ async fn tell(cluster: &SearchCluster, before: Option<Told>, context: &Context) 
     }
     let group = context.known_members(&Names::of(cluster))?;
     let applied = tokio::time::timeout(GROUP_WAIT, apply(&group, &wanted)).await.ok()?;
-    applied.inspect_err(|error| tracing::warn!(%error, cluster = cluster.name_any(), "prices, pods and teams are not set yet")).ok()?;
+    applied.inspect_err(|error| tracing::warn!(%error, cluster = cluster.name_any(), "failed to update cost settings; retrying")).ok()?;
     Some((wanted, Instant::now()))
 }
 
@@ -69,13 +69,13 @@ async fn apply(group: &Group, wanted: &CostSettings) -> Result<(), AdminError> {
     Ok(())
 }
 
-/// The team of a LogNamespace that is gone stays, for reports about the past.
+/// Returns the desired settings. The team of a deleted LogNamespace is retained for reports on past periods.
 fn wanted(cluster: &SearchCluster, pods: &[Arc<Pod>], namespaces: &[Arc<LogNamespace>]) -> CostSettings {
     let costs = cluster.spec.costs.clone().unwrap_or_default();
     let label = costs.team_label.as_deref().unwrap_or("team");
     let team_of = |namespace: &Arc<LogNamespace>| Some((namespace.namespace()?, namespace.labels().get(label).cloned().unwrap_or_default()));
     CostSettings {
-        // The schema lets nothing through that is not read here.
+        // The schema guarantees that this parses.
         prices: costs.prices.as_ref().and_then(|prices| serde_json::from_value(json!(prices)).ok()),
         pods: Some(pod_groups(cluster, pods)),
         teams: namespaces.iter().filter_map(team_of).collect(),
@@ -83,7 +83,7 @@ fn wanted(cluster: &SearchCluster, pods: &[Arc<Pod>], namespaces: &[Arc<LogNames
 }
 
 fn pod_groups(cluster: &SearchCluster, pods: &[Arc<Pod>]) -> Vec<PodGroup> {
-    // Named even without pods, so that a new process never counts itself.
+    // List these pools even without pods, so that a new process never accounts for itself.
     let pools = [Component::Indexer.as_str(), Component::Embedder.as_str(), GPU_POOL];
     let mut counts: BTreeMap<PodGroup, u32> = pools.map(|pool| (PodGroup { pool: pool.to_owned(), ..PodGroup::default() }, 0)).into();
     let worker_hour = cluster.spec.gpu_pool.as_ref().and_then(|pool| pool.policy().ok()).map(|policy| Micros(policy.price_per_hour.0));
@@ -93,7 +93,7 @@ fn pod_groups(cluster: &SearchCluster, pods: &[Arc<Pod>]) -> Vec<PodGroup> {
         let Some(spec) = pod.spec.as_ref().filter(|spec| spec.node_name.is_some() && !has_ended) else { continue };
         let pool = if component_of(pod) == Component::Restore.as_str() { METADATA_POOL } else { component_of(pod) };
         let node_hour = cluster.spec.costs.as_ref().and_then(|costs| costs.node_hour.as_ref()?.get(pool)?.0.parse::<Micros>().ok());
-        // A node is paid once, however many pods of the pool it has.
+        // A node is charged once, however many of the pool's pods it runs.
         let node_hour = node_hour.map(|price| if paid_nodes.insert((pool, &spec.node_name)) { price } else { Micros(0) });
         let group = PodGroup {
             pool: pool.to_owned(),
@@ -108,7 +108,7 @@ fn pod_groups(cluster: &SearchCluster, pods: &[Arc<Pod>]) -> Vec<PodGroup> {
     counts.into_iter().map(|(group, count)| PodGroup { count, ..group }).collect()
 }
 
-/// Cores or bytes, of all containers.
+/// Returns the total request of all containers, in cores or bytes.
 fn requested(pod: &PodSpec, resource: &str) -> f64 {
     let amounts = pod.containers.iter().filter_map(|container| container.resources.as_ref()?.requests.as_ref()?.get(resource));
     amounts.filter_map(|amount| amount.0.strip_suffix('m').map_or_else(|| bytes_of(&amount.0), |millis| Some(bytes_of(millis)? / 1e3))).sum()

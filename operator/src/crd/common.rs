@@ -1,4 +1,4 @@
-//! What several resources share: amounts, conditions, and what deletion means.
+//! Types shared by several resources: quantities, conditions, and the deletion policy.
 
 use jiff::Timestamp;
 use kube::KubeSchema;
@@ -6,8 +6,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::borrow::Cow;
 
-// What becomes of data when its object is deleted.
-#[allow(missing_docs, reason = "a doc comment would take the place of the fields' own texts in the schema")]
+// What happens to data when its object is deleted.
+#[allow(missing_docs, reason = "a doc comment would replace the field descriptions in the schema")]
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub enum DeletionPolicy {
     #[default]
@@ -15,7 +15,7 @@ pub enum DeletionPolicy {
     Delete,
 }
 
-/// An amount as Kubernetes writes it, such as 500m, 2 or 1Gi.
+/// A Kubernetes quantity, such as 500m, 2 or 1Gi.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(transparent)]
 pub struct Amount(pub String);
@@ -53,50 +53,50 @@ impl JsonSchema for Amount {
     }
 }
 
-/// CPU and memory.
+/// CPU and memory quantities.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Amounts {
-    /// Such as 500m or 2.
+    /// CPU in cores, such as 500m or 2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu: Option<Amount>,
-    /// Such as 512Mi.
+    /// Memory, such as 512Mi or 2Gi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory: Option<Amount>,
 }
 
-/// What a container asks for and may use.
+/// Compute resources of a container.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Resources {
-    /// What a node must have free.
+    /// Resources reserved on the node. If only a memory limit is specified, the memory request equals that limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requests: Option<Amounts>,
-    /// What it may use at most. Caches follow the limit of memory.
+    /// Maximum resources that the container can use. Caches are sized to fit the memory limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limits: Option<Amounts>,
 }
 
-/// One statement about an object, for people and for kubectl wait.
+/// One aspect of an object's current state. Usable with kubectl wait.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Condition {
-    /// What it is about.
+    /// Type of the condition.
     #[serde(rename = "type")]
     pub kind: String,
-    /// True, False or Unknown.
+    /// Status of the condition: True, False or Unknown.
     pub status: String,
-    /// Why, in one word.
+    /// Machine-readable reason for the status, in CamelCase.
     pub reason: String,
-    /// Why, and what to do.
+    /// Human-readable explanation, including what to do about a problem.
     pub message: String,
-    /// The generation of the object that this was said of.
+    /// The metadata.generation that the condition is based on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// When the status changed last.
+    /// Time at which the status last changed.
     pub last_transition_time: String,
 }
 
 impl Condition {
-    /// A condition; the time is set by [`Condition::after`].
+    /// Creates a condition. [`Condition::after`] sets its transition time.
     #[must_use]
     pub fn new(kind: &str, is_true: bool, reason: &str, message: impl Into<String>, generation: Option<i64>) -> Self {
         Self {
@@ -109,7 +109,7 @@ impl Condition {
         }
     }
 
-    /// Its time is that of the former one, unless the status is another.
+    /// Sets the transition time: that of the previous condition if the status is unchanged, and otherwise `now`.
     #[must_use]
     pub fn after(mut self, former: &[Self], now: Timestamp) -> Self {
         let same = former.iter().find(|former| former.kind == self.kind && former.status == self.status);

@@ -1,6 +1,6 @@
-//! `CostReport`: what a cluster has cost in a period. And the prices in a `SearchCluster`.
+//! `CostReport`, and the cost settings of a `SearchCluster`.
 
-#![allow(clippy::duplicated_attributes, reason = "columns of one type")]
+#![allow(clippy::duplicated_attributes, reason = "several columns have the same type")]
 
 use super::Condition;
 use kube::{CustomResource, KubeSchema};
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// A period of a cluster.
+/// The cluster and period to report on.
 #[derive(CustomResource, KubeSchema, Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[kube(
     group = "siltstone.dev",
@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
     namespaced,
     status = "CostReportStatus",
     derive = "PartialEq",
-    doc = "What a SearchCluster in the same namespace has cost in a period, by pool, kind of work, team and namespace.",
+    doc = "CostReport shows the cost of a SearchCluster over a period, by pool, kind of work, team and namespace.",
     annotation("helm.sh/resource-policy", "keep"),
     printcolumn(name = "Cluster", type_ = "string", json_path = ".spec.cluster"),
     printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),
@@ -32,105 +32,106 @@ use std::collections::BTreeMap;
 )]
 #[serde(rename_all = "camelCase")]
 pub struct CostReportSpec {
-    /// The SearchCluster, in the same namespace.
+    /// Name of the SearchCluster, which must be in the same namespace.
     #[schemars(length(min = 1, max = 40))]
     pub cluster: String,
-    /// The start, such as 2026-01-01T00:00:00Z. Left out: that of the month which until ends, or in which this object was made.
+    /// Start of the period (inclusive), such as 2026-01-01T00:00:00Z. Default: the start of the UTC month in which the period ends or, if until
+    /// is also unset, in which this object was created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("format" = "date-time"))]
     pub since: Option<String>,
-    /// The end, excluded. Left out: that of the month in which the period starts.
+    /// End of the period (exclusive). Default: the end of the UTC month in which the period starts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("format" = "date-time"))]
     pub until: Option<String>,
-    /// Until the period is over, the report is computed again after so many hours. Left out: only now, and when it is over.
+    /// Hours between recomputations while the period is open. Default: the report is computed once now and once after the period ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 744))]
     pub refresh_hours: Option<i32>,
 }
 
-/// The costs, in US dollars. Each list adds up to the total.
+/// The computed costs, in US dollars. Each breakdown adds up to the total.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CostReportStatus {
-    /// Waiting, Open (the period goes on), Final or Failed.
+    /// Waiting (cannot be computed yet), Open (the period has not ended), Final (the period has ended) or Failed (the spec is invalid).
     pub phase: String,
-    /// The start of the period, widened to the whole hour.
+    /// Start of the period, rounded down to a whole hour.
     pub since: String,
-    /// Its end, likewise.
+    /// End of the period, rounded up to a whole hour.
     pub until: String,
-    /// When the report was computed.
+    /// Time at which the report was last computed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub computed_at: Option<String>,
-    /// Everything.
+    /// Total cost in US dollars, with six decimals.
     pub total: String,
-    /// By pool.
+    /// Cost by pool.
     pub pools: Vec<CostLine>,
-    /// By kind of work.
+    /// Cost by kind of work: ingest, storage, queries, embedding, gpu, overhead or idle.
     pub kinds: Vec<CostLine>,
-    /// By team: the largest 99, and the others.
+    /// Cost by team. With more than 100 teams, the largest 99 are listed and the rest are summed as (others).
     pub teams: Vec<CostLine>,
-    /// By namespace, likewise.
+    /// Cost by namespace. With more than 100 namespaces, the largest 99 are listed and the rest are summed as (others).
     pub namespaces: Vec<CostLine>,
-    /// The source and date of each price list that held.
+    /// Source and date of each price list in effect during the period.
     pub prices: Vec<String>,
-    /// Ready: whether the report was computed. Its message says why it may be too low.
+    /// Ready is True when the report has been computed. Its message lists any reasons why the total may be too low.
     #[schemars(length(max = 4))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".to_owned()]))]
     pub conditions: Vec<Condition>,
 }
 
-/// A part of the total.
+/// One item of a cost breakdown.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CostLine {
-    /// Whose.
+    /// Name of the pool, kind of work, team or namespace.
     pub name: String,
-    /// US dollars, with six decimals.
+    /// Cost in US dollars, with six decimals.
     pub cost: String,
 }
 
-/// How the costs of a cluster are worked out.
+/// Settings for computing the costs of a cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Costs {
-    /// US dollars, from now on. Left out: the prices that the cluster has, at first the built-in ones.
+    /// Prices in US dollars. Changes apply from now on, not retroactively. Default: the cluster's current prices, initially built-in estimates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prices: Option<PriceList>,
-    /// By pool (indexer, embedder, metadata), where it has nodes to itself: an hour of such a node, charged in place of what its pods request.
+    /// Hourly node price by pool (indexer, embedder or metadata), for pools with dedicated nodes. Charged instead of the pods' resource requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("maxProperties" = 10))]
     pub node_hour: Option<BTreeMap<String, Price>>,
-    /// The label of a LogNamespace that names its team: team, if left out.
+    /// Label on a LogNamespace that names its team. Default: team.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 317))]
     pub team_label: Option<String>,
 }
 
-/// A price list.
+/// A price list in US dollars. Each price is a string, such as "0.023".
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PriceList {
-    /// Where the prices come from.
+    /// Source of the prices, shown in reports.
     #[schemars(length(min = 1, max = 300))]
     pub source: String,
-    /// When they were read there, such as "2026-01-31".
+    /// Date on which the prices were taken from the source, such as "2026-01-31".
     #[schemars(extend("format" = "date"))]
     pub as_of: String,
-    /// A requested core.
+    /// Price per hour of one requested CPU core, as a string such as "0.032".
     pub cpu_core_hour: Price,
-    /// Requested memory.
+    /// Price per hour of one requested GiB of memory.
     pub memory_gib_hour: Price,
-    /// Persistent volumes.
+    /// Price per month of one GiB of persistent volume.
     pub volume_gib_month: Price,
-    /// The object store.
+    /// Price per month of one GiB in the object store.
     pub storage_gib_month: Price,
-    /// GET and HEAD requests.
+    /// Price of 1,000 GET or HEAD requests to the object store.
     pub thousand_gets: Price,
-    /// PUT and LIST requests.
+    /// Price of 1,000 PUT or LIST requests to the object store.
     pub thousand_puts: Price,
 }
 
-/// US dollars as text, such as "0.023".
+/// US dollars as a string, such as "0.023".
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Price(pub String);

@@ -8,7 +8,7 @@ fn the_committed_definitions_are_those_of_the_types() {
         std::fs::write(path, yaml()).unwrap();
     }
     let committed = std::fs::read_to_string(path).unwrap_or_default();
-    assert!(committed == yaml(), "charts/siltstone/crds.yaml is not what the types say: run this test once with SILTSTONE_BLESS=1");
+    assert!(committed == yaml(), "charts/siltstone/crds.yaml is out of date: run this test once with SILTSTONE_BLESS=1");
 }
 
 #[test]
@@ -24,7 +24,7 @@ fn ten_lines_are_enough_for_a_cluster() {
     assert_eq!(cluster.spec.store.url(), "s3://logs?endpoint=http://s3:8333");
 }
 
-/// The API server refuses a definition whose rules might cost too much, and rules over texts and lists without a bound cost most.
+/// The API server rejects a CRD whose rules may be too expensive, and rules on unbounded strings and lists cost the most.
 #[test]
 fn every_text_with_a_rule_has_a_bound() {
     fn look(path: &str, schema: &serde_json::Value) {

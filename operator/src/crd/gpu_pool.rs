@@ -5,64 +5,64 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 use siltstone_cost::budget::{BudgetError, HARD_QUERY_MS_DEFAULT, Policy, Schedule};
 
-/// A decimal number above zero.
+/// A positive decimal number.
 const AMOUNT_RULE: &str = "self.matches('^[0-9]{1,9}([.][0-9]{1,6})?$') && self.matches('[1-9]')";
-const AMOUNT_HELP: &str = "write an amount above zero in quotes, such as '4.10'";
+const AMOUNT_HELP: &str = "must be a positive amount in quotes, such as '4.10'";
 
-/// Workers that take hard vector searches at peak hours, within a budget.
+/// GPU workers that run expensive vector searches during peak hours, within a budget.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GpuPool {
-    /// The peak hours, such as Mon-Fri 09:00-18:00.
+    /// Peak hours during which workers run, such as "Mon-Fri 09:00-18:00" or "Sat,Sun 22:00-02:00". Hours without days apply to every day.
     #[schemars(length(min = 1, max = 14), inner(length(max = 40)))]
     #[x_kube(validation = Rule::new("self.all(peak, peak.matches('^((Mon|Tue|Wed|Thu|Fri|Sat|Sun)[-, ])*[0-2]?[0-9]:[0-5][0-9]-[0-2]?[0-9]:[0-5][0-9]$'))")
-        .message("write days and hours, such as Mon-Fri 09:00-18:00"))]
+        .message("each entry must be days and hours, such as Mon-Fri 09:00-18:00"))]
     pub schedule: Vec<String>,
-    /// The time zone of peaks, days and months, such as Europe/Berlin.
+    /// IANA time zone for peak hours and for the boundaries of days and months, such as Europe/Berlin.
     #[schemars(length(min = 1, max = 64))]
     pub time_zone: String,
-    /// What one worker costs an hour, all included.
+    /// Total hourly price of one worker, as a string such as "4.10".
     #[schemars(length(max = 16))]
     #[x_kube(validation = Rule::new(AMOUNT_RULE).message(AMOUNT_HELP))]
     pub price_per_hour: String,
-    /// The most that a day may cost.
+    /// Maximum spending per calendar day, as a string in the same currency as pricePerHour.
     #[schemars(length(max = 16))]
     #[x_kube(validation = Rule::new(AMOUNT_RULE).message(AMOUNT_HELP))]
     pub daily_cap: String,
-    /// The most that a month may cost.
+    /// Maximum spending per calendar month, as a string in the same currency as pricePerHour.
     #[schemars(length(max = 16))]
     #[x_kube(validation = Rule::new(AMOUNT_RULE).message(AMOUNT_HELP))]
     pub monthly_cap: String,
-    /// So many workers run at a peak, if the caps pay for them: 1, if left out. Each asks for one nvidia.com/gpu.
+    /// Number of workers during peak hours, as far as the caps allow. Each worker requests one nvidia.com/gpu. Default: 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 16))]
     pub max_replicas: Option<i32>,
-    /// Workers start so long before a peak: 10, if left out. That time is paid for, too.
+    /// Minutes before a peak at which workers start and load indexes. This time counts against the caps. Default: 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 120))]
     pub warmup_minutes: Option<i32>,
-    /// A search is hard when the CPU is expected to take so long for it: 50, if left out.
+    /// Estimated CPU time in milliseconds at which a vector search counts as hard and is sent to the pool. Default: 50.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 3_600_000))]
     pub hard_query_millis: Option<i32>,
-    /// cuda (the default), or cpu to try the pool on nodes that only pretend to have a GPU.
+    /// Compute backend: cuda, or cpu to try the pool on nodes that advertise a GPU without having one. Default: cuda.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 4))]
-    #[x_kube(validation = Rule::new("self in ['cuda', 'cpu']").message("write cuda or cpu"))]
+    #[x_kube(validation = Rule::new("self in ['cuda', 'cpu']").message("must be cuda or cpu"))]
     pub backend: Option<String>,
-    /// CPU and memory of each worker.
+    /// Compute resources of each worker. Default: requests of 1 CPU and 4Gi of memory, and a memory limit of 14Gi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
-    /// Where workers run, in place of spec.pods.
+    /// Scheduling and image pull settings for workers. If set, replaces spec.pods entirely. Default: spec.pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pods: Option<Pods>,
 }
 
 impl GpuPool {
-    /// What the metadata group is told.
+    /// Returns the policy to store in the metadata group.
     ///
     /// # Errors
-    /// [`BudgetError`] for what the schema cannot check, such as the name of the zone.
+    /// [`BudgetError`] for values that the schema cannot validate, such as the time zone name.
     pub fn policy(&self) -> Result<Policy, BudgetError> {
         Ok(Policy {
             schedule: Schedule::new(&self.schedule, &self.time_zone)?,
@@ -73,13 +73,13 @@ impl GpuPool {
         })
     }
 
-    /// How many workers run at most.
+    /// Returns the maximum number of workers.
     #[must_use]
     pub fn replicas(&self) -> usize {
         self.max_replicas.map_or(1, i32::unsigned_abs) as usize
     }
 
-    /// How long before a peak they start.
+    /// Returns how long before a peak the workers start.
     #[must_use]
     pub fn warmup_ms(&self) -> i64 {
         i64::from(self.warmup_minutes.unwrap_or(10)) * 60_000

@@ -1,10 +1,10 @@
-//! `LogNamespace`: how long the logs of one Kubernetes namespace are kept.
+//! `LogNamespace`: the log retention of one Kubernetes namespace.
 
 use super::Condition;
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
-/// How long logs of this namespace are kept, where that differs from the cluster's retention.
+/// Log settings of this namespace that override those of the SearchCluster.
 #[derive(CustomResource, KubeSchema, Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[kube(
     group = "siltstone.dev",
@@ -15,9 +15,9 @@ use serde::{Deserialize, Serialize};
     namespaced,
     status = "LogNamespaceStatus",
     derive = "PartialEq",
-    doc = "How logs of one namespace are kept. Its name is default. Who may create lognamespaces/entries in a namespace may write its logs.",
+    doc = "LogNamespace configures log retention for one Kubernetes namespace. It must be named default. Permission to create lognamespaces/entries in a namespace allows writing its logs.",
     annotation("helm.sh/resource-policy", "keep"),
-    validation = Rule::new("self.metadata.name == 'default'").message("a namespace has one LogNamespace: name it default"),
+    validation = Rule::new("self.metadata.name == 'default'").message("the name must be default: a namespace has only one LogNamespace"),
     printcolumn(name = "Retention", type_ = "string", json_path = ".spec.retention"),
     printcolumn(name = "Applied", type_ = "string", json_path = ".status.conditions[?(@.type==\"Applied\")].status"),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.conditions[?(@.type==\"Applied\")].message"),
@@ -25,18 +25,18 @@ use serde::{Deserialize, Serialize};
 )]
 #[serde(rename_all = "camelCase")]
 pub struct LogNamespaceSpec {
-    /// How long entries are kept, such as 36h, 30d, 2w or 1y, or forever. Left out: as long as the cluster says.
+    /// How long log entries are retained, such as 36h, 30d, 2w, 1y or forever. Older entries are deleted. Default: the SearchCluster's retention.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 10))]
-    #[x_kube(validation = Rule::new("self.matches('^([1-9][0-9]*[hdwy]|forever)$')").message("write a whole number with h, d, w or y, such as 30d, or forever"))]
+    #[x_kube(validation = Rule::new("self.matches('^([1-9][0-9]*[hdwy]|forever)$')").message("must be a whole number followed by h, d, w or y, such as 30d, or forever"))]
     pub retention: Option<String>,
 }
 
-/// What became of it.
+/// Observed state of the LogNamespace.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LogNamespaceStatus {
-    /// Applied: whether clusters keep entries for so long.
+    /// Applied is True when all SearchClusters have applied the retention.
     #[serde(default)]
     #[schemars(length(max = 4))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".to_owned()]))]

@@ -1,11 +1,11 @@
-//! The resources that people apply: their types, and from them the schema by which the API server refuses what is wrong, with the reason.
+//! The custom resources: their types, and the derived schemas with which the API server rejects invalid objects.
 //!
-//! Fields have no defaults in the schema, and those that are left out are not written back: so a newer operator reads the same from an old object,
-//! and changes nothing of what runs (`cluster::asked`). Defaults are methods beside the fields.
+//! The schemas have no defaults, and unset fields are never written back. A newer operator therefore reads the same values from an old object and
+//! changes nothing that is running (`cluster::asked`). Defaults are implemented as methods on the types.
 //!
-//! What is deliberately not here: what the operator does with them.
+//! Not handled here: reconciling the resources.
 
-#![allow(unreachable_pub, reason = "code that is derived for schemas")]
+#![allow(unreachable_pub, reason = "code derived for schemas")]
 
 mod common;
 mod cost_report;
@@ -31,17 +31,17 @@ pub use status::{LeftVolume, MemberState, MetadataState, SearchClusterStatus};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
 
-/// The definitions of all resources.
+/// Returns all CustomResourceDefinitions.
 #[must_use]
 pub fn all() -> Vec<CustomResourceDefinition> {
     vec![SearchCluster::crd(), LogNamespace::crd(), SearchBackup::crd(), CostReport::crd()]
 }
 
-/// The definitions as `kubectl apply` takes them.
+/// Returns the definitions as YAML for `kubectl apply`.
 #[must_use]
 pub fn yaml() -> String {
     let documents = all().into_iter().map(|definition| {
-        let value = serde_json::to_value(definition).expect("a definition has texts, numbers, lists and maps with texts as keys");
+        let value = serde_json::to_value(definition).expect("a definition is serializable as JSON");
         format!("---\n{}", yaml::write(&value))
     });
     documents.collect()

@@ -1,11 +1,11 @@
-//! `SearchBackup`: a backup of a cluster, taken once or again and again.
+//! `SearchBackup`: a one-time or scheduled backup of a cluster.
 
 use super::{Condition, DeletionPolicy};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A backup.
+/// The cluster to back up, and the schedule and retention of its backups.
 #[derive(CustomResource, KubeSchema, Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[kube(
     group = "siltstone.dev",
@@ -16,9 +16,9 @@ use serde::{Deserialize, Serialize};
     namespaced,
     status = "BackupStatus",
     derive = "PartialEq",
-    doc = "A backup of a SearchCluster in the same namespace. It copies nothing: what it names is kept from being deleted.",
+    doc = "SearchBackup is a one-time or scheduled backup of a SearchCluster. It copies no logs: it protects the objects that it references in the object store from deletion.",
     annotation("helm.sh/resource-policy", "keep"),
-    validation = Rule::new("size(self.metadata.name) <= 100").message("choose a shorter name: 100 characters at most"),
+    validation = Rule::new("size(self.metadata.name) <= 100").message("the name must be at most 100 characters"),
     printcolumn(name = "Cluster", type_ = "string", json_path = ".spec.cluster"),
     printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),
     printcolumn(name = "Newest", type_ = "string", json_path = ".status.newest"),
@@ -30,80 +30,81 @@ use serde::{Deserialize, Serialize};
 )]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
-    validation = Rule::new("self.cluster == oldSelf.cluster").message("a backup belongs to its cluster: make another SearchBackup"),
-    validation = Rule::new("has(self.schedule) == has(oldSelf.schedule)").message("a backup is taken once or by schedule: make another SearchBackup"),
-    validation = Rule::new("!has(self.keep) || has(self.schedule)").message("keep is for backups with a schedule; one that is taken once is kept as long as its SearchBackup")
+    validation = Rule::new("self.cluster == oldSelf.cluster").message("cluster is immutable: create a new SearchBackup"),
+    validation = Rule::new("has(self.schedule) == has(oldSelf.schedule)").message("schedule cannot be added or removed: create a new SearchBackup"),
+    validation = Rule::new("!has(self.keep) || has(self.schedule)").message("keep requires a schedule; a one-time backup is retained for as long as its SearchBackup exists")
 )]
 pub struct SearchBackupSpec {
-    /// The SearchCluster, in the same namespace.
+    /// Name of the SearchCluster, which must be in the same namespace. Immutable.
     #[schemars(length(min = 1, max = 40))]
     pub cluster: String,
-    /// When backups are taken, in UTC, as cron writes it: minute, hour, day, month, weekday. "0 2 * * *" is every night at two. Left out: once, now.
+    /// Cron schedule in UTC (minute, hour, day, month, weekday), such as "0 2 * * *" for every day at 02:00. It can be changed later, but not
+    /// added or removed. Default: one backup, taken immediately.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 100))]
-    #[x_kube(validation = Rule::new("self.matches('^ *([0-9*,/-]+ +){4}[0-9*,/-]+ *$')").message("write five fields of numbers, * , - and /: minute hour day month weekday, such as 0 2 * * *"))]
+    #[x_kube(validation = Rule::new("self.matches('^ *([0-9*,/-]+ +){4}[0-9*,/-]+ *$')").message("must be five cron fields (minute hour day month weekday) using numbers and * , - /, such as 0 2 * * *"))]
     pub schedule: Option<String>,
-    /// How many backups of the schedule are kept: 7, if left out.
+    /// Number of scheduled backups to retain. Older ones are removed. Requires schedule. Default: 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1000))]
     pub keep: Option<i32>,
-    /// Delete (the default): when this object is deleted, so are its backups. Retain: they stay.
+    /// What happens to the backups when this object is deleted: Delete removes them, and Retain keeps them. Default: Delete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<DeletionPolicy>,
 }
 
 impl SearchBackupSpec {
-    /// How many backups of the schedule are kept.
+    /// Returns the number of scheduled backups to retain.
     #[must_use]
     pub fn kept(&self) -> usize {
         self.keep.map_or(7, |keep| usize::try_from(keep).unwrap_or(usize::MAX))
     }
 
-    /// Whether backups go with the object.
+    /// Whether the backups are removed when the object is deleted.
     #[must_use]
     pub fn deletes(&self) -> bool {
         self.deletion_policy.unwrap_or(DeletionPolicy::Delete) == DeletionPolicy::Delete
     }
 }
 
-/// What was taken.
+/// Observed state of the SearchBackup.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupStatus {
-    /// Waiting, Taking, Done or Failed.
+    /// Current phase: Waiting, Taking, Done or Failed.
     #[serde(default)]
     pub phase: String,
-    /// What is waited for, or what failed.
+    /// Reason for the Waiting or Failed phase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
-    /// The name of the newest backup: what restoreFrom takes.
+    /// Name of the newest backup. Use it as spec.restoreFrom.backup of a SearchCluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub newest: Option<String>,
-    /// When it was taken.
+    /// Time at which the newest backup was taken.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "date_time")]
     pub taken_at: Option<String>,
-    /// The size of all that it keeps from being deleted. The living cluster still uses most of it.
+    /// Total size of the objects that the newest backup protects from deletion. The running cluster usually still uses most of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keeps: Option<String>,
-    /// All backups of this object, newest first.
+    /// All completed backups of this object, newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 1000))]
     pub backups: Vec<TakenBackup>,
-    /// Ready: whether the newest backup is there.
+    /// Ready is True when at least one backup has completed and the phase is not Failed.
     #[serde(default)]
     #[schemars(length(max = 4))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".to_owned()]))]
     pub conditions: Vec<Condition>,
 }
 
-/// A backup that the group knows.
+/// A completed backup.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TakenBackup {
-    /// Its name.
+    /// Name of the backup.
     pub name: String,
-    /// When it was taken.
+    /// Time at which the backup was taken.
     pub taken_at: String,
 }
 

@@ -1,98 +1,99 @@
-//! The status of a `SearchCluster`: what is, at a glance and in detail, and the few facts that the operator must remember.
+//! The status of a `SearchCluster`: a summary, details, and the few facts that the operator must persist.
 //!
-//! What is deliberately not here: where a change stands. That is read from what runs.
+//! The progress of a change is not stored here. It is derived from the running workloads.
 
 use super::Condition;
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What the cluster is.
+/// Observed state of the SearchCluster.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SearchClusterStatus {
-    /// The generation of the spec that all this is about.
+    /// The most recent metadata.generation that the operator reconciled without errors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// What is wrong, or what is being done. Empty when all is well.
+    /// Current problem or change in progress. Empty if the cluster is healthy.
     #[serde(default)]
     pub message: String,
-    /// The image of all pods. It stays the same until the spec asks for another, whatever image the operator brings.
+    /// Image used for all pods. It changes only when the spec does, not when the operator is upgraded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// What spec.version was when the image was chosen.
+    /// Value of spec.version when the image was selected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image_of_version: Option<String>,
-    /// The image is that of spec.image. Without it the operator chooses again.
+    /// Whether the image came from spec.image. If so, removing spec.image makes the operator select an image again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub image_is_asked: bool,
-    /// The oldest version that a metadata member runs.
+    /// Oldest Siltstone version that any metadata member is running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// Entries that can be found, rounded, as of some minutes ago.
+    /// Approximate number of searchable log entries. May be several minutes out of date.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entries: Option<String>,
-    /// Bytes on the object store, rounded likewise.
+    /// Approximate size of the data in the object store. May be several minutes out of date.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored: Option<String>,
-    /// The metadata group.
+    /// State of the metadata group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metadata: Option<MetadataState>,
-    /// Indexers that are ready, of those that the spec asks for: 3/3.
+    /// Ready and desired number of indexers, such as 3/3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub indexers: Option<String>,
-    /// The same of the embedders, where the spec asks for any.
+    /// Ready and desired number of embedders. Absent if there are none in the spec.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub embedders: Option<String>,
-    /// What the GPU pool does, and until when.
+    /// Current state of the GPU pool, and until when it lasts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gpu_pool: Option<String>,
-    /// The backup that the cluster was restored from last. It is not restored again while spec.restoreFrom names the same.
+    /// Backup that the cluster was last restored from. It is not restored again while spec.restoreFrom names the same backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored_from: Option<String>,
-    /// Volumes of members that are no more. Nothing uses them; delete them when you are sure.
+    /// Volumes of removed metadata members. They are unused and can be deleted once you no longer need them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100))]
     pub volumes_left: Vec<LeftVolume>,
-    /// Ready: logs are taken in and searched. Progressing: a change is under way; False with another reason than Done: it stands still.
+    /// Ready is True when logs can be ingested and searched. Progressing is True while a change is in progress and, with reason Done, after it
+    /// has completed; it is False when a change has failed, is blocked, or has stalled for more than 10 minutes.
     #[serde(default)]
     #[schemars(length(max = 8))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".to_owned()]))]
     pub conditions: Vec<Condition>,
 }
 
-/// The metadata group.
+/// State of the metadata group.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MetadataState {
-    /// Members with a vote that are up and have caught up, of all with a vote: 3/3.
+    /// Healthy and total number of voting members, such as 3/3.
     #[serde(default)]
     pub quorum: String,
-    /// The life of the group. restoreFrom.owner takes it.
+    /// ID of the group's current incarnation, which changes with every restore. Use it as spec.restoreFrom.owner.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub incarnation: Option<String>,
-    /// All members.
+    /// All members of the group.
     #[serde(default)]
     #[schemars(length(max = 20))]
     pub members: Vec<MemberState>,
 }
 
-/// A member.
+/// A member of the metadata group.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberState {
-    /// Its number, which is part of the names of its pod and volume.
+    /// Member ID, which is part of the names of its pod and volume.
     pub number: i64,
-    /// Whether it has a vote.
+    /// Whether the member is a voter.
     pub votes: bool,
-    /// ready, or what is wrong.
+    /// Either "ready" or a description of the problem.
     pub state: String,
 }
 
-/// A volume that nothing uses.
+/// An unused volume.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LeftVolume {
-    /// The name of the PersistentVolumeClaim.
+    /// Name of the PersistentVolumeClaim.
     pub claim: String,
 }

@@ -1,15 +1,15 @@
-//! JSON values as YAML that people can read: maps in the order of their keys, texts without quotes where that can't be misread.
+//! Writes JSON values as readable YAML, with sorted keys and with strings unquoted where that is unambiguous.
 
 use serde_json::{Map, Value};
 
-/// A document that ends with a line break.
+/// Returns a YAML document that ends with a newline.
 pub(super) fn write(value: &Value) -> String {
     let mut out = String::new();
     block(value, 0, &mut out);
     out
 }
 
-/// What follows `key:` or `-`, with the line break before it where it needs one.
+/// Writes the value that follows `key:` or `-`.
 fn block(value: &Value, indent: usize, out: &mut String) {
     match value {
         Value::Object(map) if !map.is_empty() => entries(map, indent, out),
@@ -19,7 +19,7 @@ fn block(value: &Value, indent: usize, out: &mut String) {
                 out.push_str("- ");
                 let mut nested = String::new();
                 block(item, indent + 2, &mut nested);
-                // The first line of a nested block stands behind the dash.
+                // The first line of a nested block follows the dash.
                 out.push_str(nested.trim_start_matches(' '));
             }
         }
@@ -51,12 +51,12 @@ fn entries(map: &Map<String, Value>, indent: usize, out: &mut String) {
 fn scalar(value: &Value) -> String {
     match value {
         Value::String(value) => text(value),
-        // An empty list or map, a number, true, false, null: the same as in JSON.
+        // Empty lists and maps, numbers, booleans and null are the same as in JSON.
         value => value.to_string(),
     }
 }
 
-/// A text, in quotes unless it is certainly read as the same text without them.
+/// Formats a string, quoting it unless it is certain to parse as the same string without quotes.
 fn text(value: &str) -> String {
     const WORDS: [&str; 9] = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"];
     let is_plain = value.starts_with(|first: char| first.is_ascii_alphabetic())

@@ -1,32 +1,32 @@
-//! The flags that say which Kubernetes, which cluster in it, and who asks.
+//! Flags that select the Kubernetes cluster, the SearchCluster, and the identity to use.
 
 use clap::Args;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-/// The flags that say which Kubernetes, which cluster in it, and who asks.
+/// Flags that select the Kubernetes cluster, the SearchCluster, and the identity to use.
 #[derive(Args, Debug, Clone, Default)]
 pub struct KubernetesArgs {
-    /// The cluster, as NAMESPACE/NAME of its SearchCluster. Left out: the only one there is.
+    /// The SearchCluster, as NAMESPACE/NAME. Default: the only existing one.
     #[arg(long, env = "SILTSTONE_CLUSTER", global = true, value_name = "NS/NAME")]
     pub cluster: Option<NamespacedName>,
-    /// Ask as this ServiceAccount, with a token that is made for it. Left out: as yourself, with the token of your kubeconfig.
+    /// Authenticate as this ServiceAccount, with a newly requested token. Default: the token in your kubeconfig.
     #[arg(long, global = true, value_name = "NS/NAME")]
     pub service_account: Option<NamespacedName>,
-    /// The context of the kubeconfig. Left out: the current one.
+    /// The kubeconfig context. Default: the current context.
     #[arg(long, global = true, value_name = "NAME")]
     pub context: Option<String>,
-    /// The kubeconfig. Left out: what KUBECONFIG names, else ~/.kube/config.
+    /// The kubeconfig file. Default: KUBECONFIG, or else ~/.kube/config.
     #[arg(long, global = true, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
 }
 
-/// The name of an object in its Kubernetes namespace.
+/// The namespace and name of a Kubernetes object.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NamespacedName {
     /// The Kubernetes namespace.
     pub namespace: String,
-    /// The object.
+    /// The object's name.
     pub name: String,
 }
 
@@ -38,7 +38,7 @@ impl FromStr for NamespacedName {
             Some((namespace, name)) if !namespace.is_empty() && !name.is_empty() && !name.contains('/') => {
                 Ok(Self { namespace: namespace.to_owned(), name: name.to_owned() })
             }
-            _ => Err("write NAMESPACE/NAME".to_owned()),
+            _ => Err("expected NAMESPACE/NAME".to_owned()),
         }
     }
 }

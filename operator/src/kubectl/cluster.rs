@@ -1,4 +1,4 @@
-//! Which cluster is meant.
+//! Selects a SearchCluster.
 
 use crate::crd::SearchCluster;
 use crate::kubectl::{Forward, KubectlError, Kubernetes, NamespacedName, Opened};
@@ -7,10 +7,7 @@ use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 
 impl Kubernetes {
-    /// Opens a way to the logs of the chosen cluster.
-    ///
-    /// # Errors
-    /// [`KubectlError`], with what to do.
+    /// Opens a port forward to the selected cluster.
     pub async fn open(&self) -> Result<Opened, KubectlError> {
         let cluster = self.choose().await?;
         let names = Names { namespace: cluster.namespace.clone(), cluster: cluster.name.clone() };
@@ -18,7 +15,7 @@ impl Kubernetes {
         Ok(Opened { forward: Forward::open(&self.client, cluster).await?, authorities, tls_name: names.host() })
     }
 
-    /// The cluster that the user names, or the only one.
+    /// Returns the cluster that the user specified, or the only one.
     async fn choose(&self) -> Result<NamespacedName, KubectlError> {
         if let Some(cluster) = &self.args.cluster {
             return Ok(cluster.clone());
@@ -31,16 +28,16 @@ impl Kubernetes {
         }
     }
 
-    /// The cluster that the user names, or all.
+    /// Returns the cluster that the user specified, or all clusters.
     pub(crate) async fn clusters(&self) -> Result<Vec<SearchCluster>, KubectlError> {
         if let Some(NamespacedName { namespace, name }) = &self.args.cluster {
             let found = Api::namespaced(self.client.clone(), namespace).get(name).await;
-            return found.map(|cluster| vec![cluster]).map_err(|error| KubectlError::api(format!("read SearchCluster {namespace}/{name}"), &error));
+            return found.map(|cluster| vec![cluster]).map_err(|error| KubectlError::api(format!("failed to read SearchCluster {namespace}/{name}"), &error));
         }
         let found = Api::<SearchCluster>::all(self.client.clone()).list(&ListParams::default()).await;
         found.map(|list| list.items).map_err(|error| match error {
             kube::Error::Api(status) if status.code == 404 => KubectlError::NoCluster,
-            error => KubectlError::api("look for clusters (with --cluster NAMESPACE/NAME nobody has to look)", &error),
+            error => KubectlError::api("failed to list SearchClusters (pass --cluster NAMESPACE/NAME to skip this)", &error),
         })
     }
 }

@@ -1,49 +1,49 @@
-//! Why there is no way to a cluster, with what to do.
+//! Errors from connecting to a cluster through Kubernetes.
 
 use crate::kubectl::NamespacedName;
 use siltstone_core::{ErrorKind, with_causes};
 
-/// Why there is no way to a cluster.
+/// An error connecting to a cluster through Kubernetes.
 #[derive(Debug, thiserror::Error)]
 pub enum KubectlError {
-    /// The kubeconfig can't be used.
-    #[error("read the kubeconfig: {reason}")]
+    /// The kubeconfig is invalid or unreadable.
+    #[error("failed to read the kubeconfig: {reason}")]
     Kubeconfig {
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// The API server did not do it.
+    /// A request to the API server failed.
     #[error("{action}: {reason}")]
     Api {
-        /// What was tried.
+        /// The operation that failed.
         action: String,
-        /// What the API server says.
+        /// The API server's message.
         reason: String,
-        /// Whether the user lacks the right.
+        /// Whether the user lacks permission.
         forbidden: bool,
     },
-    /// There is no cluster.
-    #[error("find a cluster: there is no SearchCluster in this Kubernetes; `kubectl explain searchcluster` says how to make one")]
+    /// No SearchCluster exists.
+    #[error("no SearchCluster found in this Kubernetes cluster; see `kubectl explain searchcluster` to create one")]
     NoCluster,
-    /// There are several.
-    #[error("choose a cluster: there are {}; name one with --cluster", names(.found))]
+    /// Several SearchClusters exist, and none was specified.
+    #[error("found several SearchClusters: {}; select one with --cluster", names(.found))]
     SeveralClusters {
         /// Their names.
         found: Vec<NamespacedName>,
     },
-    /// No indexer takes connections.
-    #[error("connect to {cluster}: none of its indexers is ready; `kubectl siltstone status` says why")]
+    /// No indexer is ready.
+    #[error("failed to connect to {cluster}: none of its indexers is ready; run `kubectl siltstone status` for details")]
     NoIndexer {
         /// The cluster.
         cluster: NamespacedName,
     },
     /// The user has no token.
     #[error(
-        "ask as yourself: your kubeconfig has no token, and a certificate can't be shown to Siltstone; ask as a ServiceAccount that may read the logs (--service-account NAMESPACE/NAME), or with a token that the operator of the cluster gave you (--token)"
+        "your kubeconfig has no token, and Siltstone does not accept client certificates; use a ServiceAccount that can read the logs (--service-account NAMESPACE/NAME), or a token from the cluster's administrator (--token)"
     )]
     NoToken,
-    /// No port on this machine.
-    #[error("listen on 127.0.0.1: {0}")]
+    /// No local port could be opened.
+    #[error("failed to listen on 127.0.0.1: {0}")]
     Listen(#[source] std::io::Error),
 }
 
@@ -52,7 +52,7 @@ fn names(found: &[NamespacedName]) -> String {
 }
 
 impl KubectlError {
-    /// What the API server answered when `action` was tried.
+    /// Wraps an API server error. `action` describes what failed.
     pub(crate) fn api(action: impl Into<String>, error: &kube::Error) -> Self {
         let (reason, forbidden) = match error {
             kube::Error::Api(status) => (status.message.clone(), status.code == 403),
@@ -61,7 +61,7 @@ impl KubectlError {
         Self::Api { action: action.into(), reason, forbidden }
     }
 
-    /// What the user should do about it.
+    /// Classifies the error for the caller.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {

@@ -1,4 +1,4 @@
-//! A port of this machine that leads to an indexer, through the API server.
+//! Forwards a local port to an indexer through the API server.
 
 use crate::kubectl::{KubectlError, NamespacedName};
 use k8s_openapi::api::core::v1::Pod;
@@ -9,12 +9,12 @@ use tokio::io::{DuplexStream, copy_bidirectional};
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, JoinSet};
 
-/// The port of gRPC in every indexer.
+/// The gRPC port of every indexer.
 const GRPC: u16 = 7070;
 
-/// A port of this machine that leads to an indexer. It closes when this is dropped.
+/// A local port that is forwarded to an indexer. It closes on drop.
 pub struct Forward {
-    /// The port.
+    /// The local address.
     pub address: SocketAddr,
     serving: JoinHandle<()>,
 }
@@ -26,14 +26,14 @@ impl Drop for Forward {
 }
 
 impl Forward {
-    /// Opens the way once, so that a missing right is told before anything is asked. Each further connection looks for a ready indexer anew.
+    /// Opens the first connection immediately, so that a missing permission is reported early. Each later connection selects a ready indexer again.
     pub(crate) async fn open(client: &Client, cluster: NamespacedName) -> Result<Self, KubectlError> {
         let pods: Api<Pod> = Api::namespaced(client.clone(), &cluster.namespace);
         let first = connect(&pods, &cluster).await?;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(KubectlError::Listen)?;
         let address = listener.local_addr().map_err(KubectlError::Listen)?;
         let serving = tokio::spawn(async move {
-            // Dropped with all its connections.
+            // Dropping the set closes all connections.
             let mut connections = JoinSet::new();
             let mut first = Some(first);
             while let Ok((mut here, _)) = listener.accept().await {
@@ -43,7 +43,7 @@ impl Forward {
                         Some(there) => Ok(there),
                         None => connect(&pods, &cluster).await,
                     };
-                    // Whoever is on this side sees a closed connection, and tells it.
+                    // On failure the client sees a closed connection and reports that.
                     if let Ok(mut there) = there {
                         let _ = copy_bidirectional(&mut here, &mut there).await;
                     }
@@ -57,9 +57,9 @@ impl Forward {
 async fn connect(pods: &Api<Pod>, cluster: &NamespacedName) -> Result<DuplexStream, KubectlError> {
     let labels = format!("app.kubernetes.io/name=siltstone,app.kubernetes.io/component=indexer,app.kubernetes.io/instance={}", cluster.name);
     let found = pods.list(&ListParams::default().labels(&labels)).await;
-    let found = found.map_err(|error| KubectlError::api(format!("look for indexers of {cluster}"), &error))?;
+    let found = found.map_err(|error| KubectlError::api(format!("failed to list the indexers of {cluster}"), &error))?;
     let mut failure = KubectlError::NoIndexer { cluster: cluster.clone() };
-    // Any indexer answers any question, and one on a lost node counts as ready for a while.
+    // Any indexer can serve any query. Try them all, because one on a lost node still appears ready for a while.
     for pod in found.items.iter().filter(|pod| is_ready(pod)) {
         match open_port(pods, cluster, pod).await {
             Ok(stream) => return Ok(stream),
@@ -70,12 +70,12 @@ async fn connect(pods: &Api<Pod>, cluster: &NamespacedName) -> Result<DuplexStre
 }
 
 async fn open_port(pods: &Api<Pod>, cluster: &NamespacedName, pod: &Pod) -> Result<DuplexStream, KubectlError> {
-    let action = format!("open a port of pod {}/{}", cluster.namespace, pod.name_any());
+    let action = format!("failed to forward a port to pod {}/{}", cluster.namespace, pod.name_any());
     let mut forwarder = pods.portforward(&pod.name_any(), &[GRPC]).await.map_err(|error| KubectlError::api(&action, &error))?;
-    forwarder.take_stream(GRPC).ok_or_else(|| KubectlError::Api { action, reason: "the answer has no stream".to_owned(), forbidden: false })
+    forwarder.take_stream(GRPC).ok_or_else(|| KubectlError::Api { action, reason: "the response has no stream".to_owned(), forbidden: false })
 }
 
-/// Whether a pod takes calls, and will go on doing so.
+/// Whether a pod is ready and not terminating.
 pub(crate) fn is_ready(pod: &Pod) -> bool {
     let conditions = pod.status.as_ref().and_then(|status| status.conditions.as_ref());
     pod.metadata.deletion_timestamp.is_none()

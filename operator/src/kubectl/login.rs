@@ -1,4 +1,4 @@
-//! The API server as the user of a kubeconfig sees it, and the token that the user has for it.
+//! Connects to the API server with a kubeconfig, and obtains the user's token.
 
 use crate::kubectl::{KubectlError, KubernetesArgs, NamespacedName};
 use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
@@ -16,27 +16,27 @@ use tonic::codegen::Service;
 use tonic::codegen::http::header::AUTHORIZATION;
 use tonic::codegen::http::{Request, Response};
 
-/// The audience of tokens that are made for Siltstone.
+/// The audience of tokens issued for Siltstone.
 const AUDIENCE: &str = "siltstone";
-/// The shortest time for which the API server makes tokens that everybody takes.
+/// The requested token lifetime: the shortest that is accepted everywhere.
 const TOKEN_SECONDS: i64 = 3_600;
 
-/// The API server, as a user sees it.
+/// A user's connection to the API server.
 pub struct Kubernetes {
     pub(crate) client: Client,
     pub(crate) args: KubernetesArgs,
-    /// The user's token towards the API server, if that is how the user logs in.
+    /// The user's API server token, if the user authenticates with one.
     token: Option<String>,
 }
 
 impl Kubernetes {
-    /// Reads the kubeconfig and logs in. A program that gives the token (an exec plugin) runs once.
+    /// Reads the kubeconfig and logs in. An exec credential plugin runs only once.
     pub async fn login(args: &KubernetesArgs) -> Result<Self, KubectlError> {
         let mut config = config_of(args).await?;
         if let (None, Some(path)) = (&config.auth_info.token, &config.auth_info.token_file) {
-            // The library sends the file's last line break too, which no header takes.
+            // The library would send the file's trailing newline, which is invalid in a header.
             let text =
-                std::fs::read_to_string(path).map_err(|error| KubectlError::Kubeconfig { reason: format!("read token file {path:?}: {error}") })?;
+                std::fs::read_to_string(path).map_err(|error| KubectlError::Kubeconfig { reason: format!("cannot read token file {path:?}: {error}") })?;
             config.auth_info.token = Some(text.trim().to_owned().into());
         }
         let token = match config.auth_layer().map_err(|error| failed(&error))? {
@@ -44,7 +44,7 @@ impl Kubernetes {
             None => None,
         };
         if let Some(token) = &token {
-            // The client would run the program again to get the same.
+            // Otherwise the client would run the plugin again for the same token.
             config.auth_info = AuthInfo { token: Some(token.clone().into()), token_file: None, exec: None, auth_provider: None, ..config.auth_info };
         }
         Ok(Self { client: Client::try_from(config).map_err(|error| failed(&error))?, args: args.clone(), token })
@@ -56,10 +56,10 @@ impl Kubernetes {
         self.client.default_namespace()
     }
 
-    /// What says to Siltstone who asks: the user's own token, or one that is made for a ServiceAccount.
+    /// Returns the token for Siltstone: the user's own, or a new one for a ServiceAccount.
     ///
     /// # Errors
-    /// [`KubectlError::NoToken`], or [`KubectlError::Api`] where none is made.
+    /// [`KubectlError::NoToken`], or [`KubectlError::Api`] if the token request fails.
     pub async fn token(&self) -> Result<String, KubectlError> {
         match &self.args.service_account {
             Some(account) => self.token_for(account).await,
@@ -72,10 +72,10 @@ impl Kubernetes {
             TokenRequestSpec { audiences: Some(vec![AUDIENCE.to_owned()]), expiration_seconds: Some(TOKEN_SECONDS), ..TokenRequestSpec::default() };
         let request = TokenRequest { spec: Some(spec), ..TokenRequest::default() };
         let accounts: Api<ServiceAccount> = Api::namespaced(self.client.clone(), &account.namespace);
-        let action = || format!("ask for a token of ServiceAccount {account}");
+        let action = || format!("failed to request a token for ServiceAccount {account}");
         let made = accounts.create_token_request(&account.name, &PostParams::default(), &request).await;
         let status = made.map_err(|error| KubectlError::api(action(), &error))?.status;
-        let nothing = || KubectlError::Api { action: action(), reason: "the answer has none".to_owned(), forbidden: false };
+        let nothing = || KubectlError::Api { action: action(), reason: "the response has no token".to_owned(), forbidden: false };
         status.and_then(|status| status.token).ok_or_else(nothing)
     }
 }
@@ -89,13 +89,13 @@ async fn config_of(args: &KubernetesArgs) -> Result<Config, KubectlError> {
     let config = match &args.kubeconfig {
         Some(path) => Config::from_custom_kubeconfig(Kubeconfig::read_from(path).map_err(|error| failed(&error))?, &options).await,
         None if args.context.is_some() => Config::from_kubeconfig(&options).await,
-        // In a pod there is no kubeconfig: then it is the pod's ServiceAccount who asks.
+        // A pod has no kubeconfig, so its ServiceAccount is used.
         None => return Config::infer().await.map_err(|error| failed(&error)),
     };
     config.map_err(|error| failed(&error))
 }
 
-/// The token that a login puts on calls: whatever the kubeconfig says about where it comes from.
+/// Returns the bearer token that the auth layer adds to requests, wherever the kubeconfig gets it from.
 async fn token_of(auth: &AuthLayer) -> Option<String> {
     let client = ClientBuilder::new(Echo, "default").with_layer(auth).build();
     let answer = client.send(Request::new(Body::empty())).await.ok()?;
@@ -103,7 +103,7 @@ async fn token_of(auth: &AuthLayer) -> Option<String> {
     Some(value.strip_prefix("Bearer ")?.trim().to_owned())
 }
 
-/// In the place of an API server: gives back the headers that a call has.
+/// A stand-in for the API server that echoes the request headers.
 #[derive(Clone)]
 struct Echo;
 

@@ -1,10 +1,10 @@
-//! `kubectl siltstone`: the state of clusters, and a way to their logs through the API server, for whoever has a kubeconfig and no address.
+//! `kubectl siltstone`: cluster status, and access to logs through the API server for users who have a kubeconfig but no server address.
 //!
-//! [`Kubernetes`] is the API server as the user sees it. [`Kubernetes::open`] chooses a cluster and gives an address on this machine that leads to
-//! one of its indexers, and what its certificate is checked with. [`Kubernetes::token`] says to it who asks. [`Kubernetes::status`] reads what the
-//! operator says and what the pods say.
+//! [`Kubernetes`] is the user's connection to the API server. [`Kubernetes::open`] selects a cluster and returns a local address that is
+//! forwarded to one of its indexers, with the CA certificates to verify it. [`Kubernetes::token`] returns the user's credentials for Siltstone.
+//! [`Kubernetes::status`] reads the status of the clusters and their pods.
 //!
-//! What is deliberately not here: queries and how answers are printed. Those are the ordinary commands, on the address from here.
+//! Not handled here: queries and output formatting. The ordinary commands do that, using the forwarded address.
 
 mod args;
 mod authority;
@@ -19,12 +19,12 @@ pub use error::KubectlError;
 pub use forward::Forward;
 pub use login::Kubernetes;
 
-/// A way to a cluster. It closes when this is dropped.
+/// An open port forward to a cluster. It closes on drop.
 pub struct Opened {
-    /// Where it begins on this machine, and its end.
+    /// The port forward.
     pub forward: Forward,
-    /// The certificates that the indexers' own is checked with (PEM).
+    /// The CA certificates for verifying the indexers, in PEM format.
     pub authorities: String,
-    /// The name for which the indexers' certificate is made.
+    /// The server name in the indexers' certificate.
     pub tls_name: String,
 }

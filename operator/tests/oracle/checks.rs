@@ -1,4 +1,4 @@
-//! Queries whose answers are compared with what was written. A call that fails is an error; a wrong answer is a violation.
+//! Queries whose results are compared with the written entries. A failed call is an error; a wrong result is a violation.
 
 use super::stream::{Ledger, Stream};
 use crate::failure::{Failure, Result, ensure};
@@ -8,13 +8,13 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use tonic::Code;
 
-/// The most rows that one search gives.
+/// The maximum number of rows per search.
 const LIMIT: u32 = 10_000;
 
-/// So many entries are asked for at once, at most: doubled ones fit below the limit, too.
+/// The maximum number of entries per check. Even if all are duplicated, they fit within the limit.
 pub(super) const WINDOW_MAX: usize = 4_000;
 
-/// What an answer broke, if anything.
+/// The violation in a result, if any.
 pub(super) type Violation = Option<Failure>;
 
 async fn count(stream: &Stream, spec: QuerySpec) -> Result<CountResponse> {
@@ -22,7 +22,7 @@ async fn count(stream: &Stream, spec: QuerySpec) -> Result<CountResponse> {
     connection.answer(connection.client().await?.search().count(CountRequest { spec: Some(spec) }).await)
 }
 
-/// Counts all entries. Only a count that asks for the last acknowledgement must have all that came before.
+/// Counts all entries. Only a count with the last commit token must include everything acknowledged before it.
 pub(super) async fn total(stream: &Stream, asks_for_newest: bool) -> Result<Violation> {
     let ledger = if asks_for_newest { stream.ledger.lock().clone() } else { Ledger::default() };
     let spec = QuerySpec { end_ns: None, min_commit: ledger.commit_token, ..stream.spec(&(0..0)) };
@@ -32,7 +32,7 @@ pub(super) async fn total(stream: &Stream, asks_for_newest: bool) -> Result<Viol
     Ok((!is_right).then(|| Failure::new(format!("AK-1, AK-2: {counted} entries are counted, {acknowledged} were acknowledged and {sent} sent"))))
 }
 
-/// Searches and counts entries whose requests have ended: all of them, or those with a word.
+/// Searches and counts entries whose requests have completed: all of them, or those that contain a word.
 pub(super) async fn window(stream: &Stream, numbers: Range<usize>, word: Option<&String>) -> Result<Violation> {
     let ledger = stream.ledger.lock().clone();
     let mut spec = QuerySpec { min_commit: ledger.commit_token.clone(), ..stream.spec(&numbers) };
@@ -55,7 +55,7 @@ fn compare(stream: &Stream, ledger: &Ledger, matching: &BTreeSet<usize>, found: 
     }
     let lost: Vec<_> = matching.difference(&seen).filter(|number| !ledger.unknown.contains(number)).collect();
     ensure!(lost.is_empty(), "AK-1: {} acknowledged entries are not found, from number {} on", lost.len(), lost[0]);
-    // Where all were acknowledged, every view since has the same of them.
+    // If all of them were acknowledged, every later view contains the same ones.
     let is_same_view = found.info.as_ref().map(|info| &info.view) == counted.info.as_ref().map(|info| &info.view);
     if is_same_view || matching.is_disjoint(&ledger.unknown) {
         ensure!(counted.count == seen.len() as u64, "CT-1: {} entries are counted, and {} found", counted.count, seen.len());
@@ -63,7 +63,7 @@ fn compare(stream: &Stream, ledger: &Ledger, matching: &BTreeSet<usize>, found: 
     Ok(())
 }
 
-/// Asks for the writer's own namespace together with one in which it has no rights.
+/// Queries the writer's own namespace together with one for which it has no permission.
 pub(super) async fn scope(stream: &Stream, foreign: &str) -> Result<Violation> {
     let spec = QuerySpec { namespaces: vec![stream.namespace.clone(), foreign.to_owned()], ..QuerySpec::default() };
     match stream.connection.client().await?.search().search(SearchRequest { spec: Some(spec), ..SearchRequest::default() }).await {

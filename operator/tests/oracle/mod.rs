@@ -1,9 +1,9 @@
-//! Writers, readers, and the oracle that knows every acknowledged entry: it checks AK-1, AK-2, CT-1, NS-1 and NS-2 all the time, and every entry
-//! once more at the end.
+//! Writers, readers, and an oracle that knows every acknowledged entry. It continuously checks AK-1, AK-2, CT-1, NS-1 and NS-2, and checks every
+//! entry again at the end.
 //!
-//! Each namespace has two writers. One repeats what was not acknowledged, under the same key: all of it must be there once. The other never repeats:
-//! what was acknowledged must be there once, and the rest once or not at all. One reader counts whatever is there, as a dashboard does; the other
-//! asks for all that was acknowledged, and compares row by row.
+//! Each namespace has two writers. One retries unacknowledged requests with the same key, so all of its entries must be present exactly once. The
+//! other never retries, so its acknowledged entries must be present exactly once and the rest at most once. One reader counts whatever is
+//! visible, as a dashboard does. The other requests everything acknowledged and compares it row by row.
 
 mod checks;
 mod stream;
@@ -28,41 +28,41 @@ use stream::Stream;
 use timeline::{Calls, Timeline};
 use tokio::task::JoinSet;
 
-/// Between two calls of a writer or reader.
+/// The pause between two calls of a writer or reader.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// So many entries are compared at once while writers are at work.
+/// The number of entries per check while writers are running.
 const WINDOW: usize = 300;
 
-/// What is written.
+/// The workload.
 pub(crate) struct Load {
-    /// Two at least.
+    /// At least two.
     pub(crate) namespaces: usize,
     pub(crate) request_entries: usize,
     /// Each writer gets a share of them.
     pub(crate) lines: Vec<Line>,
-    /// Of the readers' choices.
+    /// The seed for the readers' choices.
     pub(crate) seed: u64,
 }
 
 impl Load {
-    /// Enough to notice a pause or a loss.
+    /// A load that is just enough to detect a pause or a loss.
     pub(crate) fn light() -> Self {
         Self { namespaces: 2, request_entries: 5, lines: own_lines(5_000), seed: 1 }
     }
 }
 
-/// What callers noticed since a moment.
+/// The client-visible impact since some point in time.
 pub(crate) struct Stopped {
-    /// The longest time in which a keyed writer got no acknowledgement.
+    /// The longest time without an acknowledgement for a keyed writer.
     pub(crate) writes: Duration,
-    /// The longest time in which no count was answered.
+    /// The longest time without a successful count.
     pub(crate) reads: Duration,
     /// Why keyed writes failed.
     pub(crate) write_failures: Vec<String>,
-    /// The same counts over and over, so what they need is cached.
+    /// Repeated identical counts, whose data is cached.
     pub(crate) counts: Calls,
-    /// Reads of the newest entries, and of any.
+    /// Reads of the newest entries and of random ones.
     pub(crate) checks: Calls,
 }
 
@@ -119,7 +119,7 @@ impl Shared {
     }
 
     async fn check(self: Arc<Self>, mut random: StdRng) {
-        // Streams come in pairs, so the one after the next is of another namespace.
+        // Streams come in pairs, so the one after the next belongs to another namespace.
         for (stream, foreign) in self.streams.iter().cycle().zip(self.streams.iter().cycle().skip(2)) {
             self.pause().await;
             let ended = stream.ledger.lock().ended;
@@ -139,17 +139,14 @@ impl Shared {
     }
 }
 
-/// Writers and readers at work.
+/// The running writers and readers.
 pub(crate) struct Oracle {
     shared: Arc<Shared>,
     tasks: JoinSet<()>,
 }
 
 impl Oracle {
-    /// Begins to write and read, and waits until that works.
-    ///
-    /// # Errors
-    /// When it does not.
+    /// Starts writing and reading, and waits until both succeed.
     pub(crate) async fn start(nodes: &Nodes, server: &Arc<Server>, load: Load) -> Result<Self> {
         let client = nodes.client().await?;
         let mut streams = Vec::new();
@@ -172,7 +169,7 @@ impl Oracle {
         Ok(oracle)
     }
 
-    /// What callers noticed since a moment.
+    /// Returns the client-visible impact since `since`.
     pub(crate) fn stopped(&self, since: Instant) -> Stopped {
         let shared = &self.shared;
         Stopped {
@@ -184,21 +181,18 @@ impl Oracle {
         }
     }
 
-    /// Stops writing and reading for a while, or goes on.
+    /// Pauses or resumes writing and reading.
     pub(crate) fn hold(&self, is_held: bool) {
         self.shared.is_held.store(is_held, Ordering::Relaxed);
     }
 
-    /// Waits until every writer and reader has begun a call from now on that succeeded.
-    ///
-    /// # Errors
-    /// When calls fail for long, with the last error; or when an answer was wrong.
+    /// Waits until every writer and reader has completed a call that began after now. Fails on a wrong result, or if calls keep failing.
     pub(crate) async fn works(&self) -> Result<()> {
         let (shared, since) = (&self.shared, Instant::now());
         until("writes and reads succeed", LONG, async || {
             for timeline in shared.streams.iter().map(|stream| &stream.writes).chain([&shared.counts, &shared.checks]) {
                 let calls = timeline.since(since);
-                // The first may have been on its way already.
+                // The first call may already have been in flight.
                 ensure!(calls.succeeded >= 2, "calls fail: {}", calls.failures.last().map_or("they have no answer", String::as_str));
             }
             Ok(Some(()))
@@ -213,10 +207,7 @@ impl Oracle {
         Ok(())
     }
 
-    /// Ends the writers, and compares all that they know with what is there.
-    ///
-    /// # Errors
-    /// When an entry is lost or doubled, with its number.
+    /// Stops the writers and compares their ledgers with the stored entries. The error names any lost or duplicated entry.
     pub(crate) async fn judge(mut self) -> Result<String> {
         self.works().await?;
         self.tasks.shutdown().await;

@@ -1,4 +1,4 @@
-//! The entries of one writer in one namespace, by number from 0, and which of them were acknowledged.
+//! The entries of one writer in one namespace, numbered from 0, and their acknowledgements.
 
 use super::timeline::Timeline;
 use crate::connection::Connection;
@@ -13,29 +13,29 @@ use std::sync::Arc;
 /// The first entry's time.
 const BEGIN_NS: i64 = 1_700_000_000_000_000_000;
 
-/// An entry's time tells its number. All namespaces use the same times and deployments, so rows that cross over would be found.
+/// An entry's timestamp encodes its number. All namespaces use the same timestamps and deployments, so leaked rows would be found.
 const STEP_NS: i64 = 1_000_000;
 
-/// What the writer knows.
+/// The writer's record of its requests.
 #[derive(Clone, Default)]
 pub(super) struct Ledger {
-    /// So many entries were sent.
+    /// The number of entries sent.
     pub(super) sent: usize,
-    /// So many were acknowledged or given up.
+    /// The number of entries acknowledged or abandoned.
     pub(super) ended: usize,
-    /// Those that were given up: each may be there, or come later.
+    /// The abandoned entries. Each may be present, or may appear later.
     pub(super) unknown: BTreeSet<usize>,
-    /// Of the last acknowledgement.
+    /// The token of the last acknowledgement.
     pub(super) commit_token: String,
 }
 
 pub(super) struct Stream {
     pub(super) namespace: String,
-    /// A keyed writer repeats a request until it is acknowledged; another never does.
+    /// A keyed writer retries a request until it is acknowledged. An unkeyed writer never retries.
     pub(super) is_keyed: bool,
-    /// With rights in this namespace alone.
+    /// A connection with permissions in this namespace only.
     pub(super) connection: Arc<Connection>,
-    /// What it writes, over and over.
+    /// The lines that it writes in a loop.
     pub(super) lines: Vec<Line>,
     pub(super) ledger: Mutex<Ledger>,
     pub(super) writes: Timeline,
@@ -54,7 +54,7 @@ impl Stream {
         self.lines[number % self.lines.len()].body.as_bytes()
     }
 
-    /// The query for some of its entries.
+    /// Returns the query for a range of its entries.
     pub(super) fn spec(&self, numbers: &Range<usize>) -> QuerySpec {
         QuerySpec {
             namespaces: vec![self.namespace.clone()],
@@ -65,10 +65,7 @@ impl Stream {
         }
     }
 
-    /// The number of the entry that a row shows.
-    ///
-    /// # Errors
-    /// When this writer wrote no such entry.
+    /// Returns the number of the entry in a row. Fails if this writer wrote no such entry.
     pub(super) fn number_of(&self, row: &Row) -> Result<usize> {
         ensure!(row.namespace == self.namespace, "NS-2: a row of {} was returned", row.namespace);
         ensure!(row.container == self.namespace, "NS-1: a row that was written to {} lies in {}", row.container, row.namespace);
@@ -82,7 +79,7 @@ impl Stream {
             namespace: self.namespace.clone(),
             deployment: self.writer().to_owned(),
             pod: self.lines[number % self.lines.len()].pod.clone(),
-            // It is stored with the row, while the namespace of an answer follows from where the row lies.
+            // The container is stored in the row, whereas a result's namespace is derived from where the row is stored.
             container: self.namespace.clone(),
             timestamp_ns: Some(time_of(number)),
             severity_number: 9,
@@ -91,7 +88,7 @@ impl Stream {
         }
     }
 
-    /// Sends the next request, or the last one again. All requests must have the same number of entries.
+    /// Sends the next request, or retries the last one. All requests must have the same number of entries.
     pub(super) async fn write(&self, entries: usize) {
         let first = self.ledger.lock().ended;
         let numbers = first..first + entries;

@@ -1,4 +1,4 @@
-//! When the calls of a writer or reader succeeded, and when and why they failed.
+//! Records when the calls of a writer or reader succeeded, and when and why they failed.
 
 use crate::failure::Result;
 use parking_lot::Mutex;
@@ -10,10 +10,10 @@ pub(super) struct Timeline {
     failures: Mutex<Vec<(Instant, String)>>,
 }
 
-/// Calls since a moment.
+/// The calls since some point in time.
 pub(crate) struct Calls {
     pub(crate) succeeded: usize,
-    /// Why the others failed.
+    /// The errors of the failed calls.
     pub(crate) failures: Vec<String>,
 }
 
@@ -32,7 +32,7 @@ impl Timeline {
         }
     }
 
-    /// The longest time without a success, from a moment until now.
+    /// Returns the longest time without a success between `from` and now.
     pub(super) fn longest_gap(&self, from: Instant) -> Duration {
         let successes = self.successes.lock();
         let later = &successes[successes.partition_point(|time| *time < from)..];

@@ -1,4 +1,4 @@
-//! Embedders as pods of their own: they come, are scaled and go, and new patterns get their vectors all the while.
+//! Adds, scales and removes dedicated embedder pods, and checks that new patterns get their vectors throughout.
 
 use super::{ROLL, Soak};
 use crate::failure::{Result, ensure};
@@ -17,7 +17,7 @@ impl Soak<'_> {
             let before = quickstart.processes()?;
             let spec = json!({"embedders": {"replicas": replicas}});
             self.event(&format!("the embedders are scaled to {replicas}"), ROLL, async |quickstart| quickstart.patch(&spec)).await?;
-            // The first embedder takes a role from the indexers, and the last gives it back.
+            // Adding the first embedder or removing the last changes the indexers' roles.
             ensure!(replicas < 2 || before.is_subset(&quickstart.processes()?), "pods were restarted for a second embedder");
             self.gets_a_vector(&token, line).await?;
         }

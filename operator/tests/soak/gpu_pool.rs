@@ -1,5 +1,5 @@
-//! A peak of the GPU pool, on nodes that pretend to have a GPU and with the CPU backend: the worker is there before the peak, hard searches move to
-//! it, the cap ends it in the midst of the peak (BG-1), and searches come back. None fails, and all have the same rows.
+//! Tests one peak of the GPU pool, with the CPU backend on nodes that only advertise a GPU. The worker starts before the peak, hard searches move
+//! to it, the cap stops it during the peak (BG-1), and searches move back. No search fails, and all return the same rows.
 
 use super::Soak;
 use crate::failure::{Context, Result, ensure};
@@ -17,9 +17,9 @@ const NAMESPACE: &str = "vectors";
 /// Enough full chunks for an index.
 const ROWS: usize = 13_000;
 const DIMENSION: usize = 16;
-/// The peak begins at the first full minute that is so far away.
+/// The peak begins at the first full minute that is at least this far ahead.
 const WARMUP_S: i64 = 30;
-/// The cap pays for so much of the peak.
+/// The seconds of the peak that the cap pays for.
 const PAID_S: i64 = 65;
 
 impl Soak<'_> {
@@ -34,7 +34,7 @@ impl Soak<'_> {
         asker.until("cpu.").await?;
         let before = quickstart.processes()?;
 
-        // A second costs 1. In this zone it is noon, so that no day ends meanwhile.
+        // A second costs 1. It is noon in this zone, so the day does not end during the test.
         let now_s = SystemClock.now_ms() / 1_000;
         let minute = (now_s % 3_600 + WARMUP_S) / 60 + 1;
         let (start, cap) = (format!("{}:{:02}", 12 + minute / 60, minute % 60), minute * 60 - now_s % 3_600 + PAID_S);
@@ -68,7 +68,7 @@ impl Soak<'_> {
 struct Asker {
     client: Client,
     spec: QuerySpec,
-    /// Bodies and distances of the first answer.
+    /// The bodies and distances of the first result.
     first: Option<Vec<(Vec<u8>, Option<f32>)>>,
     searches: usize,
     on_gpu: usize,
@@ -95,7 +95,7 @@ impl Asker {
         Ok(Self { client, spec, first: None, searches: 0, on_gpu: 0 })
     }
 
-    /// Asks until an answer says that it ran there, and why. A failure is not waited out.
+    /// Repeats the search until a response reports the expected location and reason. Failures are not retried.
     async fn until(&mut self, expected: &str) -> Result<()> {
         let begun = Instant::now();
         loop {

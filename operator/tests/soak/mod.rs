@@ -1,5 +1,5 @@
-//! What happens to a cluster in its first years, in an hour: every event is watched by the oracle, and writes and reads may stop no longer than
-//! they did when a person who knew the program ran it by hand.
+//! Years of a cluster's operational events in one hour. The oracle watches every event, and writes and reads may pause no longer than they did
+//! when an expert ran the cluster manually.
 
 mod embedders;
 mod gpu_pool;
@@ -20,18 +20,18 @@ use serde_json::json;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// What passes between two acknowledgements when nothing is wrong, with some room: an indexer gathers entries before it flushes them.
+/// The normal gap between two acknowledgements, with some margin. An indexer buffers entries before it flushes them.
 const SLACK: Duration = Duration::from_secs(1);
 
-/// Writes and reads go on so soon after the object store is back.
+/// The seconds within which writes and reads must resume after the object store returns.
 const AFTER_STORE: f64 = 3.0;
 
-/// How long writes and reads may stop while pods are replaced one by one, in seconds.
+/// The seconds for which writes and reads may pause during a rolling update.
 const ROLL: (f64, f64) = (1.0, 0.0);
 
 type Part = for<'s> fn(&'s mut Soak<'_>) -> LocalBoxFuture<'s, Result<()>>;
 
-/// Each begins and ends with three metadata members and one indexer.
+/// Each scenario begins and ends with three metadata members and one indexer.
 const PARTS: [(&str, Part); 17] = [
     ("sizes", |soak| Box::pin(soak.sizes())),
     ("metadata-pods", |soak| Box::pin(soak.metadata_pods())),
@@ -60,14 +60,11 @@ struct Soak<'n> {
     teller: Teller,
     members: usize,
     version: &'static str,
-    /// Events that did not end, or after which writes or reads stopped for too long.
+    /// Events that did not complete, or that paused writes or reads for too long.
     wrong: Vec<String>,
 }
 
-/// Runs the parts that are named, with commas between them, or all; gives the number of events.
-///
-/// # Errors
-/// When something is lost, does not mend, or took too long.
+/// Runs the comma-separated scenarios, or all of them, and returns the number of events. Fails on data loss, no recovery, or a long pause.
 pub(crate) async fn run(nodes: &Nodes, seed: u64, names: Option<&str>) -> Result<usize> {
     let all = PARTS.map(|(name, _)| name).join(",");
     let find = |name: &str| PARTS.iter().find(|(known, _)| *known == name).context(format!("there is no part {name:?}, only {all}"));
@@ -91,7 +88,7 @@ pub(crate) async fn run(nodes: &Nodes, seed: u64, names: Option<&str>) -> Result
 }
 
 impl Soak<'_> {
-    /// What goes wrong ends nothing: what comes after it may find more.
+    /// Records a failure and continues, because later scenarios may find more.
     fn note(&mut self, outcome: Result<()>) {
         if let Err(error) = outcome {
             println!("         failed: {error}");
@@ -100,7 +97,7 @@ impl Soak<'_> {
         }
     }
 
-    /// Lets something happen, waits until all is well again, and tells how long writes and reads stopped; `most` is how long they may, in seconds.
+    /// Runs an event, waits for recovery, and prints how long writes and reads paused. `most` has the allowed pauses in seconds.
     async fn event(&mut self, what: &str, most: (f64, f64), act: impl AsyncFnOnce(Quickstart<'_>) -> Result<()>) -> Result<()> {
         self.oracle.works().await?;
         let since = Instant::now();
@@ -161,7 +158,7 @@ impl Soak<'_> {
         self.delete_all("indexer", (5.0, 8.0)).await?;
         self.event("the indexer is killed twice", (32.0, 36.0), async |quickstart| {
             for _ in 0..2 {
-                // A pod whose process was killed a moment ago may still be called ready.
+                // A pod whose process was just killed may still be reported as ready.
                 until("an indexer that runs is killed", LONG, async || {
                     let indexer = quickstart.pods()?.into_values().find(|pod| pod.component == "indexer" && pod.is_ready);
                     indexer.map(|pod| quickstart.nodes.signal_pod("KILL", &pod.uid)).transpose()
@@ -173,7 +170,7 @@ impl Soak<'_> {
         .await
     }
 
-    /// An image that goes back and forth makes every pod start anew.
+    /// Alternates the image, which restarts every pod.
     fn next_version(&mut self) -> &'static str {
         self.version = if self.version == NEW { OLD } else { NEW };
         self.version
@@ -184,7 +181,7 @@ impl Soak<'_> {
         self.event("all pods get a new image", ROLL, async |quickstart| quickstart.patch(&spec)).await
     }
 
-    /// Takes a backup, and gives its name in the store.
+    /// Takes a backup and returns its name in the store.
     async fn backup(&self, name: &str) -> Result<String> {
         let nodes = self.quickstart.nodes;
         nodes.apply(&json!([{"apiVersion": "siltstone.dev/v1alpha1", "kind": "SearchBackup",
@@ -201,7 +198,7 @@ impl Soak<'_> {
                     quickstart.nodes.kubectl(&["scale", "deployment/s3", "-n", NAMESPACE, &format!("--replicas={count}"), "--timeout=60s"])
                 };
                 scale("0")?;
-                // How long it is away is what is tried.
+                // A fixed sleep, because the length of the outage is what is tested.
                 tokio::time::sleep(away).await;
                 scale("1")?;
                 quickstart.nodes.kubectl(&["rollout", "status", "deployment/s3", "-n", NAMESPACE, "--timeout=180s"]).map(drop)
@@ -224,7 +221,7 @@ impl Soak<'_> {
         .await?;
 
         self.oracle.hold(true);
-        // What is on its way ends by then: an entry that came after the backup would rightly be lost.
+        // Let in-flight writes finish. An entry that arrived after the backup would legitimately be lost.
         tokio::time::sleep(CALL_TIMEOUT).await;
         let name = self.backup("soak").await?;
         let since = Instant::now();
@@ -239,7 +236,7 @@ impl Soak<'_> {
         Ok(())
     }
 
-    /// Ten changes, in each of which the operator is killed at another moment.
+    /// Makes ten changes, killing the operator at a different moment in each.
     async fn operators(&mut self) -> Result<()> {
         let mut random = self.seed;
         for round in 0..10 {
@@ -266,13 +263,13 @@ impl Soak<'_> {
         .await
     }
 
-    /// Nobody restarts anything, and clients go on with the authority that they know.
+    /// Renews the certificate. No pod restarts, and clients continue with the CA that they know.
     async fn certificates(&mut self) -> Result<()> {
         self.event("the certificate is made anew", (0.0, 0.0), async |quickstart| {
             quickstart.nodes.kubectl(&["delete", "secret", &format!("{CLUSTER}-tls"), "-n", NAMESPACE])?;
-            // The next operator looks at once; this one would within ten minutes.
+            // A new operator checks immediately; this one would take up to ten minutes.
             quickstart.kill_operator().await?;
-            // So long may it take until the kubelet has renewed the files.
+            // The kubelet may take this long to update the files.
             tokio::time::sleep(Duration::from_secs(120)).await;
             Ok(())
         })
@@ -305,7 +302,7 @@ impl Soak<'_> {
         quickstart.settled(self.members, self.version).await
     }
 
-    /// A hundred clusters whose pods no node takes: what counts is what the operator needs and asks for.
+    /// Creates a hundred clusters with unschedulable pods, to measure the operator's memory use and request rate.
     async fn many(&mut self) -> Result<()> {
         let cluster = |number: usize| {
             json!({"apiVersion": "siltstone.dev/v1alpha1", "kind": "SearchCluster", "metadata": {"name": format!("many-{number}"), "namespace": "many"},
@@ -329,10 +326,10 @@ impl Soak<'_> {
 
     async fn rest(&mut self) -> Result<()> {
         self.oracle.hold(true);
-        // While logs come, the amounts in the status are corrected every ten minutes.
+        // While logs arrive, the amounts in the status are refreshed every ten minutes.
         self.quickstart.nodes.kubectl(&["delete", "daemonset", "collector", "-n", NAMESPACE, "--cascade=foreground"])?;
         self.quickstart.settled(self.members, self.version).await?;
-        // A minute after the last entry the status has the right numbers, and the operator looks twice a minute.
+        // The status is final a minute after the last entry, and the operator reconciles twice a minute.
         tokio::time::sleep(Duration::from_secs(130)).await;
         let rest = Rest::begin(self.quickstart.nodes, NAMESPACE)?;
         tokio::time::sleep(Duration::from_secs(300)).await;

@@ -1,4 +1,4 @@
-//! The volumes of the metadata group: they grow, and they stay or go with their members as the spec says.
+//! Tests the metadata volumes: they can grow, and are retained or deleted with their members according to the spec.
 
 use super::Soak;
 use crate::failure::{Result, ensure};
@@ -8,7 +8,7 @@ use crate::wait::{LONG, until};
 use serde_json::json;
 
 impl Soak<'_> {
-    /// Volumes here are folders: what is shown ends with the claims, from which a storage driver goes on.
+    /// The volumes here are directories, so the test only checks the claims. A storage driver would take over from there.
     pub(super) async fn growth(&mut self) -> Result<()> {
         let quickstart = self.quickstart;
         let before = quickstart.processes()?;
@@ -27,12 +27,12 @@ impl Soak<'_> {
         ensure!(sizes == "3Gi 3Gi 3Gi", "the claims ask for {sizes}");
         ensure!(quickstart.processes()? == before, "pods were restarted");
         let shrunk = quickstart.patch(&json!({"metadata": {"storage": "1Gi"}}));
-        ensure!(shrunk.is_err_and(|error| error.to_string().contains("can't shrink")), "a smaller size was not refused");
-        // A StatefulSet refuses every change that comes with another size.
+        ensure!(shrunk.is_err_and(|error| error.to_string().contains("cannot shrink")), "a smaller size was not refused");
+        // A StatefulSet rejects any update that also changes the claim size.
         self.roll().await
     }
 
-    /// On a second cluster, since the oracle needs the first.
+    /// Uses a second cluster, because the oracle needs the first.
     pub(super) async fn deletion(&mut self) -> Result<()> {
         let second = Quickstart { name: "second", ..self.quickstart };
         let nodes = second.nodes;
@@ -63,7 +63,7 @@ impl Soak<'_> {
     }
 }
 
-/// Waits until a cluster has so many objects of these kinds.
+/// Waits until a cluster has exactly `count` objects of these kinds.
 async fn are_left(cluster: Quickstart<'_>, kinds: &str, count: usize) -> Result<()> {
     let selector = format!("app.kubernetes.io/instance={}", cluster.name);
     until(&format!("{count} of {kinds} are left"), LONG, async || {

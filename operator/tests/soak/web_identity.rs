@@ -1,5 +1,5 @@
-//! A cluster without keys. Two stand-ins take the place of AWS: an admission policy that gives pods of annotated service accounts a token, as the
-//! webhook of EKS does, and an STS that changes such tokens for the object store's keys.
+//! Tests a cluster without static keys. Two mocks replace AWS: an admission policy that injects a token into pods of annotated ServiceAccounts,
+//! like the EKS webhook, and an STS that exchanges such tokens for object store keys.
 
 use super::{ROLL, Soak};
 use crate::failure::{Context, Result, ensure};
@@ -25,12 +25,12 @@ const ANNOTATION: &str = "eks.amazonaws.com/role-arn";
 const ROLE: &str = "arn:aws:iam::111122223333:role/siltstone";
 const AUDIENCE: &str = "sts.amazonaws.com";
 
-/// Keys end soon, so that pods must renew them while the test looks on.
+/// Keys expire quickly, so that pods must renew them during the test.
 const KEYS_VALID_MS: i64 = 25_000;
 
 struct Sts {
     client: kube::Client,
-    /// How often each service account got keys.
+    /// The number of times each ServiceAccount was granted keys.
     granted: Mutex<BTreeMap<String, usize>>,
 }
 
@@ -49,7 +49,7 @@ impl Sts {
         let review = serde_json::from_value(json!({"spec": {"token": request.web_identity_token, "audiences": [AUDIENCE]}}))?;
         let review = Api::<TokenReview>::all(self.client.clone()).create(&PostParams::default(), &review).await?;
         let user = review.status.and_then(|status| status.user?.username).context("the token is nobody's")?;
-        // The trust policy that deploy/samples/s3.yaml asks for.
+        // The trust policy that deploy/samples/s3.yaml requires.
         let account = user.strip_prefix(&format!("system:serviceaccount:{NAMESPACE}:{CLUSTER}-")).context("the role does not trust this account")?;
         *self.granted.lock().entry(account.to_owned()).or_default() += 1;
 
@@ -57,7 +57,7 @@ impl Sts {
         let key = |name: &str| keys.get(name).map(|value| String::from_utf8_lossy(&value.0)).context("the quickstart has no keys");
         let (id, secret) = (key("AWS_ACCESS_KEY_ID")?, key("AWS_SECRET_ACCESS_KEY")?);
         let expiration = Timestamp::from_millisecond(SystemClock.now_ms() + KEYS_VALID_MS)?;
-        // The quickstart's object store knows no sessions.
+        // The quickstart's object store does not support session tokens.
         Ok(format!(
             "<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>{id}</AccessKeyId>\
              <SecretAccessKey>{secret}</SecretAccessKey><SessionToken></SessionToken><Expiration>{expiration}</Expiration>\
@@ -74,7 +74,7 @@ async fn answer(State(sts): State<Arc<Sts>>, form: String) -> std::result::Resul
     sts.assume_role(&form).await.map_err(|error| (StatusCode::FORBIDDEN, error.to_string()))
 }
 
-/// Gives pods whose service account names a role a token, that role, and the address of our STS.
+/// Injects a token, the role, and the mock STS address into pods whose ServiceAccount names a role.
 fn admission_policy(sts: &str) -> Value {
     let mutation = format!(
         r#"[
@@ -112,14 +112,14 @@ impl Soak<'_> {
         nodes.apply(&admission_policy(&format!("http://{}", listener.local_addr()?)))?;
         let mut serving = JoinSet::new();
         serving.spawn(axum::serve(listener, Router::new().fallback(answer).with_state(sts.clone())).into_future());
-        // The API server reads its policies once a second, and tells nobody.
+        // The API server reloads its policies once a second, and there is no signal to wait for.
         tokio::time::sleep(std::time::Duration::from_secs(5)).await;
 
         let identity = json!({"store": {"secretName": null, "serviceAccountAnnotations": {ANNOTATION: ROLE}}});
         self.event("a web identity takes the place of the keys", ROLL, async |quickstart| quickstart.patch(&identity)).await?;
         let pods = nodes.kubectl(&["get", "pods", "-n", NAMESPACE, "-l", "app.kubernetes.io/name=siltstone", "-o", "json"])?;
         ensure!(!pods.contains("AWS_ACCESS_KEY_ID"), "a pod still has keys");
-        // It shows that the metadata group writes to the store, too.
+        // A backup shows that the metadata group can also write to the store.
         self.backup("web-identity").await?;
         ensure!(sts.granted_to("metadata") > 0, "no metadata member has asked for keys");
         self.event("the keys of the web identity end and are renewed", (0.0, 0.0), async |_| {

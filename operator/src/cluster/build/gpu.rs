@@ -1,4 +1,4 @@
-//! A worker of the GPU pool: a pod of its own for each block of uptime. Its kubelet ends it with the block, also while no operator runs.
+//! GPU workers: one pod per uptime block. The kubelet stops the pod when the block ends, even if no operator is running.
 
 use super::pods::{Process, env, template};
 use super::stateless::{common_env, data_volume, merged, probes};
@@ -8,9 +8,9 @@ use crate::crd::{GpuPool, SearchCluster, Toleration};
 use serde_json::json;
 use siltstone_cost::budget::{Block, DRAIN_MS};
 
-/// The resource, and the taint that nodes with it usually have.
+/// The resource name, which is also the usual taint on GPU nodes.
 const GPU: &str = "nvidia.com/gpu";
-/// Less than `DRAIN_MS`: the rest is for noticing that the time has come.
+/// Less than `DRAIN_MS`. The remainder is for the kubelet to notice the deadline.
 const GRACE_SECONDS: i64 = 5;
 
 /// The name of the pod that a block pays for.
@@ -19,7 +19,7 @@ pub(crate) fn gpu_worker_name(names: &Names, block: &Block) -> String {
     format!("{}-{}", names.of_component(Component::Gpu), block.id)
 }
 
-/// That pod. `members` are the numbers of the metadata group's members.
+/// Builds a worker's pod. `members` are the IDs of the metadata group's members.
 #[must_use]
 pub(crate) fn gpu_worker(cluster: &SearchCluster, pool: &GpuPool, block: &Block, members: &[u64], image: &str, asked: &str) -> Object {
     let names = Names::of(cluster);
@@ -30,7 +30,7 @@ pub(crate) fn gpu_worker(cluster: &SearchCluster, pool: &GpuPool, block: &Block,
     let mut variables = common_env(cluster, Component::Gpu, members, "gpu", 0);
     variables.extend([
         env("SILTSTONE_GPU_BACKEND", pool.backend.as_deref().unwrap_or("cuda")),
-        // The node brings the driver: NVIDIA's container runtime when it is asked, other device plugins in this directory.
+        // The node provides the driver: NVIDIA's container runtime on request, other device plugins in this directory.
         env("NVIDIA_DRIVER_CAPABILITIES", "compute"),
         env("LD_LIBRARY_PATH", "/usr/local/nvidia/lib64"),
     ]);

@@ -1,4 +1,4 @@
-//! Members of the metadata group: a StatefulSet with one pod for each, because a member's number belongs to its volume.
+//! Members of the metadata group. Each has its own single-pod StatefulSet, because a member's ID is tied to its volume.
 
 use super::pods::{Process, env, store_env, template, tls_env};
 use super::{Kind, MEMBER_METRICS_PORT, Object};
@@ -7,19 +7,19 @@ use crate::cluster::observed::Start;
 use crate::crd::SearchCluster;
 use serde_json::{Value, json};
 
-/// The claim of a workload that exists: it can't be changed there.
+/// The volume claim template of an existing StatefulSet, which is immutable.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct KnownVolume {
     /// Its size.
     pub size: String,
-    /// Its class.
+    /// Its storage class.
     pub class: Option<String>,
 }
 
-/// Where a member keeps its data. The volume's own folder may hold others, such as lost+found.
+/// A member's data directory. The volume's root may contain other entries, such as lost+found.
 pub(super) const DATA: &str = "/data/member";
 
-/// A member's workload.
+/// Builds a member's StatefulSet.
 #[must_use]
 pub(crate) fn member(cluster: &SearchCluster, number: u64, image: &str, asked: &str, volume: Option<&KnownVolume>) -> Object {
     let names = Names::of(cluster);
@@ -30,7 +30,7 @@ pub(crate) fn member(cluster: &SearchCluster, number: u64, image: &str, asked: &
         env("SILTSTONE_MEMBER", number.to_string()),
         env("SILTSTONE_LISTEN", listen(MEMBER_PORT)),
         env("SILTSTONE_LISTEN_METRICS", listen(MEMBER_METRICS_PORT)),
-        // For people who run commands in the pod: siltstone metadata status.
+        // For users who run commands in the pod, such as siltstone metadata status.
         env("SILTSTONE_METADATA", format!("{}:{MEMBER_PORT}", names.group_host())),
     ];
     variables.extend(tls_env());
@@ -45,11 +45,11 @@ pub(crate) fn member(cluster: &SearchCluster, number: u64, image: &str, asked: &
             resources: metadata.and_then(|metadata| metadata.resources.as_ref()),
             defaults: ["50m", "128Mi", "1Gi"],
             container: json!({
-                // Whether an empty volume founds a group or waits for one is no part of the template: it is true for a moment only.
+                // The bootstrap mode is not part of the template, because it only applies briefly.
                 "envFrom": [{ "configMapRef": { "name": names.start() } }],
                 "ports": [{ "name": "metadata", "containerPort": MEMBER_PORT }, { "name": "metrics", "containerPort": MEMBER_METRICS_PORT }],
                 "readinessProbe": { "httpGet": { "path": "/healthz", "port": "metrics" }, "periodSeconds": 2, "timeoutSeconds": 3 },
-                // Not its health: that is the group's, and a restart would not mend it.
+                // Not the health endpoint: that reflects the group's health, which a restart would not fix.
                 "livenessProbe": { "tcpSocket": { "port": "metadata" }, "periodSeconds": 10, "timeoutSeconds": 5, "failureThreshold": 6 },
             }),
             pod: json!({ "serviceAccountName": names.of_component(Component::Metadata), "automountServiceAccountToken": false }),
@@ -65,7 +65,7 @@ pub(crate) fn member(cluster: &SearchCluster, number: u64, image: &str, asked: &
         "spec": {
             "serviceName": names.group(),
             "replicas": 1,
-            // A pod that never became ready is replaced as well when the template changes.
+            // Lets a template change also replace a pod that never became ready.
             "podManagementPolicy": "Parallel",
             "persistentVolumeClaimRetentionPolicy": { "whenDeleted": when_deleted, "whenScaled": "Retain" },
             "selector": { "matchLabels": selector },
@@ -76,7 +76,7 @@ pub(crate) fn member(cluster: &SearchCluster, number: u64, image: &str, asked: &
     Object::new(cluster, Component::Metadata, Kind::StatefulSet, names.member(number), asked.to_owned(), body)
 }
 
-/// The claim of a member's volume.
+/// Builds the claim for a member's volume.
 pub(super) fn claim(cluster: &SearchCluster, number: u64, known: Option<&KnownVolume>) -> Value {
     let mut labels = Names::of(cluster).labels(Component::Metadata);
     labels[MEMBER] = json!(number.to_string());
@@ -92,7 +92,7 @@ pub(super) fn claim(cluster: &SearchCluster, number: u64, known: Option<&KnownVo
     json!({ "metadata": { "name": "data", "labels": labels }, "spec": spec })
 }
 
-/// What members with an empty volume do. Who has data already ignores it.
+/// Builds the ConfigMap that determines how members with an empty volume start. Members with data ignore it.
 #[must_use]
 pub(crate) fn start(cluster: &SearchCluster, start: Start) -> Object {
     let names = Names::of(cluster);

@@ -1,7 +1,7 @@
-//! What a cluster consists of in Kubernetes: objects from a SearchCluster. Pure. Objects have only the fields that the operator decides on; the API
-//! server fills in the others, and they stay as they are.
+//! Builds the Kubernetes objects for a SearchCluster. Pure. Objects contain only the fields that the operator manages; the API server fills in
+//! the others, and the operator leaves them alone.
 //!
-//! What is deliberately not here: whether an object is written ([`super::apply`]).
+//! Not handled here: writing the objects ([`super::apply`]).
 
 mod gpu;
 mod metadata;
@@ -40,7 +40,7 @@ pub(crate) const PEER_PORT: u16 = 7073;
 
 /// The kinds of objects that the operator writes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-#[allow(missing_docs, reason = "they are Kubernetes' own")]
+#[allow(missing_docs, reason = "standard Kubernetes kinds")]
 pub(crate) enum Kind {
     ClusterRoleBinding,
     ConfigMap,
@@ -55,7 +55,7 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    /// What the API server calls it.
+    /// Returns the API resource.
     #[must_use]
     pub(crate) fn resource(self) -> ApiResource {
         match self {
@@ -72,7 +72,7 @@ impl Kind {
         }
     }
 
-    /// Whether it belongs to a Kubernetes namespace.
+    /// Whether the kind is namespaced.
     #[must_use]
     pub(crate) const fn is_namespaced(self) -> bool {
         !matches!(self, Self::ClusterRoleBinding)
@@ -86,14 +86,14 @@ pub(crate) struct Object {
     pub kind: Kind,
     /// Its name.
     pub name: String,
-    /// What was asked for, as it stands in its annotation.
+    /// The spec digest, as stored in its annotation.
     pub asked: String,
-    /// The fields that the operator decides on.
+    /// The fields that the operator manages.
     pub body: Value,
 }
 
 impl Object {
-    /// An object of a component. It goes when the cluster goes.
+    /// Creates an object for a component. It is deleted with the cluster.
     fn new(cluster: &SearchCluster, component: Component, kind: Kind, name: String, asked: String, mut body: Value) -> Self {
         let names = Names::of(cluster);
         let resource = kind.resource();
@@ -109,13 +109,13 @@ impl Object {
         Self { kind, name, asked, body }
     }
 
-    /// An object whose change restarts nothing: it is written whenever it would be another, as by a newer operator.
+    /// Creates an object whose changes restart nothing. It is written whenever its content differs, for example after an operator upgrade.
     fn plain(cluster: &SearchCluster, component: Component, kind: Kind, name: String, body: Value) -> Self {
         let asked = digest(&body);
         Self::new(cluster, component, kind, name, asked, body)
     }
 
-    /// With the time at which it is written: what it starts has a while from then on.
+    /// Annotates the object with the write time, from which the progress deadline is measured.
     #[must_use]
     pub(crate) fn changed_at(mut self, now: jiff::Timestamp) -> Self {
         self.body["metadata"]["annotations"][CHANGED_AT] = json!(jiff::Timestamp::from_second(now.as_second()).unwrap_or(now).to_string());
@@ -123,7 +123,7 @@ impl Object {
     }
 }
 
-/// Adds fields; maps are merged.
+/// Merges `from` into `into`, recursing into maps.
 fn merge(into: &mut Value, from: Value) {
     match (into, from) {
         (Value::Object(into), Value::Object(from)) => {

@@ -1,14 +1,14 @@
-//! What stands around the workloads: Services, accounts, budgets of disruptions, and the indexers' right to ask who may do what.
+//! Supporting objects: Services, ServiceAccounts, PodDisruptionBudgets, and the binding that lets indexers check permissions.
 
 use super::{GRPC_PORT, HTTP_PORT, Kind, MEMBER_METRICS_PORT, Object};
 use crate::cluster::names::{Component, MEMBER_PORT, NAMESPACE, Names};
 use crate::crd::SearchCluster;
 use serde_json::json;
 
-/// The role that the chart brings for indexers: create token reviews and access reviews.
+/// The chart's ClusterRole for indexers. It allows creating TokenReviews and SubjectAccessReviews.
 const INDEXER_ROLE: &str = "siltstone-indexer";
 
-/// All of them. Each is written when it is missing, or would be another.
+/// Builds all supporting objects. Each is written if it is missing or differs.
 #[must_use]
 pub(crate) fn parts(cluster: &SearchCluster) -> Vec<Object> {
     let names = Names::of(cluster);
@@ -22,7 +22,7 @@ pub(crate) fn parts(cluster: &SearchCluster) -> Vec<Object> {
         budget(cluster, Component::Indexer),
     ];
     let body = json!({
-        // A namespace's object can't own it, so it is found by these labels when the cluster is gone.
+        // A namespaced object cannot own it, so it is found by these labels after the cluster is deleted.
         "metadata": { "labels": { NAMESPACE: names.namespace } },
         "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": INDEXER_ROLE },
         "subjects": [{ "kind": "ServiceAccount", "name": names.of_component(Component::Indexer), "namespace": names.namespace }],
@@ -36,7 +36,7 @@ fn account(cluster: &SearchCluster, component: Component) -> Object {
     Object::plain(cluster, component, Kind::ServiceAccount, Names::of(cluster).of_component(component), body)
 }
 
-/// Members find each other by it, before any of them is ready.
+/// The Service through which members find each other before any of them is ready.
 fn group_service(cluster: &SearchCluster) -> Object {
     let names = Names::of(cluster);
     let body = json!({ "spec": {
@@ -57,7 +57,7 @@ fn service(cluster: &SearchCluster) -> Object {
     Object::plain(cluster, Component::Indexer, Kind::Service, names.cluster.clone(), body)
 }
 
-/// Its name resolves to every indexer that is ready. A client that knows them all leaves a lost one at once; Kubernetes takes half a minute or more.
+/// Resolves to every ready indexer. A client that knows them all can avoid a lost one immediately; Kubernetes takes half a minute or more.
 fn headless_service(cluster: &SearchCluster) -> Object {
     let names = Names::of(cluster);
     let body = json!({ "spec": {
@@ -68,7 +68,7 @@ fn headless_service(cluster: &SearchCluster) -> Object {
     Object::plain(cluster, Component::Indexer, Kind::Service, names.of_component(Component::Indexer), body)
 }
 
-/// One at a time. One that is sick may always go, or it would hold up the draining of its node for ever.
+/// Allows one disruption at a time. An unhealthy pod can always be evicted, or it would block draining its node forever.
 fn budget(cluster: &SearchCluster, component: Component) -> Object {
     let names = Names::of(cluster);
     let body = json!({ "spec": {

@@ -1,39 +1,39 @@
-//! What pods of all components have in common.
+//! The parts of the pod template that all components share.
 
 use super::merge;
 use crate::cluster::names::{Component, Names};
 use crate::crd::{Pods, Resources, SearchCluster, resources_or};
 use serde_json::{Value, json};
 
-/// The user that the image's program runs as.
+/// The user ID that the container runs as.
 const USER: i64 = 1000;
 
-/// A container and what its pod has besides.
+/// A container, and the additional settings of its pod.
 pub(super) struct Process<'a> {
     pub(super) component: Component,
     pub(super) image: &'a str,
     pub(super) args: Vec<String>,
     pub(super) env: Vec<Value>,
     pub(super) resources: Option<&'a Resources>,
-    /// CPU, memory and the limit of memory, where the spec leaves them open.
+    /// The default CPU request, memory request and memory limit.
     pub(super) defaults: [&'a str; 3],
-    /// Fields of the container.
+    /// Additional container fields.
     pub(super) container: Value,
-    /// Fields of the pod.
+    /// Additional pod fields.
     pub(super) pod: Value,
-    /// Volumes, and where they are mounted.
+    /// Volumes and their mount paths.
     pub(super) volumes: Vec<(Value, &'static str)>,
 }
 
-/// A variable with a value.
+/// Builds an environment variable.
 pub(super) fn env(name: &str, value: impl Into<String>) -> Value {
     json!({ "name": name, "value": value.into() })
 }
 
-/// How a process reaches the object store.
+/// Returns the environment variables for accessing the object store.
 pub(super) fn store_env(cluster: &SearchCluster) -> Vec<Value> {
     let store = &cluster.spec.store;
-    // Without keys the library would ask an address of the node's provider for them. Nobody means that here.
+    // Without keys, the SDK would query the instance metadata service, which is never intended here.
     let mut all = vec![env("SILTSTONE_STORE", store.url()), env("AWS_EC2_METADATA_DISABLED", "true")];
     for key in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] {
         all.extend(store.secret_name.as_ref().map(|name| json!({ "name": key, "valueFrom": { "secretKeyRef": { "name": name, "key": key } } })));
@@ -41,12 +41,12 @@ pub(super) fn store_env(cluster: &SearchCluster) -> Vec<Value> {
     all
 }
 
-/// The certificate of the cluster, for servers and clients.
+/// Returns the environment variables for the cluster's certificate, used by servers and clients.
 pub(super) fn tls_env() -> Vec<Value> {
     vec![env("SILTSTONE_TLS_CA", "/tls/ca.crt"), env("SILTSTONE_TLS_CERT", "/tls/tls.crt"), env("SILTSTONE_TLS_KEY", "/tls/tls.key")]
 }
 
-/// The template of a pod.
+/// Builds a pod template.
 pub(super) fn template(cluster: &SearchCluster, process: Process<'_>) -> Value {
     let names = Names::of(cluster);
     let Process { component, image, args, env, resources, defaults, container, pod, volumes } = process;
@@ -54,7 +54,7 @@ pub(super) fn template(cluster: &SearchCluster, process: Process<'_>) -> Value {
     let mut mounts = vec![json!({ "name": "tls", "mountPath": "/tls", "readOnly": true }), json!({ "name": "tmp", "mountPath": "/tmp" })];
     for (volume, path) in volumes {
         mounts.push(json!({ "name": volume["name"], "mountPath": path }));
-        // One with a name alone comes from the workload's own claims.
+        // A volume with only a name comes from the workload's claim templates.
         all_volumes.extend(volume.as_object().is_some_and(|fields| fields.len() > 1).then_some(volume));
     }
     let mut main = json!({
@@ -64,7 +64,7 @@ pub(super) fn template(cluster: &SearchCluster, process: Process<'_>) -> Value {
         "env": env,
         "resources": resources_or(resources, defaults),
         "securityContext": { "readOnlyRootFilesystem": true, "allowPrivilegeEscalation": false, "capabilities": { "drop": ["ALL"] } },
-        // The last lines of its log are why it ended: status tells them.
+        // The last log lines explain why it exited, and are shown in the status.
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": mounts,
     });
@@ -79,11 +79,11 @@ pub(super) fn template(cluster: &SearchCluster, process: Process<'_>) -> Value {
     json!({ "metadata": { "labels": names.labels(component) }, "spec": spec })
 }
 
-/// Fields of a pod that keep it away from others of its kind, where there are nodes enough.
+/// Returns the pod fields that spread a component's pods over nodes, where possible.
 fn spread(names: &Names, component: Component) -> Value {
     let mut others = json!({ "topologyKey": "kubernetes.io/hostname", "labelSelector": { "matchLabels": names.selector(component) } });
     if matches!(component, Component::Indexer | Component::Embedder) {
-        // Only pods of the same template count: those that a roll is about to end would push the new ones onto one node.
+        // Count only pods of the same template. Those that a rollout is about to stop would push the new ones onto one node.
         merge(&mut others, json!({ "maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway", "matchLabelKeys": ["pod-template-hash"] }));
         return json!({ "topologySpreadConstraints": [others] });
     }
@@ -91,7 +91,7 @@ fn spread(names: &Names, component: Component) -> Value {
     json!({ "affinity": { "podAntiAffinity": { "preferredDuringSchedulingIgnoredDuringExecution": apart } } })
 }
 
-/// Where it runs: as the spec says, else spread over nodes.
+/// Applies the spec's scheduling settings. By default, pods are spread over nodes.
 fn place(spec: &mut Value, pods: Option<&Pods>, names: &Names, component: Component) {
     let default = Pods::default();
     let Pods { node_selector, tolerations, affinity, priority_class_name, image_pull_secrets } = pods.unwrap_or(&default);
@@ -107,7 +107,7 @@ fn place(spec: &mut Value, pods: Option<&Pods>, names: &Names, component: Compon
     }
     let mut all: Vec<Value> = tolerations.iter().flatten().map(|toleration| json!(toleration)).collect();
     if component != Component::Metadata {
-        // It has no data of its own: on a node that is away it is replaced soon, not after five minutes.
+        // Stateless pods on an unavailable node are replaced within seconds, instead of after five minutes.
         let says = |key: &str| tolerations.iter().flatten().any(|toleration| toleration.key.as_deref().is_none_or(|other| other == key));
         for key in ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"] {
             all.extend((!says(key)).then(|| json!({ "key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 5 })));

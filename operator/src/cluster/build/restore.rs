@@ -1,4 +1,4 @@
-//! A pod that makes the data of a group's first member from a backup.
+//! The pod that restores a backup into the data directory of a group's first member.
 
 use super::metadata::{DATA, claim};
 use super::pods::{Process, store_env, template};
@@ -7,7 +7,7 @@ use crate::cluster::names::{BACKUP, Component, MEMBER, Names, RESTORING};
 use crate::crd::{RestoreFrom, SearchCluster};
 use serde_json::json;
 
-/// The volume into which is restored, before its member's workload exists.
+/// Builds the claim to restore into, before its member's StatefulSet exists.
 #[must_use]
 pub(crate) fn restore_volume(cluster: &SearchCluster, number: u64) -> Object {
     let names = Names::of(cluster);
@@ -17,14 +17,14 @@ pub(crate) fn restore_volume(cluster: &SearchCluster, number: u64) -> Object {
         "spec": claim["spec"],
     });
     let mut object = Object::plain(cluster, Component::Metadata, Kind::PersistentVolumeClaim, names.claim(number), body);
-    // It stays when the cluster goes, like all volumes.
+    // Like all volumes, it is retained when the cluster is deleted.
     if let Some(metadata) = object.body["metadata"].as_object_mut() {
         metadata.remove("ownerReferences");
     }
     object
 }
 
-/// The pod. `owner` is the group that is replaced; without one it only tells who that would be, and fails.
+/// Builds the restore pod. `owner` is the incarnation to supersede. Without it, the pod only reports the current owner and fails.
 #[must_use]
 pub(crate) fn restore(cluster: &SearchCluster, number: u64, image: &str, from: &RestoreFrom, owner: Option<&str>, asked: &str) -> Object {
     let names = Names::of(cluster);
@@ -45,7 +45,7 @@ pub(crate) fn restore(cluster: &SearchCluster, number: u64, image: &str, from: &
             defaults: ["50m", "128Mi", "1Gi"],
             container: json!({}),
             pod: json!({
-                // A store that is away for a moment is tried again.
+                // Retry if the store is briefly unavailable.
                 "restartPolicy": "OnFailure",
                 "serviceAccountName": names.of_component(Component::Metadata),
                 "automountServiceAccountToken": false,

@@ -1,4 +1,4 @@
-//! Indexers and embedders: Deployments, whose pods have no data of their own.
+//! Indexers and embedders, which are stateless Deployments.
 
 use super::pods::{Process, env, store_env, template, tls_env};
 use super::{GRPC_PORT, HTTP_PORT, Kind, METRICS_PORT, Object, PEER_PORT};
@@ -7,12 +7,12 @@ use crate::cluster::names::{Component, MEMBER_PORT, Names, PEER_PORT_NAME};
 use crate::crd::SearchCluster;
 use serde_json::{Value, json};
 
-/// The disk cache of an indexer whose spec names none.
+/// The default disk cache size of an indexer.
 const INDEXER_CACHE_BYTES: u64 = 4 << 30;
-/// An embedder reads patterns only, and each of them once.
+/// An embedder reads only patterns, and each of them once.
 const EMBEDDER_CACHE_BYTES: u64 = 256 << 20;
 
-/// The indexers' workload. `members` are the numbers of the metadata group's members.
+/// Builds the indexers' Deployment. `members` are the IDs of the metadata group's members.
 #[must_use]
 pub(crate) fn indexer(cluster: &SearchCluster, members: &[u64], image: &str, asked: &str) -> Object {
     let names = Names::of(cluster);
@@ -52,12 +52,12 @@ pub(crate) fn indexer(cluster: &SearchCluster, members: &[u64], image: &str, ask
             volumes,
         },
     );
-    // One by one, and a new one is ready before an old one goes: the others keep their caches warm meanwhile.
+    // Replace pods one at a time, each after its successor is ready, so that the others keep their caches warm.
     let strategy = json!({ "type": "RollingUpdate", "rollingUpdate": { "maxSurge": 1, "maxUnavailable": 0 } });
     deployment(cluster, Component::Indexer, cluster.spec.indexer_replicas(), asked, &strategy, &template)
 }
 
-/// The embedders' workload.
+/// Builds the embedders' Deployment.
 #[must_use]
 pub(crate) fn embedder(cluster: &SearchCluster, members: &[u64], image: &str, asked: &str) -> Object {
     let names = Names::of(cluster);
@@ -76,7 +76,7 @@ pub(crate) fn embedder(cluster: &SearchCluster, members: &[u64], image: &str, as
             volumes: vec![data_volume(EMBEDDER_CACHE_BYTES)],
         },
     );
-    // No call waits for them, so a roll needs no room for more pods.
+    // No request waits for embedders, so a rollout needs no surge capacity.
     deployment(cluster, Component::Embedder, cluster.spec.embedder_replicas(), asked, &json!({ "type": "Recreate" }), &template)
 }
 
@@ -92,7 +92,7 @@ fn deployment(cluster: &SearchCluster, component: Component, replicas: i32, aske
     Object::new(cluster, component, Kind::Deployment, names.of_component(component), asked.to_owned(), body)
 }
 
-/// A pod that outgrows its volume is evicted, so there is room beyond the cache: for files that are being written, and for partly filled blocks.
+/// A pod that exceeds its volume limit is evicted, so leave headroom beyond the cache for files being written and partly filled blocks.
 pub(super) fn data_volume(cache_bytes: u64) -> (Value, &'static str) {
     let limit_mib = (cache_bytes >> 20) * 5 / 4 + 512;
     (json!({ "name": "data", "emptyDir": { "sizeLimit": format!("{limit_mib}Mi") } }), "/data")
@@ -100,7 +100,7 @@ pub(super) fn data_volume(cache_bytes: u64) -> (Value, &'static str) {
 
 pub(super) fn common_env(cluster: &SearchCluster, pool: Component, members: &[u64], roles: &str, cache_bytes: u64) -> Vec<Value> {
     let names = Names::of(cluster);
-    // The members of today, so that one that hangs is passed over, and the name of all, which holds when they have been replaced.
+    // List the current members, so that a hung one can be skipped, and the group's DNS name, which stays valid after they are replaced.
     let all = [format!("{}:{MEMBER_PORT}", names.group_host())];
     let group: Vec<String> = members.iter().map(|number| names.member_address(*number)).chain(all).collect();
     let mut variables = vec![
@@ -111,7 +111,7 @@ pub(super) fn common_env(cluster: &SearchCluster, pool: Component, members: &[u6
         env("SILTSTONE_CACHE_BYTES", cache_bytes.to_string()),
         env("SILTSTONE_LISTEN_PEERS", format!("0.0.0.0:{PEER_PORT}")),
         json!({ "name": "SILTSTONE_ADVERTISE_HOST", "valueFrom": { "fieldRef": { "fieldPath": "status.podIP" } } }),
-        // No certificate has the address of a pod.
+        // Certificates do not contain pod IPs.
         env("SILTSTONE_PEER_NAME", names.host()),
         env("SILTSTONE_LISTEN_METRICS", format!("0.0.0.0:{METRICS_PORT}")),
     ];
@@ -120,7 +120,7 @@ pub(super) fn common_env(cluster: &SearchCluster, pool: Component, members: &[u6
     variables
 }
 
-/// Over plain HTTP, on the port of the metrics: a kubelet has no certificate.
+/// Probes use plain HTTP on the metrics port, because the kubelet has no client certificate.
 pub(super) fn probes() -> Value {
     let get = |path: &str| json!({ "path": path, "port": "metrics" });
     json!({

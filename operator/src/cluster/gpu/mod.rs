@@ -1,6 +1,6 @@
-//! The GPU pool of a cluster: tells the metadata group its policy, and runs the workers that the budget pays for.
+//! A cluster's GPU pool: stores its policy in the metadata group, and runs the workers that the budget pays for.
 //!
-//! The pool never holds up another step, and has no part in whether a cluster is ready: the CPU answers without it.
+//! The pool never blocks another step and does not affect readiness, because queries fall back to the CPU.
 
 mod plan;
 
@@ -18,21 +18,21 @@ use siltstone_cost::budget::{Account, Budget, DRAIN_MS};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often a cluster is looked at while workers are paid for.
+/// The reconciliation interval while workers are paid for.
 const WHILE_RUNNING: Duration = Duration::from_secs(5);
-/// A pod that should have gone so long ago is on a node that is lost.
+/// A pod that should have terminated this long ago is on a lost node.
 const LOST_MS: i64 = 60_000;
 
-/// What a look at the pool came to.
+/// The outcome of reconciling the pool.
 pub(super) struct PoolState {
-    /// For the status. While there is one, the operator looks after the budget.
+    /// The text for the status. While it is set, the operator manages the budget.
     pub(super) summary: Option<String>,
-    /// When it is to be looked at again at the latest.
+    /// The maximum delay until the next reconciliation.
     pub(super) next_look: Option<Duration>,
 }
 
 impl Act<'_> {
-    /// Starts and stops what is due.
+    /// Starts and stops workers as needed.
     pub(super) async fn gpu_pool(&self, watched: &Watched, failures: &mut Vec<String>) -> PoolState {
         let before = PoolState { summary: self.cluster.status.as_ref().and_then(|status| status.gpu_pool.clone()), next_look: None };
         let mut pods = of_cluster(&watched.pods, self.names);
@@ -41,7 +41,7 @@ impl Act<'_> {
         pods.retain(|pod| is_of(pod, Component::Gpu) && !is_lost(pod));
         let pool = self.cluster.spec.gpu_pool.as_ref();
         failures.extend(pool.and_then(|pool| pool.policy().err()).map(|error| format!("spec.gpuPool: {error}")));
-        // Without the group nothing can be paid for, and what runs ends by its deadline.
+        // Without the group no budget can be reserved, and running workers stop at their deadline.
         let is_live = self.seen.observed.group.as_ref().is_some_and(|group| group.is_live);
         if !is_live || (pool.is_none() && before.summary.is_none() && pods.is_empty()) {
             return before;
@@ -52,11 +52,11 @@ impl Act<'_> {
     async fn run_workers(&self, pods: &[Arc<Pod>]) -> Result<PoolState, StepError> {
         let Self { cluster, names, image, writer, .. } = *self;
         let (pool, now_ms) = (cluster.spec.gpu_pool.as_ref(), self.now.as_millisecond());
-        // Schedule, price and caps are part of it: a pod's deadline was computed from them.
+        // The digest includes the schedule, price and caps, because a pod's deadline was computed from them.
         let asked = digest(&(pool, image, &cluster.spec.store, &cluster.spec.pods, cluster.annotations().get(RESTART)));
         let workers: Vec<Worker> = pods.iter().map(|pod| worker(pod, &asked)).collect();
         let planned = self.seen.members.update_budget(|budget| plan(budget, pool, &workers, |block| gpu_worker_name(names, block), now_ms)).await;
-        let (budget, plan) = planned.map_err(|source| StepError::Group { verb: "keep the budget of the GPU pool".to_owned(), source })?;
+        let (budget, plan) = planned.map_err(|source| StepError::Group { verb: "update the GPU pool's budget".to_owned(), source })?;
         for pod in pods {
             if pod.metadata.deletion_timestamp.is_none() && plan.stop.contains(&pod.name_any()) {
                 writer.delete(names, Kind::Pod, &pod.name_any()).await?;
@@ -77,16 +77,16 @@ fn worker(pod: &Pod, asked: &str) -> Worker {
     Worker { name: pod.name_any(), is_current: is_asked && !has_ended && pod.metadata.deletion_timestamp.is_none() }
 }
 
-/// Without amounts, which would change at every look.
+/// Summarizes the pool. Omits amounts, which would change on every reconciliation.
 fn summary(budget: &Budget, pods: &[Arc<Pod>], now_ms: i64) -> Option<String> {
     let paid_until_ms = budget.ledger.blocks(Account::Uptime).map(|block| block.expires_at_ms.saturating_sub(DRAIN_MS)).max();
-    let Some(schedule) = budget.policy.as_ref().map(|policy| &policy.schedule) else { return paid_until_ms.map(|_| "its workers stop".to_owned()) };
+    let Some(schedule) = budget.policy.as_ref().map(|policy| &policy.schedule) else { return paid_until_ms.map(|_| "stopping workers".to_owned()) };
     if let Some(until_ms) = paid_until_ms {
         let (ready, paid) = (pods.iter().filter(|pod| is_ready(pod)).count(), budget.ledger.blocks(Account::Uptime).count());
         let trouble = pods.iter().filter_map(|pod| trouble(pod)).min().map_or_else(String::new, |trouble| format!("; {trouble}"));
         return Some(format!("{ready}/{paid} workers ready, paid until {}{trouble}", schedule.format(until_ms)));
     }
     let start_ms = schedule.peak_ms(now_ms).start;
-    let off = || if now_ms < start_ms { format!("off until {}", schedule.format(start_ms)) } else { "no worker runs".to_owned() };
+    let off = || if now_ms < start_ms { format!("off until {}", schedule.format(start_ms)) } else { "no workers running".to_owned() };
     Some(budget.uptime_shortage(now_ms).unwrap_or_else(off))
 }

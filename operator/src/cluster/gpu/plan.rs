@@ -1,23 +1,23 @@
-//! Which workers start and stop, and what that does to the budget. Pure.
+//! Decides which workers start and stop, and updates the budget accordingly. Pure.
 //!
-//! A worker's whole life is reserved before its pod is made (BG-1), and what is left of it comes back when the pod is gone.
+//! A worker's whole lifetime is reserved before its pod is created (BG-1), and the unused part is returned when the pod is gone.
 
 use crate::crd::GpuPool;
 use siltstone_cost::budget::{Account, Block, Budget, DRAIN_MS, UPTIME_MIN};
 use std::time::Duration;
 
-/// A pod that was made is seen within this. It is also the least time between two tries where pods are refused.
+/// A new pod is observed within this time. It is also the minimum retry interval if pods are rejected.
 const UNSEEN_MS: i64 = 30_000;
 
 /// A pod of the pool.
 #[derive(Clone, Debug)]
 pub(super) struct Worker {
     pub(super) name: String,
-    /// It is what the spec asks for, and neither ends nor has ended.
+    /// Whether it matches the spec, and is neither terminating nor terminated.
     pub(super) is_current: bool,
 }
 
-/// What is done once the budget is written.
+/// The actions to take once the budget is written.
 #[derive(PartialEq, Eq, Debug, Default)]
 pub(super) struct Plan {
     pub(super) start: Vec<Block>,
@@ -38,10 +38,10 @@ pub(super) fn plan(budget: &mut Budget, pool: Option<&GpuPool>, workers: &[Worke
     let is_paid = |worker: &Worker| blocks.iter().any(|block| name_of(block) == worker.name && now_ms + DRAIN_MS < block.expires_at_ms);
     let stop = workers.iter().filter(|worker| due.is_none() || !worker.is_current || !is_paid(worker));
     let mut plan = Plan { stop: stop.map(|worker| worker.name.clone()).collect(), start: Vec::new() };
-    // Those that stop hold GPUs and money until they are gone.
+    // Stopping workers hold their GPUs and their budget until they are gone.
     if let Some((pool, peak)) = due.filter(|_| plan.stop.is_empty()) {
         let until = |at_ms: i64| Duration::from_millis(at_ms.saturating_sub(now_ms).try_into().unwrap_or(0));
-        // One that the budget would end before the peak begins is of no use.
+        // A worker whose budget would run out before the peak begins is useless.
         let life = until(peak.start) + UPTIME_MIN..=until(peak.end.saturating_add(DRAIN_MS));
         let missing = budget.ledger.blocks(Account::Uptime).count()..pool.replicas();
         plan.start.extend(missing.map_while(|_| budget.reserve(Account::Uptime, life.clone(), now_ms)));

@@ -4,14 +4,14 @@ use siltstone_cost::budget::Money;
 
 const STEP_MS: i64 = 5_000;
 
-/// Looks at a pool, as time passes from a Monday's midnight on. Pods go one look after they are told to.
+/// Reconciles a pool as time passes, starting at midnight on a Monday. Pods disappear one reconciliation after they are deleted.
 struct World {
     pool: GpuPool,
     budget: Budget,
     workers: Vec<Worker>,
     now_ms: i64,
     pod_ms: i64,
-    /// When the number of workers changed, and to what.
+    /// The times at which the number of workers changed, and the new number.
     changes: Vec<String>,
 }
 
@@ -38,7 +38,7 @@ impl World {
         }
     }
 
-    /// BG-1: the ledger has what the pods cost, but for rounding up.
+    /// BG-1: the ledger matches the cost of the pods, except for rounding up.
     fn check_cost(&self, cap: &str) {
         let settled: Money = self.budget.ledger.settled(Account::Uptime).map(|(_, amount)| amount).sum();
         let cost = Money::for_time(Duration::from_millis(self.pod_ms as u64), "6".parse().unwrap());

@@ -1,26 +1,25 @@
-//! Who belongs to the metadata group. A member learns first, then gets a vote; one that goes loses its vote first, then its membership, then its
-//! workload. A member whose data is lost gets a successor with a new number at its side before it goes. Nothing of this happens while no quorum
-//! answers.
+//! Plans membership changes. A new member joins as a learner and then becomes a voter. A leaving member loses its vote, then its membership, then
+//! its workload. A member that lost its data is removed only after a successor with a new ID has joined. None of this happens without a quorum.
 
 use super::{Step, Wanted};
 use crate::cluster::observed::{Group, Observed, Says, Volume};
 use std::collections::BTreeSet;
 
-/// Ends the first workload that there is.
+/// Stops the first existing member workload.
 pub(super) fn stop_first(observed: &Observed) -> Option<Step> {
     observed.members.iter().find(|(_, member)| member.workload.is_some()).map(|(number, _)| Step::StopMember(*number))
 }
 
-/// Members with a workload and their data, or that had none yet.
+/// Returns the members that have a workload and have not lost their data.
 fn sound(observed: &Observed) -> impl Iterator<Item = u64> + '_ {
     let started = observed.members.iter().filter(|(_, member)| member.workload.is_some());
     started.map(|(number, _)| *number).filter(|number| !observed.has_lost_data(*number))
 }
 
-/// Brings the group back to what it was, and takes in or lets go who is due.
+/// Repairs the group, and adds or removes members that are due.
 pub(super) fn repair(observed: &Observed, wanted: &Wanted) -> Option<Step> {
     let group = observed.group.as_ref()?;
-    // Not removed by hand: a former member, or one that was never taken in.
+    // Stop members that the group has already removed but whose workload still exists.
     let former = observed.members.iter().find(|(number, member)| member.workload.is_some() && group.removed.contains(number));
     if let Some((number, _)) = former {
         return Some(Step::StopMember(*number));
@@ -33,7 +32,7 @@ pub(super) fn repair(observed: &Observed, wanted: &Wanted) -> Option<Step> {
         return Some(without_quorum(observed, group, wanted));
     }
     if group.is_changing {
-        return Some(Step::wait("MembersChange", "the leader ends a change of the metadata members", None));
+        return Some(Step::wait("MembersChange", "waiting for the leader to finish a membership change", None));
     }
     let is_any_lost = group.members.keys().any(|number| observed.has_lost_data(*number));
     if is_any_lost && sound(observed).count() < wanted.members {
@@ -42,7 +41,7 @@ pub(super) fn repair(observed: &Observed, wanted: &Wanted) -> Option<Step> {
     admit(observed, group, wanted).or_else(|| set_voters(observed, group, wanted)).or_else(|| dismiss(observed, group, wanted))
 }
 
-/// Sick members get the newest template first: that can't make it worse, and an older template may be why they are sick.
+/// Unhealthy members get the latest template first. That cannot make things worse, and an older template may be the cause.
 fn without_quorum(observed: &Observed, group: &Group, wanted: &Wanted) -> Step {
     let sick = |number: &u64| !observed.has_caught_up(*number);
     let away: Vec<u64> = group.voters().filter(sick).collect();
@@ -54,7 +53,7 @@ fn without_quorum(observed: &Observed, group: &Group, wanted: &Wanted) -> Step {
     let troubles: Vec<String> = away.iter().filter_map(|number| Some(format!("member {number}: {}", workload(number)?.trouble.as_ref()?))).collect();
     let names: Vec<String> = away.iter().map(ToString::to_string).collect();
     let message = format!(
-        "the metadata group has no quorum: {} of {} members answer; away: {}{}{}",
+        "the metadata group has no quorum: {} of {} members are responding; unavailable: {}{}{}",
         group.voters().count() - away.len(),
         group.voters().count(),
         names.join(", "),
@@ -64,7 +63,7 @@ fn without_quorum(observed: &Observed, group: &Group, wanted: &Wanted) -> Step {
     Step::wait("NoQuorum", message, away.iter().filter_map(|number| workload(number)?.changed_at).max())
 }
 
-/// Members that wait are taken in, unless there are enough.
+/// Adds waiting members as learners, unless there are already enough members.
 fn admit(observed: &Observed, group: &Group, wanted: &Wanted) -> Option<Step> {
     let waits = |number: &u64| matches!(observed.members.get(number).map(|member| &member.says), Some(Says::Empty { .. }));
     let strangers: Vec<u64> = sound(observed).filter(|number| !group.members.contains_key(number)).collect();
@@ -75,7 +74,7 @@ fn admit(observed: &Observed, group: &Group, wanted: &Wanted) -> Option<Step> {
     strangers.into_iter().find(waits).map(Step::Admit)
 }
 
-/// Votes change once, when all that shall have one have caught up, so that there is never an even number of voters.
+/// Changes the voters in one step, once all new voters have caught up, so that their number is never even.
 fn set_voters(observed: &Observed, group: &Group, wanted: &Wanted) -> Option<Step> {
     let voters: BTreeSet<u64> = group.voters().collect();
     let is_right = voters.len() == wanted.members && !voters.iter().any(|number| observed.has_lost_data(*number));
@@ -83,21 +82,21 @@ fn set_voters(observed: &Observed, group: &Group, wanted: &Wanted) -> Option<Ste
         return None;
     }
     let mut able: Vec<u64> = sound(observed).filter(|number| observed.has_caught_up(*number)).collect();
-    // The leader stays, then whoever has a vote already, then the eldest.
+    // Prefer the leader, then existing voters, then the oldest members.
     able.sort_by_key(|number| (Some(*number) != group.leader, !voters.contains(number), *number));
     able.truncate(wanted.members);
     able.sort_unstable();
     (able.len() == wanted.members).then_some(Step::SetVoters(able))
 }
 
-/// Who has no vote when all votes are given goes.
+/// Removes a learner once the set of voters is complete.
 fn dismiss(observed: &Observed, group: &Group, wanted: &Wanted) -> Option<Step> {
     let is_full = group.voters().count() == wanted.members && !group.voters().any(|number| observed.has_lost_data(number));
     let learner = group.members.iter().find(|(_, votes)| !**votes).filter(|_| is_full);
     learner.map(|(number, _)| Step::Dismiss(*number))
 }
 
-/// Starts members that are missing.
+/// Starts missing members.
 pub(super) fn grow(observed: &Observed, wanted: &Wanted) -> Option<Step> {
     (sound(observed).count() < wanted.members).then(|| Step::StartMember(observed.next_number()))
 }

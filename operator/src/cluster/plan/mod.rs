@@ -1,13 +1,13 @@
-//! What is done next for a cluster: one step, from what is there and what is wanted, and from nothing else. So an operator that is killed between any
-//! two writes goes on where it was, and a second one does the same.
+//! Plans the next step for a cluster from the observed and desired state alone. An operator that is killed between any two writes therefore
+//! resumes correctly, and a second operator makes the same decision.
 //!
-//! Steps must bear being taken twice: what is there may be seen some moments late.
+//! Steps must be idempotent, because the observed state may be slightly stale.
 //!
 //! ```text
-//! no group yet ─► found, adopt or restore                 (without_group)
+//! no group yet ─► bootstrap, adopt or restore             (without_group)
 //! a group      ─► scale ─► repair ─► roll ─► grow, shrink (members, roll)
 //! ```
-//! What is deliberately not here: how a step is done ([`super::act`]), and when one has taken too long ([`super::update_status`]).
+//! Not handled here: executing a step ([`super::act`]), and the progress deadline ([`super::update_status`]).
 
 mod members;
 mod roll;
@@ -24,84 +24,84 @@ use super::names::Component;
 use super::observed::{Observed, RestorePhase, Start, Volume};
 use jiff::Timestamp;
 
-/// What a cluster shall be.
+/// The desired state of a cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Wanted {
-    /// Members of the metadata group with a vote.
+    /// The number of voting metadata members.
     pub members: usize,
-    /// Pods of the indexers.
+    /// The number of indexer pods.
     pub indexers: i32,
-    /// Pods of the embedders.
+    /// The number of embedder pods.
     pub embedders: i32,
-    /// What workloads are asked to be.
+    /// The spec digests of the workloads.
     pub asked: Asked,
-    /// The backup to begin with.
+    /// The backup to restore.
     pub restore: Option<WantedRestore>,
 }
 
-/// A backup to begin with.
+/// A backup to restore.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct WantedRestore {
     /// Its name.
     pub backup: String,
-    /// All that the spec says of it.
+    /// The digest of the restore spec.
     pub asked: String,
 }
 
-/// What is done next.
+/// The next step for a cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Step {
-    /// Nothing: the cluster is what it shall be.
+    /// Nothing to do: the cluster matches the desired state.
     Rest,
-    /// Nothing: something must happen by itself first.
+    /// Nothing to do until something else completes.
     Wait(Wait),
-    /// Nothing: a person must decide.
+    /// Nothing to do: user action is required.
     Blocked {
-        /// In one word.
+        /// The condition reason.
         reason: &'static str,
-        /// What is wrong, and what to do.
+        /// The problem and how to fix it.
         message: String,
     },
-    /// Starts the first member, which founds a group.
+    /// Starts the first member, which bootstraps a group.
     Found(u64),
-    /// The group is there: whoever has an empty volume from now on waits to be taken in.
+    /// Ends bootstrapping: from now on, members with an empty volume wait to be added.
     EndFounding,
     /// Restores the backup into the volume of this new member.
     Restore(u64),
-    /// Forgets a restore that has ended.
+    /// Deletes the pod of a finished restore.
     EndRestore,
-    /// Starts a member on its own volume, or a new one on an empty volume.
+    /// Starts an existing member on its volume, or a new one on an empty volume.
     StartMember(u64),
-    /// Gives a member's workload the newest template. That starts it anew.
+    /// Updates a member's workload to the latest template, which restarts it.
     UpdateMember(u64),
-    /// Ends a member's workload. Its volume stays, unless the spec says otherwise.
+    /// Deletes a member's workload. Its volume is retained unless the deletion policy is Delete.
     StopMember(u64),
-    /// The group takes a member in, without a vote.
+    /// Adds a member to the group as a learner.
     Admit(u64),
-    /// Exactly these members vote from now on.
+    /// Makes exactly these members the voters.
     SetVoters(Vec<u64>),
-    /// The group removes a member for good.
+    /// Permanently removes a member from the group.
     Dismiss(u64),
-    /// The leader hands the lead over.
+    /// Transfers leadership away from this member.
     HandOver(u64),
-    /// Writes the workload of the indexers.
+    /// Applies the indexers' Deployment.
     UpdateIndexer,
-    /// Writes the workload of the embedders.
+    /// Applies the embedders' Deployment.
     UpdateEmbedder,
-    /// Changes the number of indexers or embedders, and leaves their template as it is.
+    /// Changes the number of indexers or embedders without changing their template.
     Scale(Component, i32),
-    /// Ends the embedders.
+    /// Deletes the embedders' Deployment.
     StopEmbedder,
 }
 
-/// Something that must happen by itself.
+/// Something that the operator is waiting for.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Wait {
-    /// In one word.
+    /// The condition reason.
     pub reason: &'static str,
-    /// What is waited for, and what is known of it.
+    /// A description of what is awaited.
     pub message: String,
-    /// Since when, where that is known: it takes too long at some time.
+    /// When the wait began, if known. Used for the progress deadline.
     pub since: Option<Timestamp>,
 }
 
@@ -111,19 +111,19 @@ impl Step {
     }
 }
 
-/// What is done next.
+/// Returns the next step.
 #[must_use]
 pub(crate) fn next_step(observed: &Observed, wanted: &Wanted) -> Step {
     let restore = wanted.restore.as_ref().filter(|restore| observed.restored_from.as_ref() != Some(&restore.backup));
     let step = match &observed.group {
         None => Some(without_group(observed, wanted, restore)),
         Some(group) => match &group.refusal {
-            // It was founded over a store that has an owner, or restored elsewhere. What it knows is of no use.
+            // The group was bootstrapped on a store that has an owner, or was restored elsewhere. Its state is useless.
             Some(_) if restore.is_some() => members::stop_first(observed),
             Some(refusal) => Some(Step::Blocked { reason: "StoreOwned", message: store_owned(refusal) }),
             None => after_restore(observed)
                 .or_else(|| end_founding(observed))
-                // Before anything else that takes time: searches are answered again.
+                // Do this before anything slow, so that searches work again.
                 .or_else(|| (group.is_live && observed.indexer.is_none()).then_some(Step::UpdateIndexer))
                 .or_else(|| roll::scale(observed, wanted))
                 .or_else(|| members::repair(observed, wanted))
@@ -137,18 +137,18 @@ pub(crate) fn next_step(observed: &Observed, wanted: &Wanted) -> Step {
 
 fn store_owned(refusal: &str) -> String {
     format!(
-        "{refusal}. To go on with the logs that lie there, set spec.restoreFrom.backup to one of its backups; for an empty cluster, make a SearchCluster with \
-         another store.prefix"
+        "{refusal}. To continue with the logs in this store, set spec.restoreFrom.backup to one of its backups; for an empty cluster, create a \
+         SearchCluster with a different store.prefix"
     )
 }
 
-/// No member belongs to a group.
+/// Plans the next step when no member belongs to a group.
 fn without_group(observed: &Observed, wanted: &Wanted, restore: Option<&WantedRestore>) -> Step {
     if let Some(step) = go_on_restoring(observed, restore) {
         return step;
     }
     let started = || observed.members.iter().filter_map(|(number, member)| Some((*number, member.workload.as_ref()?)));
-    // A cluster that was made anew over the volumes of a former one of its name. The founder's volume may be seen a moment before its workload.
+    // Adopt the volumes of a deleted cluster with the same name. The first member's volume may be observed just before its workload.
     let is_founder = |number: u64| observed.start == Some(Start::Found(number));
     let adopted =
         observed.members.iter().find(|(number, member)| member.workload.is_none() && member.volume == Volume::Used && !is_founder(**number));
@@ -156,7 +156,7 @@ fn without_group(observed: &Observed, wanted: &Wanted, restore: Option<&WantedRe
         return Step::StartMember(*number);
     }
     if started().next().is_none() {
-        // An attempt that failed goes on in its own volume: it may have claimed the store already.
+        // A failed attempt resumes in its own volume, because it may already have claimed the store.
         let begun = observed.members.iter().find(|(_, member)| member.volume == Volume::Restoring).map(|(number, _)| *number);
         return match (restore, observed.start, &observed.incarnation) {
             (Some(_), ..) => Step::Restore(begun.unwrap_or_else(|| observed.next_number())),
@@ -174,13 +174,13 @@ fn without_group(observed: &Observed, wanted: &Wanted, restore: Option<&WantedRe
     }
     let trouble = started().find_map(|(number, workload)| Some(format!("member {number}: {}", workload.trouble.as_ref()?)));
     let since = started().filter_map(|(_, workload)| workload.changed_at).max();
-    let what = if is_founding { "the first metadata member starts" } else { "no metadata member answers the operator yet" };
+    let what = if is_founding { "the first metadata member is starting" } else { "no metadata member is responding yet" };
     Step::wait("MetadataStarts", trouble.unwrap_or_else(|| what.to_owned()), since)
 }
 
 fn group_lost() -> Step {
-    let message = "the volumes of all metadata members are lost. The logs are still on the object store: set spec.restoreFrom.backup to a backup (kubectl get \
-                   searchbackups), or put the volumes back. What came after the backup is lost";
+    let message = "the volumes of all metadata members are lost. The logs are still in the object store: set spec.restoreFrom.backup to a backup \
+                   (kubectl get searchbackups), which loses later writes, or reattach the volumes";
     Step::Blocked { reason: "MetadataLost", message: message.to_owned() }
 }
 
@@ -190,14 +190,14 @@ fn go_on_restoring(observed: &Observed, wanted: Option<&WantedRestore>) -> Optio
     match &restore.phase {
         RestorePhase::Done if started => None,
         RestorePhase::Done => Some(Step::StartMember(restore.member)),
-        // The spec says something else now: it is tried again.
+        // The spec has changed, so start over.
         _ if wanted.is_none_or(|wanted| wanted.asked != restore.asked) => Some(Step::EndRestore),
-        RestorePhase::Running => Some(Step::wait("Restoring", "the metadata is restored from the backup", None)),
+        RestorePhase::Running => Some(Step::wait("Restoring", "restoring the metadata from the backup", None)),
         RestorePhase::Failed(said) => Some(Step::Blocked { reason: "RestoreFailed", message: said.clone() }),
     }
 }
 
-/// The restored group lives: its pod is forgotten, once the status says which backup it was.
+/// Once the restored group is running, deletes the restore pod, but only after the status has recorded the backup.
 fn after_restore(observed: &Observed) -> Option<Step> {
     let restore = observed.restore.as_ref()?;
     (restore.phase != RestorePhase::Done || observed.restored_from.as_ref() == Some(&restore.backup)).then_some(Step::EndRestore)
@@ -211,6 +211,6 @@ fn end_founding(observed: &Observed) -> Option<Step> {
     if group.owns_store {
         return Some(Step::EndFounding);
     }
-    let trouble = group.store_trouble.clone().unwrap_or_else(|| "the metadata group opens the object store".to_owned());
+    let trouble = group.store_trouble.clone().unwrap_or_else(|| "the metadata group is opening the object store".to_owned());
     Some(Step::wait("StoreOpens", trouble, None))
 }

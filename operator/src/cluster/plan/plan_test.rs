@@ -48,7 +48,7 @@ fn an_image_that_does_not_start_stops_at_the_indexer_and_the_next_one_goes_on() 
         world.step(&bad, 9);
         world.pass();
     }
-    assert!(matches!(world.step(&bad, 9), Step::Wait(wait) if wait.reason == "IndexerStarts" && wait.message.contains("does not start")));
+    assert!(matches!(world.step(&bad, 9), Step::Wait(wait) if wait.reason == "IndexerStarts" && wait.message.contains("failed to start")));
     assert_eq!(world.voters_up(), 3);
     assert!(world.members.values().all(|member| member.asked == "one"));
     world.settle(&wanted(3, "three"));
@@ -69,7 +69,7 @@ fn while_a_member_is_away_no_other_one_is_restarted() {
     while !matches!(world.step(&roll, 9), Step::UpdateMember(2)) {
         world.pass();
     }
-    // It does not come back, as on a node that is lost.
+    // It does not come back, as on a lost node.
     world.members.get_mut(&2).unwrap().is_broken = true;
     for _ in 0..20 {
         world.pass();

@@ -1,5 +1,5 @@
-//! The order in which workloads get a new image or other settings: sick members, indexers and embedders, then metadata's followers one by one, the
-//! leader last, after it has handed over. Each only while a quorum answers without it.
+//! The rollout order for a new image or settings: unhealthy members, indexers and embedders, metadata followers one at a time, and finally the
+//! leader, after it has transferred leadership. A member is restarted only while the others form a quorum.
 
 use super::{Step, Wanted};
 use crate::cluster::names::Component;
@@ -23,7 +23,7 @@ pub(super) fn next(observed: &Observed, wanted: &Wanted) -> Option<Step> {
     if outdated.is_empty() {
         return None;
     }
-    // The new image must have shown that it works before metadata gets it.
+    // The new image must have proven to work before the metadata members get it.
     if let Some(step) = settle_stateless(observed).or_else(|| settle_members(observed, group)) {
         return Some(step);
     }
@@ -35,23 +35,23 @@ pub(super) fn next(observed: &Observed, wanted: &Wanted) -> Option<Step> {
             Some(if has_successor { Step::HandOver(leader) } else { Step::UpdateMember(leader) })
         }
         Some(follower) => {
-            Some(Step::wait("QuorumAtRisk", format!("metadata member {follower} can't be restarted: the others are no quorum without it"), None))
+            Some(Step::wait("QuorumAtRisk", format!("cannot restart metadata member {follower}: the others do not form a quorum"), None))
         }
     }
 }
 
-/// Whether a quorum answers while this member restarts. One that is alone restarts all the same.
+/// Whether the group keeps its quorum while this member restarts. A sole voter is restarted anyway.
 fn is_dispensable(observed: &Observed, group: &Group, number: u64) -> bool {
     let others = group.voters().filter(|other| *other != number && observed.has_caught_up(*other)).count();
     others >= group.majority() || group.voters().all(|voter| voter == number)
 }
 
-/// Whether the template of a pool may stay as it is.
+/// Whether a pool's template is up to date.
 fn is_current(pool: &Pool, asked: &str, replicas: i32) -> bool {
     pool.workload.asked == asked && (pool.has_peer_port || replicas == 1)
 }
 
-/// Another number of pods restarts none, so it waits for nothing. A pool that gets a new template gets its number with that.
+/// Scaling restarts no pods, so it never waits. A pool that needs a new template gets its replica count with that update.
 pub(super) fn scale(observed: &Observed, wanted: &Wanted) -> Option<Step> {
     let pools = [
         (Component::Indexer, &observed.indexer, Some(&wanted.asked.indexer), wanted.indexers),
@@ -79,7 +79,7 @@ fn settle_stateless(observed: &Observed) -> Option<Step> {
     let pools = [("IndexerStarts", "an indexer", &observed.indexer), ("EmbedderStarts", "an embedder", &observed.embedder)];
     pools.into_iter().find_map(|(reason, name, pool)| {
         let workload = pool.as_ref().map(|pool| &pool.workload).filter(|workload| !workload.is_rolled)?;
-        let message = workload.trouble.as_ref().map_or_else(|| format!("{name} starts"), |trouble| format!("{name} does not start: {trouble}"));
+        let message = workload.trouble.as_ref().map_or_else(|| format!("{name} is starting"), |trouble| format!("{name} failed to start: {trouble}"));
         Some(Step::wait(reason, message, workload.changed_at))
     })
 }
@@ -94,11 +94,11 @@ fn settle_members(observed: &Observed, group: &Group) -> Option<Step> {
     let workload = observed.members.get(&number).and_then(|member| member.workload.as_ref());
     let trouble = workload.and_then(|workload| workload.trouble.as_ref());
     let message =
-        trouble.map_or_else(|| format!("metadata member {number} starts"), |trouble| format!("metadata member {number} does not start: {trouble}"));
+        trouble.map_or_else(|| format!("metadata member {number} is starting"), |trouble| format!("metadata member {number} failed to start: {trouble}"));
     Some(Step::wait("MemberStarts", message, workload.and_then(|workload| workload.changed_at)))
 }
 
-/// What is still on its way when there is nothing to do.
+/// Returns what is still rolling out when no step is needed.
 pub(super) fn settle(observed: &Observed) -> Option<Step> {
     settle_stateless(observed).or_else(|| settle_members(observed, observed.group.as_ref()?))
 }

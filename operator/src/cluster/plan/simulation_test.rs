@@ -1,5 +1,5 @@
-//! Operators that are killed between any two writes, wishes that change halfway, members that restart: whatever the order, a quorum answers all the
-//! time, and the cluster becomes what it shall be.
+//! Simulates operators that are killed between any two writes, specs that change midway, and members that restart. In any order, the group always
+//! has a quorum and the cluster converges.
 
 use super::next_step;
 use super::world_test::{World, wanted};
@@ -26,7 +26,7 @@ fn run(seed: u64) {
         if moment < 300 && random.random_range(0..30) == 0 {
             wish = wanted([1, 3, 5][random.random_range(0..3)], &random.random_range(0..4_u32).to_string());
         }
-        // What Kubernetes tells is sometimes a moment late; members are always asked. A killed operator ends after its first write.
+        // The Kubernetes state is sometimes stale; member status is always current. A killed operator stops after its first write.
         let now = world.observe();
         let is_late = random.random_range(0..4) == 0;
         let step = next_step(&if is_late { late(&now, &seen) } else { now.clone() }, &wish);
@@ -44,7 +44,7 @@ fn run(seed: u64) {
     assert!(world.members.values().all(|member| member.asked == wish.asked.member), "seed {seed}: {world:?}");
 }
 
-/// What members say now, and what Kubernetes said before.
+/// Combines the members' current status with the previous Kubernetes state.
 fn late(now: &Observed, before: &Observed) -> Observed {
     let mut late = before.clone();
     late.group.clone_from(&now.group);

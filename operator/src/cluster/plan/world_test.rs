@@ -1,4 +1,4 @@
-//! A small model of what steps act on: workloads, volumes and a group of members, for the tests of the plan.
+//! A small model of workloads, volumes and the metadata group, for testing the planner.
 
 use super::{Step, Wanted, WantedRestore, next_step};
 use crate::cluster::asked::Asked;
@@ -6,13 +6,13 @@ use crate::cluster::names::Component;
 use crate::cluster::observed::{Group, Member, Observed, Pool, Restore, RestorePhase, Says, Start, Volume, Workload};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Moments until a pod that was restarted is up, and until a learner has all entries.
+/// Ticks until a restarted pod is up, and until a learner has caught up.
 const START: u32 = 2;
 
 #[derive(Clone, Debug)]
 pub(super) struct Process {
     pub(super) asked: String,
-    /// Moments until it is up.
+    /// Ticks until it is up.
     pub(super) starts_in: u32,
     pub(super) is_broken: bool,
 }
@@ -20,7 +20,7 @@ pub(super) struct Process {
 #[derive(Clone, Default, Debug)]
 pub(super) struct World {
     pub(super) members: BTreeMap<u64, Process>,
-    /// Volumes, and the life of the group whose data they have.
+    /// The volumes, and the incarnation whose data each holds.
     pub(super) volumes: BTreeMap<u64, (Volume, Option<u64>)>,
     pub(super) group: Option<Group>,
     pub(super) start: Option<Start>,
@@ -31,10 +31,10 @@ pub(super) struct World {
     pub(super) restore: Option<Restore>,
     pub(super) incarnation: Option<String>,
     pub(super) restored_from: Option<String>,
-    /// Images that do not start.
+    /// Images that fail to start.
     pub(super) bad: BTreeSet<String>,
     pub(super) foundings: u32,
-    /// Numbers that were ever given.
+    /// All member IDs ever used.
     given: BTreeSet<u64>,
 }
 
@@ -68,7 +68,7 @@ impl World {
         self.group.as_ref().is_some_and(|group| self.voters_up() >= group.majority())
     }
 
-    /// A moment passes: what starts is up some time, a founder founds, learners learn, a leader is elected.
+    /// Advances one tick: pods start, the first member bootstraps, learners catch up, and a leader is elected.
     pub(super) fn pass(&mut self) {
         for process in self.members.values_mut().chain(&mut self.indexer).chain(&mut self.embedder) {
             process.starts_in = process.starts_in.saturating_sub(1);
@@ -101,7 +101,7 @@ impl World {
         if quorum {
             for (number, votes) in &group.members {
                 let volume = self.volumes.get_mut(number);
-                // Who promised to keep what it has lost is not taught anew.
+                // A voter that lost its data cannot be refilled.
                 if let Some(volume) = volume.filter(|volume| !votes && volume.1.is_none() && up.contains(number)) {
                     volume.1 = Some(group.incarnation);
                 }
@@ -146,7 +146,7 @@ impl World {
         }
     }
 
-    /// Does a step. Of several writes only the first `writes` are done, as by an operator that is killed then.
+    /// Executes a step. Only its first `writes` writes happen, as if the operator were killed then.
     pub(super) fn act(&mut self, step: &Step, wanted: &Wanted, writes: usize) {
         let new = self.process(&wanted.asked.member);
         match step {
@@ -159,7 +159,7 @@ impl World {
             }
             Step::EndFounding => self.start = Some(Start::Join),
             Step::StartMember(number) => self.begin(*number, new),
-            // Written twice, it restarts once.
+            // Applying it twice restarts it only once.
             Step::UpdateMember(number) if self.members.get(number).is_some_and(|process| process.asked == new.asked) => {}
             Step::UpdateMember(number) => drop(self.members.insert(*number, new)),
             Step::StopMember(number) => {
@@ -172,7 +172,7 @@ impl World {
             }
             Step::Restore(number) => {
                 self.volumes.entry(*number).or_insert((Volume::Restoring, None));
-                // Numbers of the old group's members are free in the new one.
+                // The old group's member IDs can be reused in the new one.
                 self.given.clear();
                 if writes > 1 {
                     let backup = wanted.restore.clone().unwrap();
@@ -203,7 +203,7 @@ impl World {
         }
     }
 
-    /// The group, which changes only while a quorum answers.
+    /// Returns the group for a change, which requires a quorum.
     fn decide(&mut self) -> &mut Group {
         assert!(self.has_quorum(), "nobody confirms the change: {self:?}");
         self.group.as_mut().unwrap()
@@ -220,7 +220,7 @@ impl World {
         self.members.insert(number, process);
     }
 
-    /// What the status remembers.
+    /// Updates the facts that the status records.
     fn note(&mut self) {
         let Some(group) = self.group.as_ref().filter(|group| group.is_live) else { return };
         if self.start == Some(Start::Join) {
@@ -231,7 +231,7 @@ impl World {
         }
     }
 
-    /// Looks, decides and acts once.
+    /// Runs one reconciliation.
     pub(super) fn step(&mut self, wanted: &Wanted, writes: usize) -> Step {
         let step = next_step(&self.observe(), wanted);
         self.act(&step, wanted, writes);
@@ -241,13 +241,13 @@ impl World {
         step
     }
 
-    /// Goes on until nothing is left to do. The steps, without the waiting.
+    /// Reconciles until nothing is left to do. Returns the steps, without waits.
     pub(super) fn settle(&mut self, wanted: &Wanted) -> Vec<Step> {
         let (mut steps, mut rests) = (Vec::new(), 0);
         for _ in 0..200 {
             let step = self.step(wanted, 9);
             match step {
-                // What the status remembers since the last look may bring another step.
+                // Facts recorded in the status since the last reconciliation may trigger another step.
                 Step::Rest if rests > 0 => return steps,
                 Step::Rest => rests += 1,
                 Step::Blocked { .. } => {

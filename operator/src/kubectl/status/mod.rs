@@ -1,7 +1,7 @@
-//! The state of clusters as a tree: trouble first, each with what to do about it, then what there is.
+//! Renders cluster status as a tree: problems and their remedies first, then the components.
 //!
-//! What the operator says stands in the SearchCluster. What only pods can say, such as why one does not start, is read from them, so that the tree
-//! helps while the operator is away, too.
+//! The operator's view comes from the SearchCluster's status. Details such as why a pod does not start are read from the pods, so that the output
+//! is also useful while the operator is down.
 
 mod pods;
 mod tree;
@@ -18,7 +18,7 @@ use kube::Api;
 use kube::api::ListParams;
 use tree::Tree;
 
-/// What is known of one cluster. Where the user may not look, nothing is.
+/// The objects of one cluster. A list that the user cannot read holds the error instead.
 struct Found {
     cluster: SearchCluster,
     pods: Result<Vec<Pod>, String>,
@@ -26,10 +26,10 @@ struct Found {
 }
 
 impl Kubernetes {
-    /// The state of all clusters, or of the one that the user names, as lines. Those with trouble come first.
+    /// Returns the status of all clusters, or of the specified one, as lines of text. Clusters with problems come first.
     ///
     /// # Errors
-    /// [`KubectlError`] where not even the clusters can be seen.
+    /// [`KubectlError`] if the SearchClusters cannot be read.
     pub async fn status(&self) -> Result<Vec<String>, KubectlError> {
         let mut trees = Vec::new();
         for cluster in self.clusters().await? {
@@ -37,7 +37,7 @@ impl Kubernetes {
             let labels = ListParams::default().labels(&format!("app.kubernetes.io/name=siltstone,app.kubernetes.io/instance={}", name.name));
             let pods = Api::<Pod>::namespaced(self.client.clone(), &name.namespace).list(&labels).await;
             let backups = Api::<SearchBackup>::namespaced(self.client.clone(), &name.namespace).list(&ListParams::default()).await;
-            let reason = |error: kube::Error| KubectlError::api("not visible to you", &error).to_string();
+            let reason = |error: kube::Error| KubectlError::api("failed to list", &error).to_string();
             let of_cluster = |mut backups: Vec<SearchBackup>| {
                 backups.retain(|backup| backup.spec.cluster == name.name);
                 backups
@@ -57,7 +57,7 @@ impl Kubernetes {
     }
 }
 
-/// The tree of a cluster, and how many troubles it has.
+/// Returns a cluster's number of problems, and its tree.
 fn describe(found: &Found) -> (usize, Tree) {
     let Found { cluster, pods, backups } = found;
     let troubles = trouble::of(found);
@@ -67,7 +67,7 @@ fn describe(found: &Found) -> (usize, Tree) {
     head.extend(status.entries.map(|entries| format!("{entries} entries")));
     head.extend(status.stored.map(|stored| format!("{stored} stored")));
     if troubles.is_empty() {
-        head.push(if status.message.is_empty() { "all is well".to_owned() } else { status.message });
+        head.push(if status.message.is_empty() { "healthy".to_owned() } else { status.message });
     }
     let mut tree = Tree::new(head.join(", "));
     for trouble in &troubles {
@@ -95,7 +95,7 @@ fn describe(found: &Found) -> (usize, Tree) {
         Err(reason) => tree.push(Tree::new(format!("pods: {reason}"))),
     }
     match backups {
-        Ok(backups) if backups.is_empty() => tree.push(Tree::new("backups: none; apply a SearchBackup to have one".to_owned())),
+        Ok(backups) if backups.is_empty() => tree.push(Tree::new("backups: none; create a SearchBackup to take one".to_owned())),
         Ok(backups) => tree.push(Tree::new("backups".to_owned()).with(backups.iter().map(|backup| Tree::new(backup_line(backup))))),
         Err(reason) => tree.push(Tree::new(format!("backups: {reason}"))),
     }
@@ -105,12 +105,12 @@ fn describe(found: &Found) -> (usize, Tree) {
 fn backup_line(backup: &SearchBackup) -> String {
     let status = backup.status.clone().unwrap_or_default();
     let mut words = vec![backup.metadata.name.clone().unwrap_or_default()];
-    words.extend(backup.spec.schedule.as_ref().map(|schedule| format!("at \"{schedule}\"")));
+    words.extend(backup.spec.schedule.as_ref().map(|schedule| format!("schedule \"{schedule}\"")));
     words.push(match (status.newest, status.taken_at) {
-        (Some(newest), Some(time)) => format!("newest {newest} of {time}"),
-        _ if status.phase.is_empty() => "not begun".to_owned(),
+        (Some(newest), Some(time)) => format!("newest {newest} taken at {time}"),
+        _ if status.phase.is_empty() => "not started".to_owned(),
         _ => status.phase,
     });
-    words.extend(status.keeps.map(|size| format!("keeps {size}")));
+    words.extend(status.keeps.map(|size| format!("retains {size}")));
     words.join(", ")
 }

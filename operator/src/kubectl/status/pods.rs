@@ -1,9 +1,9 @@
-//! What pods say of themselves.
+//! Formats pod status.
 
 use crate::kubectl::forward::is_ready;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 
-/// The pods of one component, by name.
+/// Returns the pods of one component, sorted by name.
 pub(super) fn of<'a>(pods: &'a [Pod], component: &str) -> Vec<&'a Pod> {
     let is_of =
         |pod: &&Pod| pod.metadata.labels.as_ref().and_then(|labels| labels.get("app.kubernetes.io/component")).is_some_and(|of| of == component);
@@ -22,7 +22,7 @@ pub(super) fn containers(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
     first.chain(status.and_then(|status| status.container_statuses.as_ref()).into_iter().flatten())
 }
 
-/// A pod in one line.
+/// Summarizes a pod in one line.
 pub(super) fn line(pod: &Pod) -> String {
     let state = match () {
         () if is_ready(pod) => "ready",
@@ -40,7 +40,7 @@ pub(super) fn line(pod: &Pod) -> String {
     words.join(", ")
 }
 
-/// An image's tag, or its digest's beginning.
+/// Returns an image's tag, or the start of its digest.
 fn version(image: &str) -> &str {
     let last = image.rsplit('/').next().unwrap_or(image);
     match last.split_once('@') {

@@ -52,13 +52,13 @@ fn a_healthy_cluster_is_a_tree_of_what_there_is() {
         backups: Ok(vec![serde_json::from_value(backup).expect("a backup")]),
     };
     let wanted = "\
-obs/logs, version 0.2.0, 12M entries, 1.4GB stored, all is well
+obs/logs, version 0.2.0, 12M entries, 1.4GB stored, healthy
 ├─ metadata members: 1 of 1 ready, quorum 1/1
 │  └─ logs-metadata-1-0 ready, version 0.2.0, on node1
 ├─ indexers: 1 of 1 ready
 │  └─ logs-indexer-x ready, version 0.2.0, on node1
 └─ backups
-   └─ nightly, at \"0 2 * * *\", newest nightly-7 of 2026-12-24T02:00:00Z, keeps 1.2GB";
+   └─ nightly, schedule \"0 2 * * *\", newest nightly-7 taken at 2026-12-24T02:00:00Z, retains 1.2GB";
     assert_eq!(told(&found), wanted);
 }
 
@@ -83,10 +83,10 @@ fn trouble_stands_on_top_with_what_to_do() {
     let troubles: Vec<&str> = text.lines().filter(|line| line.contains("! ")).collect();
     let wanted = [
         "├─ ! no indexer is ready",
-        "├─ ! a has no image: not found",
-        "├─ ! b has no node: 0/1 nodes are available: 1 Insufficient cpu.",
-        "├─ ! c needed more memory than it may use, and was killed",
-        "├─ ! d ends again and again",
+        "├─ ! a failed to pull its image: not found",
+        "├─ ! b cannot be scheduled: 0/1 nodes are available: 1 Insufficient cpu.",
+        "├─ ! c exceeded its memory limit and was killed",
+        "├─ ! d keeps crashing",
     ];
     assert_eq!(troubles, wanted, "{text}");
     assert!(text.contains("kubectl logs -n obs d --previous") && text.ends_with("backups: not visible to you"), "{text}");
@@ -99,7 +99,7 @@ fn an_operator_that_is_away_is_told_and_old_words_of_it_are_not() {
         "conditions": [{"type": "Ready", "status": "False", "reason": "Old", "message": "long ago", "lastTransitionTime": ""}],
     });
     let text = told(&Found { cluster: cluster(status), pods: Ok(Vec::new()), backups: Ok(Vec::new()) });
-    assert!(text.contains("the operator has not seen the last change") && !text.contains("long ago"), "{text}");
+    assert!(text.contains("the operator has not processed the latest change") && !text.contains("long ago"), "{text}");
 }
 
 #[test]

@@ -1,6 +1,6 @@
-//! A tree as text.
+//! Renders a tree as text.
 
-/// A line with lines below it.
+/// A line and its children.
 #[derive(Debug)]
 pub(super) struct Tree {
     text: String,
@@ -21,7 +21,7 @@ impl Tree {
         self.below.push(below);
     }
 
-    /// The lines of this and all below it.
+    /// Renders this node and its descendants.
     pub(super) fn lines(&self) -> Vec<String> {
         let mut lines = vec![self.text.clone()];
         for (place, tree) in self.below.iter().enumerate() {
