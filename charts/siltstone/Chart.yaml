@@ -1,6 +1,6 @@
 apiVersion: v2
 name: siltstone
-description: The operator of Siltstone, log search for Kubernetes
+description: The operator for Siltstone, a log search cluster for Kubernetes
 type: application
 version: 0.1.0
 appVersion: 0.1.0

@@ -1,59 +1,67 @@
-# The image of the operator. New search clusters run it as well, unless their spec names another one.
 image:
+  # Image of the operator. New search clusters use the same image unless their spec sets another one.
   repository: siltstone
-  # Left out: the version of this chart.
+  # Image tag. If empty, the chart's appVersion is used.
   tag: ""
+  # Image pull policy of the operator pods.
   pullPolicy: IfNotPresent
-  # Names of secrets, in the operator's namespace.
+  # Names of image pull secrets in the operator's namespace.
   pullSecrets: []
 
-# One works, the others wait: two go on within seconds when a node is lost.
+# Number of operator pods. One is the leader; with two, the standby takes over within seconds of a node failure.
 replicas: 2
 
-# Looks after the search clusters of this Kubernetes namespace alone. Left out: after all.
+# Manage search clusters in this namespace only. If empty, all namespaces are watched.
 watchNamespace: ""
 
 crds:
-  # The resource definitions come and change with this chart, and stay when it is uninstalled: with them would go all clusters.
+  # Install and upgrade the CRDs with this chart. They are kept on uninstall, because deleting them would delete all clusters.
   install: true
 
-# Who may view or edit things in a namespace, by Kubernetes' own roles view, edit and admin, may do so with search clusters as well.
+# Add permissions for Siltstone resources to the built-in view, edit and admin roles (aggregated ClusterRoles).
 peopleRoles: true
 
 serviceMonitor:
-  # Needs the Prometheus operator.
+  # Create a ServiceMonitor for the operator and a PodMonitor for all search clusters. Requires the Prometheus Operator.
   enabled: false
+  # Scrape interval.
   interval: 30s
-  # What your Prometheus selects by.
+  # Extra labels, to match the monitor selectors of your Prometheus.
   labels: {}
 
 alerts:
-  # Needs the Prometheus operator. The rules ask for what serviceMonitor brings.
+  # Create a PrometheusRule. Requires the Prometheus Operator and the metrics that serviceMonitor collects.
   enabled: false
-  # What your Prometheus selects by.
+  # Extra labels, to match the rule selector of your Prometheus.
   labels: {}
-  # Where people read the pages of this repository, as https://git.example/siltstone/blob/main/: alerts link to what to do.
+  # Base URL of this repository for runbook links, such as https://git.example/siltstone/blob/main/.
   pages: ""
 
 dashboards:
-  # ConfigMaps that the sidecar of Grafana's chart loads.
+  # Create dashboard ConfigMaps for the sidecar of the Grafana chart.
   enabled: false
-  # Where the sidecar looks. Left out: the namespace of this release.
+  # Namespace that the sidecar watches. If empty, the release namespace is used.
   namespace: ""
-  # What it selects by.
+  # Labels that the sidecar selects.
   labels: {grafana_dashboard: "1"}
-  # Such as the folder.
+  # Annotations of the ConfigMaps, for example to choose the Grafana folder.
   annotations: {}
 
+# Resource requests and limits of the operator container.
 resources:
   requests: {cpu: 20m, memory: 64Mi}
   limits: {memory: 256Mi}
 
-# What the operator logs: error, warn, info, debug, or a filter such as info,kube=debug.
+# Log level of the operator: error, warn, info, debug, or a filter such as info,kube=debug.
 log: info
 
+# Node selector of the operator pods.
 nodeSelector: {}
+# Tolerations of the operator pods.
 tolerations: []
+# Affinity of the operator pods. If empty, the replicas prefer different nodes.
 affinity: {}
+# Priority class of the operator pods.
 priorityClassName: ""
+# Annotations of the operator pods.
 podAnnotations: {}

@@ -1,8 +1,7 @@
-# A backup of the cluster logs each night at two (UTC); the last seven are kept.
+# Backs up the search cluster "logs" every night at 02:00 UTC and keeps the last seven backups.
 #
-# A cluster that lost its volumes begins again with one: spec.restoreFrom.backup of the SearchCluster takes the name that
+# To restore a cluster that lost its volumes, set spec.restoreFrom.backup of the SearchCluster to the newest backup shown by:
 #   kubectl get searchbackups -n obs
-# shows as the newest.
 apiVersion: siltstone.dev/v1alpha1
 kind: SearchBackup
 metadata: {name: nightly, namespace: obs}

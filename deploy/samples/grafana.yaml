@@ -1,11 +1,11 @@
-# Grafana's own Loki data source, for the search cluster logs in the namespace obs.
+# A Grafana Loki data source for the search cluster "logs" in namespace obs.
 #
-# 1. Make a token with openssl rand -hex 32, and write it in both places below in place of change-me, which is too short to be taken.
-# 2. Put the cluster's authority at tlsCACert: kubectl get configmap logs-ca -n obs -o jsonpath='{.data.ca\.crt}'
-# 3. Apply this file, and let the cluster know the token:
+# 1. Generate a token with openssl rand -hex 32 and replace both occurrences of change-me, which is too short to be accepted.
+# 2. Set tlsCACert to the cluster's CA certificate: kubectl get configmap logs-ca -n obs -o jsonpath='{.data.ca\.crt}'
+# 3. Apply this file and configure the cluster to use the token:
 #      kubectl patch silt logs -n obs --type merge -p '{"spec":{"tokensSecretName":"grafana-token"}}'
 #
-# Whoever may use the data source reads what its token may: give each team its own, with its namespaces in place of "*".
+# Every user of the data source has the permissions of its token. Create one per team, and replace "*" with the team's namespaces.
 apiVersion: v1
 kind: Secret
 metadata: {name: grafana-token, namespace: obs}
@@ -13,7 +13,7 @@ stringData:
   tokens.json: |
     [{"token": "change-me", "principal": "grafana", "read": ["*"]}]
 ---
-# The sidecar of Grafana's chart loads it. It looks in Grafana's namespace alone, unless sidecar.datasources.searchNamespace says more.
+# Loaded by the sidecar of the Grafana chart, which only watches Grafana's namespace unless sidecar.datasources.searchNamespace is set.
 apiVersion: v1
 kind: Secret
 metadata: {name: grafana-siltstone, labels: {grafana_datasource: "1"}, namespace: obs}

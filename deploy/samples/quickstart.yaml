@@ -1,6 +1,6 @@
-# Siltstone to try out: everything in the namespace obs, with the logs of all pods and Kubernetes' own events.
+# An evaluation setup in namespace obs that collects the logs of all pods and Kubernetes events.
 #
-# The object store keeps one copy of the data on one volume. For data that matters take another store (s3.yaml) and only the collector from here:
+# The object store keeps a single copy on one volume. In production, use another store (s3.yaml) and apply only the collector from this file:
 #   kubectl apply -f deploy/samples/quickstart.yaml -l app.kubernetes.io/name=collector
 apiVersion: v1
 kind: Namespace
@@ -29,7 +29,7 @@ spec:
   selector: {app.kubernetes.io/name: s3}
   ports: [{port: 8333}]
 ---
-# Its other ports ask for no keys.
+# The other SeaweedFS ports are unauthenticated.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: s3, namespace: obs}
@@ -53,7 +53,7 @@ spec:
   template:
     metadata: {labels: {app.kubernetes.io/name: s3}}
     spec:
-      # It reads its flags from variables such as S3_PORT, which Kubernetes sets for services.
+      # SeaweedFS reads flags from variables such as S3_PORT, which service links would set.
       enableServiceLinks: false
       securityContext: {runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000, seccompProfile: {type: RuntimeDefault}}
       containers:
@@ -71,7 +71,7 @@ spec:
         - {name: data, persistentVolumeClaim: {claimName: s3}}
         - {name: tmp, emptyDir: {}}
 ---
-# The collector: on each node, it reads the logs of the node's pods. One of them sends Kubernetes' events as well.
+# The collector reads pod logs on each node. One instance also sends Kubernetes events.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: collector, namespace: obs, labels: {app.kubernetes.io/name: collector}}
@@ -80,7 +80,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: siltstone-collector, labels: {app.kubernetes.io/name: collector}}
 rules:
-  # The right to write logs of all namespaces.
+  # Permission to write logs to all namespaces.
   - {apiGroups: [siltstone.dev], resources: [lognamespaces/entries], verbs: [create]}
   - {apiGroups: [""], resources: [pods, namespaces, events], verbs: [get, list, watch]}
 ---
@@ -110,18 +110,18 @@ data:
     receivers:
       file_log:
         include: [/var/log/pods/*/*/*.log]
-        # What it says about a cluster that it can't reach would be more for it to send.
+        # Exclude the collector's own logs, or its errors during an outage would add to its backlog.
         exclude: [/var/log/pods/obs_collector-*/*/*.log]
         start_at: beginning
         include_file_path: true
         include_file_name: false
         storage: file_storage
         operators:
-          # Takes the runtime's own time and stream off each line, joins long lines again, and knows the pod by the file's path.
+          # Parses the container runtime prefix, joins split lines, and identifies the pod from the file path.
           - type: container
           - {type: remove, field: 'attributes["log.file.path"]'}
           - {type: remove, field: attributes.logtag, if: attributes.logtag != nil}
-          # The severity that a line names: level=error, "level":"error", [error] or ERROR near its beginning.
+          # Extracts the severity from level=error, "level":"error", [error], or ERROR near the start of the line.
           - type: regex_parser
             regex: (?i)(?:\b(?:level|severity)"?[=:] ?"?|[\t\[<])(?P<level>trace|debug|info|warn|warning|error|fatal)\b
             on_error: send_quiet
@@ -135,7 +135,7 @@ data:
         k8s_leader_elector: k8s_leader_elector
         dedup_interval: 1m
     processors:
-      # Finds what a pod belongs to.
+      # Adds the workload and node of each pod.
       k8s_attributes:
         filter: {node_from_env_var: NODE_NAME}
         pod_association: [{sources: [{from: resource_attribute, name: k8s.pod.uid}]}]
@@ -147,7 +147,7 @@ data:
         auth: {authenticator: bearertokenauth}
         tls: {ca_file: /tls/ca.crt}
         timeout: 30s
-        # What waits to be sent lies on the node's disk, for as long as it takes; when the queue is full, files are read later.
+        # The queue is stored on the node's disk and retried indefinitely. When it is full, reading pauses.
         retry_on_failure: {initial_interval: 1s, max_interval: 5s, max_elapsed_time: 0}
         sending_queue:
           storage: file_storage
@@ -185,7 +185,7 @@ spec:
             - {name: GOMEMLIMIT, value: 300MiB}
           readinessProbe: {httpGet: {path: /, port: 13133}}
           resources: {requests: {cpu: 50m, memory: 100Mi}, limits: {memory: 400Mi}}
-          # Only root may read the logs of pods.
+          # Pod log files are only readable by root.
           securityContext: {runAsUser: 0, allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: config, mountPath: /config}

@@ -1,7 +1,7 @@
-# A search cluster on a bucket of AWS, with a web identity: no key is stored anywhere.
+# A search cluster on an AWS S3 bucket. It uses web identity (IRSA), so no access key is stored.
 #
-# The role in the annotation needs s3:ListBucket on the bucket, and s3:GetObject, s3:PutObject and s3:DeleteObject on what it holds. Its trust policy
-# names the service accounts of the cluster's pods: system:serviceaccount:obs:logs-*.
+# The IAM role needs s3:ListBucket on the bucket, and s3:GetObject, s3:PutObject and s3:DeleteObject on its objects. Its trust policy must allow the
+# service accounts of the cluster's pods: system:serviceaccount:obs:logs-*.
 apiVersion: v1
 kind: Namespace
 metadata: {name: obs}

@@ -1,6 +1,6 @@
-# The group payments-team searches the logs of the namespace payments, and these are kept for 90 days.
+# Lets the group payments-team search the logs of namespace payments, and sets their retention to 90 days.
 #
-# Whoever may read pods' logs with kubectl may search them. Kubernetes' own roles view, edit and admin include that, so most teams need no new role.
+# Search access follows Kubernetes RBAC for pod logs. The built-in view, edit and admin roles include it, so most teams need no new role.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: read-logs, namespace: payments}

@@ -1,9 +1,9 @@
-# Recording and alerting rules for Prometheus. The chart installs them as a PrometheusRule (alerts.enabled); elsewhere name this file in rule_files.
-# Each alert has a heading in docs/monitoring.md. Tests of when they fire, and when not: cli/tests/monitoring/rules_test.yaml.
+# Recording and alerting rules for Prometheus. The chart installs them as a PrometheusRule (alerts.enabled); otherwise use rule_files.
+# Each alert has a runbook section in docs/monitoring.md. Tests: cli/tests/monitoring/rules_test.yaml.
 groups:
   - name: siltstone
     rules:
-      # Shares of calls that failed by no fault of the caller. Without failures there is no value.
+      # The fraction of requests that failed with a server error. There is no series while nothing fails.
       - record: search_cluster:siltstone_write_failures:ratio_rate5m
         expr: |
           sum by (namespace, search_cluster) (
@@ -20,7 +20,7 @@ groups:
           / sum by (namespace, search_cluster) (rate(siltstone_indexer_call_seconds_count{call!~"write|otlp|loki_push|other"}[5m]))
 
       - alert: SiltstoneIndexerAway
-        # The members of the metadata group say that there is a cluster.
+        # Metrics from the metadata group show that the cluster exists.
         expr: |
           max by (namespace, search_cluster) (siltstone_metadata_voters)
           unless on (namespace, search_cluster) (siltstone_indexer_is_ready{component!="embedder"} == 1)
@@ -28,7 +28,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No indexer of {{ $labels.namespace }}/{{ $labels.search_cluster }} is ready
-          description: Logs are neither taken in nor searched. Senders keep them and try again.
+          description: Ingestion and search are unavailable. Senders buffer their logs and retry.
           runbook_url: docs/monitoring.md#siltstoneindexeraway
 
       - alert: SiltstoneGroupWithoutLeader
@@ -38,8 +38,8 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: The metadata group of {{ $labels.namespace }}/{{ $labels.search_cluster }} has no leader, or does not answer
-          description: No entries are taken in. Searches go on with what is known.
+          summary: The metadata group of {{ $labels.namespace }}/{{ $labels.search_cluster }} has no leader or is not responding
+          description: Ingestion has stopped. Searches continue on the last known state.
           runbook_url: docs/monitoring.md#siltstonegroupwithoutleader
 
       - alert: SiltstoneWritesFail
@@ -47,8 +47,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.search_cluster }} refuses {{ $value | humanizePercentage }} of what is sent"
-          description: Senders keep their entries and try again, until their own queues are full.
+          summary: "{{ $value | humanizePercentage }} of writes to {{ $labels.namespace }}/{{ $labels.search_cluster }} are failing"
+          description: Senders buffer their entries and retry until their queues are full.
           runbook_url: docs/monitoring.md#siltstonewritesfail
 
       - alert: SiltstoneSearchesFail
@@ -56,8 +56,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the searches in {{ $labels.namespace }}/{{ $labels.search_cluster }} fail"
-          description: Wrong queries and missing rights are not counted.
+          summary: "{{ $value | humanizePercentage }} of searches in {{ $labels.namespace }}/{{ $labels.search_cluster }} are failing"
+          description: Invalid queries and permission errors are not counted.
           runbook_url: docs/monitoring.md#siltstonesearchesfail
 
       - alert: SiltstoneProblemsLast
@@ -65,8 +65,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: Work in the background of {{ $labels.namespace }}/{{ $labels.search_cluster }} has failed for 15 minutes
-          description: "siltstone status names what: {{ $value }} problems."
+          summary: Background jobs in {{ $labels.namespace }}/{{ $labels.search_cluster }} have been failing for 15 minutes
+          description: "Active problems: {{ $value }}. Run siltstone status for details."
           runbook_url: docs/monitoring.md#siltstoneproblemslast
 
       - alert: SiltstoneMemberAway
@@ -76,8 +76,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: A member of the metadata group of {{ $labels.namespace }}/{{ $labels.search_cluster }} is away
-          description: The others go on. When most are away, no entries are taken in any more.
+          summary: A member of the metadata group of {{ $labels.namespace }}/{{ $labels.search_cluster }} is unavailable
+          description: Ingestion continues while a majority of the members is available.
           runbook_url: docs/monitoring.md#siltstonememberaway
 
       - alert: SiltstoneDiskSlow
@@ -89,7 +89,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.pod }} ({{ $labels.instance }}) takes {{ $value | humanizeDuration }} to sync
-          description: While this member leads, {{ $labels.namespace }}/{{ $labels.search_cluster }} acknowledges entries late.
+          description: While this member is the leader, writes to {{ $labels.namespace }}/{{ $labels.search_cluster }} are acknowledged slowly.
           runbook_url: docs/monitoring.md#siltstonediskslow
 
       - alert: SiltstoneStateNotPublished
@@ -97,26 +97,26 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: The metadata group of {{ $labels.namespace }}/{{ $labels.search_cluster }} can't write to its object store
-          description: If all its members were lost now, what came since would be lost with them.
+          summary: The metadata group of {{ $labels.namespace }}/{{ $labels.search_cluster }} cannot write to its object store
+          description: If all members were lost now, changes since the last published snapshot would be lost.
           runbook_url: docs/monitoring.md#siltstonestatenotpublished
 
       - alert: SiltstoneCertificateEnds
-        # The operator renews its own with 30 days left.
+        # The operator renews the certificates that it issued 30 days before they expire.
         expr: siltstone_operator_certificate_expiry_timestamp_seconds - time() < 21 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: A certificate of {{ $labels.namespace }}/{{ $labels.search_cluster }} ends in {{ $value | humanizeDuration }}
-          description: After that the pods of the cluster, senders and people can't connect any more.
+          summary: A certificate of {{ $labels.namespace }}/{{ $labels.search_cluster }} expires in {{ $value | humanizeDuration }}
+          description: After it expires, the cluster's pods, senders and users cannot connect.
           runbook_url: docs/monitoring.md#siltstonecertificateends
 
       - alert: SiltstoneOperatorAway
-        # Only where there was one within the last day.
+        # Fires only if an operator was running within the last day.
         expr: count(last_over_time(siltstone_operator_leads[1d])) unless count(siltstone_operator_leads == 1)
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: No operator of Siltstone acts
-          description: Clusters run on. Lost members are not replaced, and certificates end within a month.
+          summary: No Siltstone operator is active
+          description: Clusters keep running, but lost members are not replaced and certificates are not renewed. They may expire within a month.
           runbook_url: docs/monitoring.md#siltstoneoperatoraway

@@ -22,13 +22,14 @@ spec:
   endpoints:
     - port: metrics
       interval: {{ .Values.serviceMonitor.interval }}
-      # The namespace that a metric names is that of a search cluster. Those who watch many Kubernetes clusters need the label cluster for themselves.
+      # Keep the metric's namespace label, which identifies the search cluster. The label cluster is renamed because multi-cluster monitoring setups
+      # use it for the Kubernetes cluster.
       honorLabels: true
       metricRelabelings:
         - {sourceLabels: [cluster], regex: (.+), targetLabel: search_cluster}
         - {regex: cluster, action: labeldrop}
 ---
-# The pods of all search clusters.
+# Scrapes the pods of all search clusters.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:

@@ -1,5 +1,5 @@
 {{- if .Values.peopleRoles }}
-# Part of Kubernetes' own roles view, edit and admin, in the namespaces where people have them.
+# Aggregated into the built-in view, edit and admin roles.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -23,13 +23,13 @@ rules:
   - apiGroups: [siltstone.dev]
     resources: [searchclusters, lognamespaces, searchbackups]
     verbs: [create, update, patch, delete, deletecollection]
-  # Not part of view: a report names the namespaces of others.
+  # Not part of view, because a cost report lists the namespaces of other teams.
   - apiGroups: [siltstone.dev]
     resources: [costreports]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 {{- end }}
 ---
-# For whoever shall search with kubectl siltstone, in the namespace of a search cluster: what leads to its indexers. It gives no right to any logs.
+# Lets a user of kubectl siltstone find and connect to the indexers. Bind it in the search cluster's namespace. It grants no access to logs.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

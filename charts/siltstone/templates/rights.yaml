@@ -5,7 +5,7 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{- include "siltstone.labels" . | nindent 4 }}
 ---
-# Which operator acts.
+# Leader election.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -25,7 +25,7 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ include "siltstone.name" . }}}
 subjects: [{kind: ServiceAccount, name: {{ include "siltstone.name" . }}, namespace: {{ .Release.Namespace }}}]
 ---
-# What the operator does where search clusters are: in all namespaces, or in one.
+# Permissions for managing search clusters, in all namespaces or only in watchNamespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ if not .Values.watchNamespace }}Cluster{{ end }}Role
 metadata:
@@ -38,13 +38,13 @@ rules:
   - {apiGroups: [siltstone.dev], resources: [searchclusters, lognamespaces, costreports], verbs: [get, list, watch]}
   - {apiGroups: [siltstone.dev], resources: [searchbackups], verbs: [get, list, watch, patch]}
   - {apiGroups: [siltstone.dev], resources: [searchclusters/status, searchbackups/status, lognamespaces/status, costreports/status], verbs: [patch]}
-  # Where the API server insists on it for objects that go with their owner.
+  # Required to set blocking owner references where the API server enforces that permission.
   - {apiGroups: [siltstone.dev], resources: [searchclusters/finalizers], verbs: [update]}
   - {apiGroups: [apps], resources: [deployments, statefulsets], verbs: [get, list, watch, create, patch, delete]}
   - {apiGroups: [""], resources: [pods], verbs: [get, list, watch, create, patch, delete]}
   - {apiGroups: [""], resources: [configmaps, persistentvolumeclaims, serviceaccounts, services], verbs: [get, list, watch, create, patch]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, list, watch, create, patch]}
-  # Certificates of clusters. It reads Secrets by name, and can't list them.
+  # Cluster certificates. The operator reads Secrets by name and cannot list them.
   - {apiGroups: [""], resources: [secrets], verbs: [get, create, patch]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
 ---
@@ -62,19 +62,19 @@ roleRef:
   name: {{ include "siltstone.name" . }}-clusters
 subjects: [{kind: ServiceAccount, name: {{ include "siltstone.name" . }}, namespace: {{ .Release.Namespace }}}]
 ---
-# What indexers may: ask the API server who calls, and what they may do.
+# Lets indexers authenticate and authorize callers through the API server.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: siltstone-indexer
-  # Clusters run on when the chart is uninstalled, and without it nobody could search or write there.
+  # Clusters keep running after the chart is uninstalled, and need this role to serve searches and writes.
   annotations: {helm.sh/resource-policy: keep}
   labels: {{- include "siltstone.labels" . | nindent 4 }}
 rules:
   - {apiGroups: [authentication.k8s.io], resources: [tokenreviews], verbs: [create]}
   - {apiGroups: [authorization.k8s.io], resources: [subjectaccessreviews], verbs: [create]}
 ---
-# The operator gives that role, and no other, to the indexers of each search cluster.
+# Lets the operator bind that role, and no other, to the indexers of each search cluster.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,9 +1,9 @@
-# When alerts fire, and when not: `promtool test rules` runs it. Each alert has a case with `exp_alerts` and one without.
+# Alert tests for `promtool test rules`. Each alert has one case in which it fires and one in which it does not.
 rule_files: [../../../charts/siltstone/files/rules.yaml]
 evaluation_interval: 30s
 
 tests:
-  - name: a cluster that is well says nothing
+  - name: a healthy cluster fires no alerts
     interval: 30s
     input_series:
       - {series: 'siltstone_metadata_voters{namespace="obs", search_cluster="logs", pod="m1", instance="m1"}', values: 3x400}
@@ -17,13 +17,13 @@ tests:
       - {series: 'siltstone_metadata_wal_sync_seconds_bucket{namespace="obs", search_cluster="logs", pod="m1", le="0.1"}', values: 0+100x400}
       - {series: 'siltstone_metadata_wal_sync_seconds_bucket{namespace="obs", search_cluster="logs", pod="m1", le="+Inf"}', values: 0+100x400}
       - {series: 'siltstone_indexer_is_ready{namespace="obs", search_cluster="logs", component="indexer"}', values: 1x400}
-      # The indexer of this cluster hears its group, one of the embedder's connections is new.
+      # The indexer is in contact with the group; the embedder has a newly opened connection.
       - {series: 'siltstone_indexer_group_silence_seconds{namespace="obs", search_cluster="logs", component="indexer"}', values: 1x400}
       - {series: 'siltstone_indexer_group_silence_seconds{namespace="obs", search_cluster="logs", component="embedder"}', values: 40x400}
       - {series: 'siltstone_indexer_problems{namespace="obs", search_cluster="logs"}', values: 0x400}
       - {series: 'siltstone_indexer_call_seconds_count{namespace="obs", search_cluster="logs", call="otlp"}', values: 0+100x400}
       - {series: 'siltstone_indexer_call_seconds_count{namespace="obs", search_cluster="logs", call="search"}', values: 0+100x400}
-      # What callers did wrong is no fault of the cluster.
+      # Client errors do not count as failures of the cluster.
       - series: 'siltstone_indexer_call_failures_total{namespace="obs", search_cluster="logs", call="otlp", code="unauthenticated"}'
         values: 0+50x400
       - series: 'siltstone_indexer_call_failures_total{namespace="obs", search_cluster="logs", call="otlp", code="unavailable"}'
@@ -50,14 +50,14 @@ tests:
         exp_samples:
           - {labels: 'search_cluster:siltstone_write_failures:ratio_rate5m{namespace="obs", search_cluster="logs"}', value: 0.02}
 
-  - name: nobody takes logs in, and the embedder does not count
+  - name: no indexer is ready, and a ready embedder does not count
     interval: 30s
     input_series:
       - {series: 'siltstone_metadata_voters{namespace="obs", search_cluster="logs", pod="m1"}', values: 1x40}
       - {series: 'siltstone_indexer_is_ready{namespace="obs", search_cluster="logs", component="indexer"}', values: 1x9 0x5 _x30}
       - {series: 'siltstone_indexer_is_ready{namespace="obs", search_cluster="logs", component="embedder"}', values: 1x40}
     alert_rule_test:
-      # A pod that is replaced is away for less.
+      # Replacing a pod takes less time than this.
       - {alertname: SiltstoneIndexerAway, eval_time: 7m}
       - alertname: SiltstoneIndexerAway
         eval_time: 10m
@@ -65,10 +65,10 @@ tests:
           - exp_labels: {severity: critical, namespace: obs, search_cluster: logs}
             exp_annotations:
               summary: No indexer of obs/logs is ready
-              description: Logs are neither taken in nor searched. Senders keep them and try again.
+              description: Ingestion and search are unavailable. Senders buffer their logs and retry.
               runbook_url: docs/monitoring.md#siltstoneindexeraway
 
-  - name: two of three members are away
+  - name: two of three members are unavailable
     interval: 30s
     input_series:
       - {series: 'siltstone_metadata_voters{namespace="obs", search_cluster="logs", pod="m1"}', values: 3x60}
@@ -81,8 +81,8 @@ tests:
       - alertname: SiltstoneGroupWithoutLeader
         eval_time: 8m
         exp_alerts: [&leaderless {exp_labels: {severity: critical, namespace: obs, search_cluster: logs}, exp_annotations: {
-          summary: 'The metadata group of obs/logs has no leader, or does not answer',
-          description: No entries are taken in. Searches go on with what is known.,
+          summary: 'The metadata group of obs/logs has no leader or is not responding',
+          description: Ingestion has stopped. Searches continue on the last known state.,
           runbook_url: 'docs/monitoring.md#siltstonegroupwithoutleader'}}]
       - {alertname: SiltstoneMemberAway, eval_time: 10m}
       - alertname: SiltstoneMemberAway
@@ -90,11 +90,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: obs, search_cluster: logs}
             exp_annotations:
-              summary: A member of the metadata group of obs/logs is away
-              description: The others go on. When most are away, no entries are taken in any more.
+              summary: A member of the metadata group of obs/logs is unavailable
+              description: Ingestion continues while a majority of the members is available.
               runbook_url: docs/monitoring.md#siltstonememberaway
 
-  - name: all members are gone, so that only the indexer can tell
+  - name: all members are down, so only the indexer reports the outage
     interval: 30s
     input_series:
       - {series: 'siltstone_indexer_group_silence_seconds{namespace="obs", search_cluster="logs", component="indexer"}', values: 0+30x20}
@@ -102,7 +102,7 @@ tests:
       - {alertname: SiltstoneGroupWithoutLeader, eval_time: 2m}
       - {alertname: SiltstoneGroupWithoutLeader, eval_time: 5m, exp_alerts: [*leaderless]}
 
-  - name: the object store is away, so that writes fail, and some searches too
+  - name: the object store is unavailable, so writes and some searches fail
     interval: 30s
     input_series:
       - {series: 'siltstone_indexer_call_seconds_count{namespace="obs", search_cluster="logs", call="write"}', values: 0+100x100}
@@ -118,8 +118,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: obs, search_cluster: logs}
             exp_annotations:
-              summary: obs/logs refuses 50% of what is sent
-              description: Senders keep their entries and try again, until their own queues are full.
+              summary: 50% of writes to obs/logs are failing
+              description: Senders buffer their entries and retry until their queues are full.
               runbook_url: docs/monitoring.md#siltstonewritesfail
       - {alertname: SiltstoneSearchesFail, eval_time: 10m}
       - alertname: SiltstoneSearchesFail
@@ -127,8 +127,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: obs, search_cluster: logs}
             exp_annotations:
-              summary: 10% of the searches in obs/logs fail
-              description: Wrong queries and missing rights are not counted.
+              summary: 10% of searches in obs/logs are failing
+              description: Invalid queries and permission errors are not counted.
               runbook_url: docs/monitoring.md#siltstonesearchesfail
       - {alertname: SiltstoneProblemsLast, eval_time: 14m}
       - alertname: SiltstoneProblemsLast
@@ -136,8 +136,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: obs, search_cluster: logs}
             exp_annotations:
-              summary: Work in the background of obs/logs has failed for 15 minutes
-              description: 'siltstone status names what: 2 problems.'
+              summary: Background jobs in obs/logs have been failing for 15 minutes
+              description: 'Active problems: 2. Run siltstone status for details.'
               runbook_url: docs/monitoring.md#siltstoneproblemslast
       - {alertname: SiltstoneStateNotPublished, eval_time: 29m}
       - alertname: SiltstoneStateNotPublished
@@ -145,8 +145,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: obs, search_cluster: logs}
             exp_annotations:
-              summary: The metadata group of obs/logs can't write to its object store
-              description: If all its members were lost now, what came since would be lost with them.
+              summary: The metadata group of obs/logs cannot write to its object store
+              description: If all members were lost now, changes since the last published snapshot would be lost.
               runbook_url: docs/monitoring.md#siltstonestatenotpublished
 
   - name: one sync in ten takes more than 100 ms
@@ -166,13 +166,13 @@ tests:
           - exp_labels: {severity: warning, namespace: obs, search_cluster: logs, pod: m1, instance: a}
             exp_annotations:
               summary: The disk of m1 (a) takes 370ms to sync
-              description: While this member leads, obs/logs acknowledges entries late.
+              description: While this member is the leader, writes to obs/logs are acknowledged slowly.
               runbook_url: docs/monitoring.md#siltstonediskslow
 
   - name: a certificate is not renewed
     interval: 30s
     input_series:
-      # Twenty days after the tests' time 0.
+      # Twenty days after the start of the test.
       - {series: 'siltstone_operator_certificate_expiry_timestamp_seconds{namespace="obs", search_cluster="logs"}', values: 1728000x300}
     alert_rule_test:
       - {alertname: SiltstoneCertificateEnds, eval_time: 30m}
@@ -181,11 +181,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: obs, search_cluster: logs}
             exp_annotations:
-              summary: A certificate of obs/logs ends in 19d 22h 0m 0s
-              description: After that the pods of the cluster, senders and people can't connect any more.
+              summary: A certificate of obs/logs expires in 19d 22h 0m 0s
+              description: After it expires, the cluster's pods, senders and users cannot connect.
               runbook_url: docs/monitoring.md#siltstonecertificateends
 
-  - name: the operator is gone
+  - name: the operator is down
     interval: 30s
     input_series:
       - {series: 'siltstone_operator_leads{pod="o1"}', values: 1x9 _x100}
@@ -196,6 +196,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: No operator of Siltstone acts
-              description: Clusters run on. Lost members are not replaced, and certificates end within a month.
+              summary: No Siltstone operator is active
+              description: Clusters keep running, but lost members are not replaced and certificates are not renewed. They may expire within a month.
               runbook_url: docs/monitoring.md#siltstoneoperatoraway
