@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs the DuckDB that `cargo run --release -p siltstone-bench --bin fields` measures against, and prints the Python that has it.
-# Safe to run again: what is there stays. SILTSTONE_PEERS names another folder than target/peers.
+# Installs DuckDB, the baseline of `cargo run --release -p siltstone-bench --bin fields`, and prints the path of its Python interpreter.
+# Safe to run again. SILTSTONE_PEERS overrides the directory target/peers.
 set -eu
 
 DUCKDB_VERSION=2.0.1

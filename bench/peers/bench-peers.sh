@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs the vector search libraries that `cargo run --release -p siltstone-bench --bin vector` measures against, and prints the Python that has them.
-# Safe to run again: what is there stays. SILTSTONE_PEERS names another folder than target/peers.
+# Installs the vector search libraries that are the baselines of `cargo run --release -p siltstone-bench --bin vector`, and prints the path of their
+# Python interpreter. Safe to run again. SILTSTONE_PEERS overrides the directory target/peers.
 set -eu
 
 NUMPY_VERSION=2.4.6

@@ -1,7 +1,7 @@
-"""Counts lines of JSON by their fields in DuckDB, for `cargo run --release -p siltstone-bench --bin fields`.
+"""Counts JSON lines by field conditions in DuckDB, for `cargo run --release -p siltstone-bench --bin fields`.
 
-Its arguments are a file of lines and, for each question, a field, its type and a condition. It prints a line of JSON for each: the count, and the seconds of
-the best run on the file itself, and on a table that has all of these fields.
+Arguments: an NDJSON file, then a field, its type and a condition for each query. Prints one JSON line per query with the count and the best time
+in seconds, both on the file and on a table loaded with all queried fields.
 """
 
 import json

@@ -1,7 +1,7 @@
 """Measures vector search libraries on one thread, for `cargo run --release -p siltstone-bench --bin vector`.
 
-Reads vectors.f32, queries.f32 (rows of 384 little-endian floats of unit length) and bars.f32 (each query's tenth-best cosine) from the folder that is its first
-argument, and prints a line of JSON for each engine: its name, seconds to build, bytes a vector, and for each effort the recall and the queries a second.
+Reads vectors.f32 and queries.f32 (rows of 384 little-endian floats, unit length) and bars.f32 (each query's tenth-best cosine) from the directory
+given as the first argument. Prints one JSON line per engine: name, build time, bytes per vector, and recall and queries per second at each effort.
 """
 
 import json
@@ -34,12 +34,12 @@ bars = np.fromfile(os.path.join(folder, "bars.f32"), dtype="<f4")
 
 
 def recall(rows):
-    """Share of rows whose cosine is at least the tenth-best's: near-duplicates are as good as each other."""
+    """The fraction of results whose cosine is at least the tenth-best, so that near-duplicates count equally."""
     hits = 0
     for query, bar, found in zip(queries, bars, rows):
         found = np.asarray(found)[:LIMIT].astype(np.int64)
         found = np.unique(found[(found >= 0) & (found < len(vectors))])
-        # Sums of 384 products in another order than the referee's.
+        # The 384 products are summed in a different order than in the ground truth.
         hits += int((vectors[found] @ query >= bar - 2 * TOLERANCE).sum())
     return hits / (len(queries) * LIMIT)
 
@@ -110,5 +110,5 @@ def svs():
 for engine in [lambda: usearch("f32"), lambda: usearch("i8"), faiss, svs]:
     try:
         engine()
-    except Exception as error:  # One that cannot run must not hide the others.
+    except Exception as error:  # A failing engine must not prevent the others from running.
         print(json.dumps({"error": repr(error)}), flush=True)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Queries a second of one indexer and of three, each held to a part of a core, by `siltstone load`.
+"""Compares the query throughput of one and three CPU-limited indexers, using `siltstone load`.
 
-Needs Linux and the right to make control groups. SILTSTONE_PROGRAM names the program. Exits with 1 below the bar.
+Requires Linux and permission to create cgroups. SILTSTONE_PROGRAM sets the binary. Exits with 1 if the speedup is below the target.
 """
 
 import argparse
@@ -23,12 +23,12 @@ from typing import Any
 
 PROGRAM = os.environ.get("SILTSTONE_PROGRAM", "target/release/siltstone")
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("SILTSTONE_")} | {"AWS_EC2_METADATA_DISABLED": "true"}
-# The group would warn of every lease that the process before has left.
+# Otherwise the group warns about every lease left by the previous process.
 ENVIRONMENT.setdefault("RUST_LOG", "warn,openraft=off,siltstone_raft::leases=error")
 NAMESPACES = ["shop", "payments", "platform", "kube-system", "observability", "analytics"]
 RATIO_MIN = 2.5
 GROWTH = 1.19
-# The period that Kubernetes gives to a limit of CPU.
+# The CFS period that Kubernetes uses for CPU limits.
 PERIOD_US = 100_000
 ANY_PORT = "127.0.0.1:0"
 
@@ -58,7 +58,7 @@ def run(*arguments: object, check: bool = True) -> str:
 
 @contextmanager
 def serving(*arguments: object, cgroup: Path | None = None) -> Iterator[tuple[int, str]]:
-    """A process that has printed its first line. It starts inside its control group, and sizes its threads by that, as in a pod."""
+    """Starts a process and waits for its first line. It starts inside its cgroup and sizes its thread pools accordingly, as in a pod."""
     enter = ["sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', str(cgroup)] if cgroup else []
     with subprocess.Popen([*enter, PROGRAM, *map(str, arguments)], env=ENVIRONMENT, stdout=subprocess.PIPE, text=True) as process:
         try:
@@ -107,7 +107,7 @@ def indexer(folder: Path, name: str, group: str, *flags: object, cgroup: Path | 
 
 
 def fill(folder: Path, group: str, sample: Path) -> None:
-    """Imports the sample, and waits until it is sealed and embedded and the jobs rest."""
+    """Imports the sample and waits until it is sealed and embedded and the background jobs are idle."""
     with metadata_group(folder, group), indexer(folder, "filler", group, "--chunk-age-ms-max", 3000, "--seal-wait-ms-max", 1000) as filler:
         run("import", sample, "--server", filler.grpc)
         commits = -1.0
@@ -120,7 +120,7 @@ def measure(count: int, folder: Path, group: str, writes: Path, options: argpars
     with ExitStack() as stack:
         stack.enter_context(metadata_group(folder, group))
         cgroups = [stack.enter_context(cpu_group(str(number))) for number in range(count)]
-        # A whole core while they start and warm their caches gives the same number of threads.
+        # A full core during startup and warm-up gives the same number of threads.
         for cgroup in cgroups:
             hold(cgroup, max(1, options.cores))
         indexers = [stack.enter_context(indexer(folder, cgroup.name, group, cgroup=cgroup)) for cgroup in cgroups]
@@ -130,7 +130,7 @@ def measure(count: int, folder: Path, group: str, writes: Path, options: argpars
             flags += ["--writes", writes, "--write-rate", options.write_rate, "--batch", 20]
 
         def load(rate: float, steps: int, is_shown: bool = True) -> tuple[Any, float]:
-            """The best step, if one held, and the seconds of processor time that a query took, with all that goes on beside it."""
+            """Returns the best step that met the latency target, if any, and the CPU seconds per query including background work."""
             before = [one.cpu_s() for one in indexers]
             report = json.loads(run("load", *flags, "--rate", rate, "--steps", steps, "--step", f"{options.step_s}s", check=False))
             used = [one.cpu_s() - cpu_s for one, cpu_s in zip(indexers, before)]
@@ -140,18 +140,18 @@ def measure(count: int, folder: Path, group: str, writes: Path, options: argpars
                     reads = step["reads"]
                     note = "held" if step["held"] else reads["first_error"] or (step["writes"] or {}).get("first_error") or "missed"
                     print(f"{count:8} {step['rate']:8.1f} {reads['answered_per_s']:8.1f} {reads['p50_ms']:8.1f} {reads['p99_ms']:8.1f}  {note}")
-                print(f"{'':9}CPU: {query_s * 1e3:.2f} ms a query; seconds by indexer: {' '.join(f'{cpu_s:.2f}' for cpu_s in used)}", flush=True)
+                print(f"{'':9}CPU: {query_s * 1e3:.2f} ms per query; seconds per indexer: {' '.join(f'{cpu_s:.2f}' for cpu_s in used)}", flush=True)
             return report["best"], query_s
 
         load(40 * count, 1, is_shown=False)
         _, query_s = load(40 * count, 1, is_shown=False)
         for cgroup in cgroups:
             hold(cgroup, options.cores)
-        # Half of what the processor time allows is well below the knee.
+        # Start at half of the CPU-bound rate, well below saturation.
         best, _ = load(count * options.cores / query_s / 2, 20)
         if not best:
-            sys.exit(f"{count} indexers held no step")
-        # Whole steps would leave the ratio uncertain by a fifth.
+            sys.exit(f"no step met the latency target with {count} indexers")
+        # Refine the result, because full steps leave the ratio uncertain by 20%.
         for part in (1 / 2, 1 / 4):
             best = load(best["rate"] * GROWTH**part, 1)[0] or best
         return float(best["reads"]["answered_per_s"])
@@ -159,16 +159,16 @@ def measure(count: int, folder: Path, group: str, writes: Path, options: argpars
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
-    parser.add_argument("--lines", type=int, default=200_000, help="entries that are searched")
-    parser.add_argument("--cores", type=float, default=0.2, help="of each indexer")
-    parser.add_argument("--p99-ms", type=int, default=420, help="the bound of latency")
-    parser.add_argument("--step-s", type=int, default=4, help="the length of a step")
-    parser.add_argument("--write-rate", type=float, default=1, help="writes of 20 entries a second, beside the queries")
-    parser.add_argument("--reads", type=Path, default=Path(__file__).with_name("reads.ndjson"), help="the queries")
-    parser.add_argument("--timeout-s", type=int, default=600, help="the whole run is given up after so long")
+    parser.add_argument("--lines", type=int, default=200_000, help="number of entries to search")
+    parser.add_argument("--cores", type=float, default=0.2, help="CPU limit of each indexer")
+    parser.add_argument("--p99-ms", type=int, default=420, help="p99 latency target")
+    parser.add_argument("--step-s", type=int, default=4, help="duration of each step")
+    parser.add_argument("--write-rate", type=float, default=1, help="concurrent writes per second, of 20 entries each")
+    parser.add_argument("--reads", type=Path, default=Path(__file__).with_name("reads.ndjson"), help="file of queries")
+    parser.add_argument("--timeout-s", type=int, default=600, help="timeout for the whole run")
     options = parser.parse_args()
     for number in (signal.SIGALRM, signal.SIGTERM):
-        signal.signal(number, lambda *_: sys.exit("the run was stopped, or took longer than --timeout-s"))
+        signal.signal(number, lambda *_: sys.exit("the run was interrupted or exceeded --timeout-s"))
     signal.alarm(options.timeout_s)
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
@@ -180,10 +180,10 @@ def main() -> None:
             group = f"127.0.0.1:{free.getsockname()[1]}"
         fill(folder / "filled", group, sample)
         print("indexers   sent/s answered   p50 ms   p99 ms")
-        # Both begin with the same bytes.
+        # Both runs start from identical data.
         one, three = (measure(count, shutil.copytree(folder / "filled", folder / str(count)), group, writes, options) for count in (1, 3))
-    print(f"\n{options.lines:,} entries, {options.cores} cores an indexer, p99 within {options.p99_ms} ms")
-    print(f"1 indexer: {one:.1f} queries/s; 3 indexers: {three:.1f} queries/s; ratio {three / one:.2f} (bar {RATIO_MIN})")
+    print(f"\n{options.lines:,} entries, {options.cores} cores per indexer, p99 within {options.p99_ms} ms")
+    print(f"1 indexer: {one:.1f} queries/s; 3 indexers: {three:.1f} queries/s; ratio {three / one:.2f} (target {RATIO_MIN})")
     sys.exit(three / one < RATIO_MIN)
 
 

@@ -1,6 +1,6 @@
-"""First paint, weight and answers of the web page over the demo's logs. Exits with 1 where a median misses 100 ms.
+"""Measures first paint, page size and API latency of the web UI on the demo's logs. Exits with 1 if a median reaches 100 ms.
 
-Run it with the Python that web/tests/run installs. SILTSTONE_PROGRAM names the program.
+Run it with the Python environment that web/tests/run installs. SILTSTONE_PROGRAM sets the binary.
 """
 
 import argparse
@@ -19,7 +19,7 @@ BAR_MS = 100
 RUNS = 9
 CHANGED = {"new_since": HOUR["since"], "until": HOUR["until"], "limit": "25"}
 
-# What the page asks, over all namespaces and all time unless it says otherwise.
+# The requests that the UI makes. They cover all namespaces and all time unless stated otherwise.
 ANSWERS = {
     "newest 50 lines": ("search", {"limit": "50"}),
     "50 lines with a word": ("search", {"query": "timeout", "limit": "50"}),
@@ -50,7 +50,7 @@ def answers_ms(server: Server, endpoint: str, params: dict[str, str]) -> Iterato
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--lines", type=int, default=1_000_000)
-    parser.add_argument("--data", type=Path, help="a directory that is kept for the next run")
+    parser.add_argument("--data", type=Path, help="data directory to reuse between runs")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
         data = options.data or Path(folder)
@@ -64,7 +64,7 @@ def main() -> None:
                     page.goto(f"{server.url}/?{link}")
                     page.wait_for_selector("a.row")
                     times.setdefault("first contentful paint", []).append(page.evaluate(FIRST_PAINT))
-                print(f"the page weighs {page.evaluate(WEIGHT) / 1000:.0f} KB\n")
+                print(f"page size: {page.evaluate(WEIGHT) / 1000:.0f} KB\n")
     print("| | median, ms | first time, ms |\n|---|---|---|")
     for name, runs in times.items():
         print(f"| {name} | {statistics.median(runs):.0f} | {runs[0]:.0f} |")

@@ -1,6 +1,6 @@
-"""Writes the tiny random BERT that the tests load, and the vectors that the numpy teacher gives for a few texts.
+"""Writes the tiny random BERT model used by the tests, and reference vectors computed with the numpy teacher.
 
-Run again only when the fixture should change: `python fixture.py ../tests/data/tiny-bert`.
+Only run this to change the fixture: `python fixture.py ../tests/data/tiny-bert`.
 """
 
 import json
@@ -32,7 +32,7 @@ def tokenizer():
     single = [{"SpecialToken": {"id": "[CLS]", "type_id": 0}}, {"Sequence": {"id": "A", "type_id": 0}}, {"SpecialToken": {"id": "[SEP]", "type_id": 0}}]
     return {
         "version": "1.0",
-        # Baked in as published models have it: whoever loads it must override both.
+        # Published models include these settings too. The loader must override both.
         "truncation": {"max_length": 8, "strategy": "LongestFirst", "stride": 0},
         "padding": {"strategy": {"Fixed": 8}, "direction": "Right", "pad_to_multiple_of": None, "pad_id": 0, "pad_type_id": 0, "pad_token": "[PAD]"},
         "added_tokens": [mark(piece) for piece in PIECES[:4]],

@@ -1,4 +1,4 @@
-"""Writes a static model's file; `embedder/src/static_model/format.rs` describes its bytes."""
+"""Writes a static model file in the format described in `embedder/src/static_model/format.rs`."""
 
 import struct
 
@@ -9,7 +9,7 @@ MAGIC, VERSION = b"SILTSTAT", 1
 
 
 def quantise(vectors, weights):
-    """i8 numbers and a scale each, of the vectors with their weights multiplied in."""
+    """Multiplies the vectors by their weights and quantises them to i8, with one scale per vector."""
     weighted = vectors * weights[:, None]
     scales = np.maximum(np.abs(weighted).max(1), 1e-12) / 127
     return np.rint(weighted / scales[:, None]).astype(np.int8), scales.astype("<f4")

@@ -1,6 +1,6 @@
-"""Short phrases for the teacher: what an operator might type, made by a grammar; spans of log lines; and words thrown together.
+"""Generates short training phrases: operator-style queries from a grammar, spans of log lines, and random word combinations.
 
-No judged question is read: the grammar below is general knowledge of operations, and the rest comes from lines and from the vocabulary.
+The evaluation queries are not used. The grammar reflects general operations vocabulary; the rest comes from log lines and the model vocabulary.
 """
 
 SUBJECTS = """database connection|connection pool|disk|disk space|memory|heap|cpu|network interface|load balancer|dns lookup|tls handshake|certificate|login|
@@ -51,7 +51,7 @@ def of_grammar(rng, count):
 
 
 def of_lines(rng, texts, count):
-    """Spans of two to eight words of the lines' texts, and as many words picked from all over one text, in their order."""
+    """Samples two to eight words from a log text, either as a contiguous span or as an ordered subset."""
     out = []
     while len(out) < count:
         words = rng.choice(texts).split()
@@ -67,5 +67,5 @@ def of_lines(rng, texts, count):
 
 
 def of_words(rng, words, count):
-    """One to five words of the vocabulary, thrown together: how meanings add up, for words that no line here has."""
+    """Combines one to five random vocabulary words, to teach composition for words that the log samples lack."""
     return [" ".join(rng.choice(words) for _ in range(rng.randint(1, 5))) for _ in range(count)]

@@ -1,17 +1,17 @@
-"""The static model and its training, in numpy: a mean of weighted piece vectors plus a bias, brought to length one.
+"""The static model and its training, in numpy. An embedding is the weighted mean of word piece vectors plus a bias, normalised to unit length.
 
-Loss of a text: one minus the cosine to the teacher's vector, plus the squared differences of the similarities within a batch. Adam, in which the
-pieces that a batch does not have stay as they are.
+The loss is one minus the cosine to the teacher's vector, plus the squared error of the pairwise similarities within a batch. The optimiser is
+sparse Adam: pieces that do not occur in a batch are not updated.
 """
 
 import numpy as np
 import scipy.sparse as sparse
 
 RARITY = 1e-3
-"""A piece begins with the weight a / (a + its share of all pieces) (Arora et al., 2017)."""
+"""The initial weight of a piece is a / (a + its relative frequency) (Arora et al., 2017)."""
 WARM_UP = 50
 WEIGHTS_RATE = 5
-"""How much faster the logarithms of the weights learn than the vectors, whose numbers are some twenty times smaller."""
+"""Learning rate of the log weights relative to the vectors, whose components are about twenty times smaller."""
 
 
 class Student:
@@ -20,7 +20,7 @@ class Student:
 
     @classmethod
     def begin(cls, piece_vectors, counts, targets, dimension):
-        """Begins with the teacher's vectors of single pieces, turned onto the main directions of the targets."""
+        """Initialises from the teacher's vectors of single pieces, projected onto the principal directions of the targets."""
         sample = targets[np.random.default_rng(0).permutation(len(targets))[:8_000]]
         projection = np.linalg.svd(sample, full_matrices=False)[2][:dimension].T
         share = np.asarray(counts.sum(0)).ravel() + 1

@@ -1,7 +1,7 @@
-"""The teacher: all-MiniLM-L6-v2, a sentence transformer of BERT's kind. Mean pooling, vectors of length one.
+"""The teacher model: all-MiniLM-L6-v2, a BERT sentence transformer with mean pooling and unit-length output.
 
-Two ways to run it: its int8 ONNX form, several times faster, for training (mean cosine 0.9995 to the float32 form); and plain numpy from the
-safetensors, for the reference vectors of tests.
+Training uses the int8 ONNX version, which is several times faster (mean cosine 0.9995 to float32). The reference vectors for tests come from a
+plain numpy implementation that loads the safetensors.
 """
 
 import json
@@ -15,7 +15,7 @@ from scipy.special import erf
 from tokenizers import Tokenizer
 
 SPECIAL_IDS = 104
-"""Pieces below this id are padding, unknown, and marks of BERT, or unused."""
+"""Ids below this are padding, unknown, BERT's special tokens, or unused."""
 
 
 def _unit(vectors):
@@ -36,7 +36,7 @@ class OnnxTeacher:
         return sorted(ids, key=ids.get)
 
     def embed(self, texts, batch=16):
-        """float32 [len(texts), 384]; batches hold texts of nearly one length."""
+        """Returns float32 [len(texts), 384]. Texts are batched by similar length."""
         self.tokenizer.enable_truncation(self.tokens_max)
         ids = [encoding.ids for encoding in self.tokenizer.encode_batch(list(texts))]
         order = sorted(range(len(ids)), key=lambda i: len(ids[i]))
@@ -49,12 +49,12 @@ class OnnxTeacher:
         return out
 
     def embed_pieces(self, count, batch=64):
-        """Each piece of the vocabulary alone between the marks of begin and end."""
+        """Embeds each vocabulary piece on its own, between [CLS] and [SEP]."""
         begin, end = (self.tokenizer.token_to_id(mark) for mark in ("[CLS]", "[SEP]"))
         return np.vstack([self._run([[begin, i, end] for i in range(at, min(at + batch, count))]) for at in range(0, count, batch)])
 
     def piece_counts(self, texts, pieces_max):
-        """How often each text has each piece, marks left out: sparse [len(texts), vocabulary]."""
+        """Counts the pieces of each text, excluding special tokens. Returns a sparse [len(texts), vocabulary] matrix."""
         self.tokenizer.no_truncation()
         rows = [
             [i for i in encoding.ids if i >= SPECIAL_IDS][:pieces_max]
@@ -88,7 +88,7 @@ class Teacher:
         self.tokenizer.enable_truncation(tokens_max)
 
     def embed(self, texts, batch=32, progress=None):
-        """float32 [len(texts), hidden]; batches hold texts of nearly one length."""
+        """Returns float32 [len(texts), hidden]. Texts are batched by similar length."""
         ids = [encoding.ids for encoding in self.tokenizer.encode_batch(list(texts))]
         out = np.zeros((len(ids), self.config["hidden_size"]), dtype=np.float32)
         order = sorted(range(len(ids)), key=lambda i: len(ids[i]))

@@ -1,7 +1,7 @@
-"""Trains the built-in static model by regression onto a sentence transformer's vectors. `README.md` of this crate says how to run it.
+"""Trains the built-in static model by regression onto a sentence transformer's vectors. See this crate's `README.md` for usage.
 
-What it reads: the vocabulary through the teacher, phrases made by a grammar, the pattern texts of real lines, and of sample lines of `loggen`.
-What it never reads: the judged questions.
+The training data is the teacher's vocabulary, generated phrases, and the pattern texts of real logs and of `loggen` samples. The evaluation
+queries are never read.
 """
 
 import argparse
@@ -23,14 +23,14 @@ from teacher import OnnxTeacher
 SEED = 1
 DIMENSION = 256
 PIECES_MAX = 256
-"""Pieces of a text that are read: 99.9 % of the patterns have fewer, and no line may cost more."""
+"""Maximum pieces read per text. This bounds the cost of a line and covers 99.9% of patterns."""
 PHRASES = {"grammar": 15_000, "lines": 12_000, "words": 12_000}
 LOGGEN_LINES, LOGGEN_SEED = 300_000, 7
 PASSES, BATCH, RATE, SIMILARITY = 6, 128, 5e-3, 0.1
 
 
 def wheel(package, inner):
-    """A file of an installed package that holds a model, without importing it."""
+    """Locates a model file in an installed package without importing the package."""
     return Path(find_spec(package).submodule_search_locations[0]) / inner
 
 
@@ -39,14 +39,14 @@ def bodies_of(lines):
 
 
 def pattern_texts(program, bodies):
-    """The distinct pattern texts of log lines, by the program's own rule."""
+    """The distinct pattern texts of log lines, as computed by Siltstone itself."""
     lines = "\n".join(body.replace("\n", " ") for body in bodies)
     out = subprocess.run([program], input=lines.encode(), stdout=subprocess.PIPE, check=True).stdout.decode()
     return [text for text in dict.fromkeys(out.split("\n")) if text]
 
 
 def cached(folder, name, make):
-    """Teacher runs take minutes: their texts and vectors are kept in `folder`."""
+    """Caches texts and their teacher vectors in `folder`, because computing them takes minutes."""
     texts_at, vectors_at = folder / f"{name}.json", folder / f"{name}.npy"
     if not vectors_at.exists():
         texts, vectors = make()
@@ -58,10 +58,10 @@ def cached(folder, name, make):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--data", type=Path, required=True, help="the folder with vectors_entries.jsonl.gz")
-    parser.add_argument("--pattern-text", required=True, help="the program that turns lines into pattern texts")
-    parser.add_argument("--loggen", required=True, help="the program siltstone-loggen")
-    parser.add_argument("--work", type=Path, required=True, help="where the teacher's vectors are kept")
+    parser.add_argument("--data", type=Path, required=True, help="directory containing vectors_entries.jsonl.gz")
+    parser.add_argument("--pattern-text", required=True, help="binary that converts log lines to pattern texts")
+    parser.add_argument("--loggen", required=True, help="the siltstone-loggen binary")
+    parser.add_argument("--work", type=Path, required=True, help="cache directory for the teacher's vectors")
     parser.add_argument("--out", type=Path, default=Path(__file__).parent.parent / "model" / "siltstone-static-1.bin")
     parser.add_argument("--threads", type=int, default=1)
     arguments = parser.parse_args()
@@ -101,12 +101,12 @@ def main():
     student = Student.begin(piece_vectors, counts, targets, DIMENSION)
     student.train(counts, targets, passes=PASSES, batch=BATCH, rate=RATE, similarity=SIMILARITY, seed=SEED)
 
-    # Special and unused places of the vocabulary stand for no text.
+    # Drop the special and unused vocabulary entries, which represent no text.
     kept = [i for i, piece in enumerate(pieces) if not re.fullmatch(r"\[.+\]", piece)]
     arguments.out.parent.mkdir(parents=True, exist_ok=True)
     weights = np.exp(student.log_weights)
     written = model_file.write(arguments.out, [pieces[i] for i in kept], student.vectors[kept], weights[kept], student.bias, PIECES_MAX)
-    print(f"{arguments.out}: {written} bytes, {len(kept)} pieces of {DIMENSION} numbers")
+    print(f"{arguments.out}: {written} bytes, {len(kept)} pieces, {DIMENSION} dimensions")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Runs the FinOps Foundation's focus-validator on what `siltstone cost` writes as CSV and as Parquet.
-# SILTSTONE_PROGRAM names the program, and PYTHON a Python of 3.12 or later. The validator is installed under target/tools.
+# Runs the FinOps Foundation's focus-validator on the CSV and Parquet output of `siltstone cost`.
+# SILTSTONE_PROGRAM sets the binary, and PYTHON an interpreter of version 3.12 or later. The validator is installed under target/tools.
 set -eu
 
 VALIDATOR_VERSION=2.2.1
@@ -27,7 +27,7 @@ for namespace in shop bank; do
 done
 "$program" cost
 
-# The validator finds its rules only from the folder that it is installed in.
+# The validator only finds its rules when run from its installation directory.
 installed=$("$venv/bin/python" -c 'import importlib.metadata as m; print(m.distribution("focus-validator").locate_file(""))')
 for format in csv parquet; do
     "$program" cost --output $format >"$folder/costs.$format"
@@ -36,7 +36,7 @@ for format in csv parquet; do
     printf '%s: ' $format
     grep '^Total: ' "$folder/said" || { cat "$folder/said"; exit 1; }
     grep ': FAIL' "$folder/said" || true
-    # One rule about InvoiceId fails whether the column is empty or not.
+    # One InvoiceId rule fails whether or not the column is empty.
     if grep ': FAIL' "$folder/said" | grep -qv InvoiceId; then
         exit 1
     fi

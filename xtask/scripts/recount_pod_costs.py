@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Counts what a cluster's pods cost from the API server's events, and compares it with what its cost report grows by meanwhile.
+"""Computes the cost of a cluster's pods from API server events and compares it with the cost report for the same period.
 
-For pools that pay for their requests, under one price list. Arguments that it does not know go to `kubectl siltstone cost`, whose caller must
-administer all namespaces. SILTSTONE_PROGRAM names the program. Exits with 1 where the two differ by more than the moments of events explain.
+Assumes pools that are charged by resource requests, and a single price list. Unknown arguments are passed to `kubectl siltstone cost`, which needs
+admin permission for all namespaces. SILTSTONE_PROGRAM sets the binary. Exits with 1 if the difference exceeds what event timing explains.
 """
 
 import argparse
@@ -21,13 +21,13 @@ from typing import Any
 PROGRAM = os.environ.get("SILTSTONE_PROGRAM", "siltstone")
 UNITS: dict[str, int | Fraction] = {"": 1, "m": Fraction(1, 1000), "k": 10**3, "M": 10**6, "G": 10**9, "Ki": 1 << 10, "Mi": 1 << 20, "Gi": 1 << 30}
 MONTH_HOURS = 730
-# The operator tells of a pod at once, unless the metadata group is electing a leader.
+# The operator reports pod changes immediately, except during a leader election in the metadata group.
 LAG_S = 1
 
 
 @dataclass
 class Life:
-    """A pod from when it has a node until it has ended."""
+    """The lifetime of a pod, from scheduling to termination."""
 
     pod: Any
     start_s: float
@@ -90,7 +90,7 @@ def main() -> None:
             time.sleep(options.seconds)
             after, end_s = report()
             if watch.poll() is not None:
-                sys.exit("the watch has ended early")
+                sys.exit("the pod watch ended early")
         finally:
             watch.kill()
     found = output("kubectl", "get", "pvc", "-n", namespace, "-o", "json")["items"]
