@@ -131,7 +131,7 @@ async fn a_token_that_is_taken_back_ends_within_seconds() {
                 Err(error) => break error,
             }
         };
-        assert!(refused.kind() == ErrorKind::PermissionDenied && refused.to_string().contains("the token is not known"), "{refused}");
+        assert!(refused.kind() == ErrorKind::PermissionDenied && refused.to_string().contains("unknown token"), "{refused}");
         assert_eq!(tail.message().await.unwrap_err().code(), tonic::Code::Unauthenticated, "what follows arrivals ends, too");
 
         std::fs::write(&served.tokens, "[{").unwrap();

@@ -78,7 +78,7 @@ mod tests {
         });
         let error = ask(&address, None).await.unwrap_err();
         let text = error.to_string();
-        assert!(text.starts_with(&format!("failed to reach the metadata group at {address}: ")) && text.contains("give --tls-ca"), "{text}");
+        assert!(text.starts_with(&format!("failed to reach the metadata group at {address}: ")) && text.contains("pass --tls-ca"), "{text}");
         member.abort();
     }
 }

@@ -198,7 +198,7 @@ mod tests {
         let denied = CommandError::from(LockError::Io { path: path.clone(), source: io::Error::from(io::ErrorKind::PermissionDenied) }).to_string();
         assert!(denied.contains("/data/m1: permission denied") && !denied.contains("another process"), "{denied}");
         let full = CommandError::from(LockError::Io { path: path.clone(), source: io::Error::from(io::ErrorKind::StorageFull) }).to_string();
-        assert_eq!(full, "lock data directory /data/m1: no storage space");
+        assert_eq!(full, "failed to lock data directory /data/m1: no storage space");
         let used = CommandError::from(LockError::InUse { path, process: "12".to_owned() }).to_string();
         assert!(used.contains("in use by process 12") && used.contains("stop the other process"), "{used}");
     }
@@ -209,7 +209,7 @@ mod tests {
         let members = vec![away("a:1", "refused", None), away("b:1", "timed out", None), away("c:1", "refused", None)];
         let text = CommandError::Unreachable(members.clone()).to_string();
         assert!(text.starts_with("failed to reach the metadata group at a:1, c:1: refused; at b:1: timed out\n  help: start its members"), "{text}");
-        let text = CommandError::Unreachable([members, vec![away("d:1", "frame", Some("give --tls-ca"))]].concat()).to_string();
-        assert!(text.ends_with("help: give --tls-ca"), "{text}");
+        let text = CommandError::Unreachable([members, vec![away("d:1", "frame", Some("pass --tls-ca"))]].concat()).to_string();
+        assert!(text.ends_with("help: pass --tls-ca"), "{text}");
     }
 }

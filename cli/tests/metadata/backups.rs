@@ -28,7 +28,7 @@ async fn a_group_publishes_and_keeps_backups_whoever_leads_until_it_is_supersede
     let (done, text) = group.cli(&["backup", "--name", "monday"]);
     assert!(done && text.contains("created backup monday at log position"), "{text}");
     let (done, text) = group.cli(&["backup", "--name", "monday"]);
-    assert!(!done && text.contains("there is one of this name"), "{text}");
+    assert!(!done && text.contains("it already exists"), "{text}");
     let (done, table) = group.cli(&["backups"]);
     assert!(done && table.lines().any(|line| line.starts_with("monday") && line.ends_with("0 B")), "{table}");
 

@@ -73,10 +73,10 @@ async fn what_would_harm_a_group_is_refused_with_a_reason() {
         let (done, text) = group.cli(args);
         assert!(!done && text.contains(wanted), "{args:?}: {text}");
     };
-    refused(&["members", "add", "--id", "2", "--address", "127.0.0.1:1"], "never used again");
+    refused(&["members", "add", "--id", "2", "--address", "127.0.0.1:1"], "never reused");
     refused(&["members", "vote", "1", "2", "9"], "there is no member 9");
-    refused(&["members", "remove", "--id", "2"], "has a vote");
-    refused(&["members", "add", "--id", "9", "--address", "127.0.0.1:1"], "it does not answer there");
+    refused(&["members", "remove", "--id", "2"], "it is a voter");
+    refused(&["members", "add", "--id", "9", "--address", "127.0.0.1:1"], "it does not respond there");
 
     // Another member's directory, and one that is in use.
     group.kill(3);
@@ -88,7 +88,7 @@ async fn what_would_harm_a_group_is_refused_with_a_reason() {
         )
     };
     let (done, text) = serve("7", "member-3");
-    assert!(!done && text.contains("it is the directory of member 3"), "{text}");
+    assert!(!done && text.contains("the directory belongs to member 3"), "{text}");
     let (done, text) = serve("1", "member-1");
     assert!(!done && text.contains("stop the other process"), "{text}");
     let (done, text) = support::cli(&["status"], &["--group", "127.0.0.1:1"]);
@@ -122,7 +122,7 @@ async fn a_directory_that_was_emptied_takes_no_part() {
     assert!(!matches!(refused, Ok(Ok(_))), "nothing is acknowledged by one member of three and an impostor: {refused:?}");
     group.spawn(other, &[]);
     group.put_at_leader("after", b"v").await;
-    assert!(group.log(emptied).contains("the group means another directory"), "{}", group.log(emptied));
+    assert!(group.log(emptied).contains("the group expects another directory"), "{}", group.log(emptied));
     assert!(!group.log(emptied).contains('\x1b'), "a log file has no colours");
 }
 
@@ -139,7 +139,7 @@ async fn a_member_that_moved_is_told_to_the_group_and_a_copy_of_it_ends() {
     group.place(moved).await;
     let address = format!("127.0.0.1:{}", group.proxies[&moved].port);
     let (done, text) = group.cli(&["members", "move", "--id", &moved.to_string(), "--address", &address]);
-    assert!(!done && text.contains("it does not answer there"), "{text}");
+    assert!(!done && text.contains("it does not respond there"), "{text}");
     group.spawn(moved, &[]);
     let (done, text) = group.cli(&["members", "move", "--id", &moved.to_string(), "--address", &address]);
     assert!(done && text.contains(&address), "{text}");
@@ -149,7 +149,7 @@ async fn a_member_that_moved_is_told_to_the_group_and_a_copy_of_it_ends() {
     let term = group.status(leader).await.unwrap().term;
     // Start the old directory elsewhere. It still has the member's previous address.
     let text = run_to_its_end(moved, &old, Duration::from_secs(3)).await;
-    assert!(text.starts_with("None") || text.contains("another process answers as this member"), "{text}");
+    assert!(text.starts_with("None") || text.contains("another process is running as this member"), "{text}");
     assert_eq!(group.status(leader).await.unwrap().term, term, "it disturbed nobody");
     // A copy of the current directory has the member's new address.
     group.kill(moved);
@@ -159,7 +159,7 @@ async fn a_member_that_moved_is_told_to_the_group_and_a_copy_of_it_ends() {
     let index = group.put_at_leader("again", b"v").await;
     group.applied(moved, index).await;
     let text = run_to_its_end(moved, &copy, Duration::from_secs(30)).await;
-    assert!(text.contains("another process answers as this member") && text.contains(&address), "{text}");
+    assert!(text.contains("another process is running as this member") && text.contains(&address), "{text}");
     assert_eq!(group.status(leader).await.unwrap().term, term, "it disturbed nobody");
 }
 

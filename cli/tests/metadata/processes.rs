@@ -43,7 +43,7 @@ async fn a_paused_leader_is_replaced_and_acknowledges_nothing_when_it_wakes() {
     load.progress().await;
     // A paused member still accepts connections, and would block a client that tries it first.
     let (is_shown, table) = group.cli(&["status"]);
-    assert!(is_shown && table.contains("does not answer within"), "{table}");
+    assert!(is_shown && table.contains("no response within"), "{table}");
     let (is_taken, told) = group.cli(&["snapshot"]);
     assert!(is_taken, "{told}");
     group.signal(paused, Signal::CONT);
@@ -150,7 +150,7 @@ async fn a_leader_whose_disk_hangs_loses_the_lead_and_its_process_ends() {
     assert_ne!(second, stuck);
     load.progress().await;
     assert_eq!(group.ended(stuck).await, Some(3), "{}", group.log(stuck));
-    assert!(group.log(stuck).contains("the disk has not answered"), "{}", group.log(stuck));
+    assert!(group.log(stuck).contains("the disk has not responded"), "{}", group.log(stuck));
     group.delay(stuck, "0");
     group.spawn(stuck, &[]);
     let newest = load.newest().await;
@@ -171,7 +171,7 @@ async fn a_member_that_is_told_to_stop_ends_though_its_disk_hangs() {
     }
     group.signal(stuck, Signal::TERM);
     assert_eq!(group.ended(stuck).await, Some(3), "{}", group.log(stuck));
-    assert!(group.log(stuck).contains("the disk has not answered"), "{}", group.log(stuck));
+    assert!(group.log(stuck).contains("the disk has not responded"), "{}", group.log(stuck));
 }
 
 /// Sets a member's file size limit in bytes, like `ulimit -f`.

@@ -54,7 +54,7 @@ async fn a_group_goes_on_from_its_only_survivor_and_grows_again() {
     assert!(text.contains("created incarnation number 1 of the group") && text.contains(&format!("{:016x}", old_incarnation + 1)), "{text}");
     assert_eq!(tree(Path::new(&old)), before, "the old directory is only read");
     let (done, text) = recover(&["--yes"]);
-    assert!(!done && text.contains("choose one that is empty"), "{text}");
+    assert!(!done && text.contains("choose an empty or new directory"), "{text}");
 
     // The new member reuses the ID and address of a lost member.
     std::fs::rename(&new, group.data(leader)).unwrap();
@@ -107,10 +107,10 @@ async fn what_is_no_survivor_or_no_place_for_a_new_member_is_refused_with_a_reas
     };
     let (old, new) = (at("old"), at("new"));
     let recover = ["recover", "--id", "1", "--address", "127.0.0.1:1", "--no-store", "--data"];
-    refused(&[&recover[..], &[&old, "--into", &new]].concat(), "no member's directory");
+    refused(&[&recover[..], &[&old, "--into", &new]].concat(), "not a member's directory");
     refused(&[&recover[..], &[&old, "--into", &at("old/new")]].concat(), "it is inside the source");
     refused(&["recover", "--data", &old, "--id", "1", "--address", "127.0.0.1:1", "--into", &new], "--store");
-    refused(&["restore", "--id", "1", "--address", "127.0.0.1:1", "--data", &new, "--newest", "--store", "s4://x"], "read object store");
+    refused(&["restore", "--id", "1", "--address", "127.0.0.1:1", "--data", &new, "--newest", "--store", "s4://x"], "invalid object store");
     refused(&["restore", "--id", "1", "--address", "127.0.0.1:1", "--data", &new, "--store", &at("store")], "--newest");
     // Without --members or --join, a member resumes from its directory, so an empty one is an error.
     refused(&["serve", "--id", "1", "--listen", "127.0.0.1:0", "--data", &new], &format!("{new} is empty"));

@@ -53,7 +53,7 @@ async fn a_lost_group_lives_again_from_a_backup_and_the_old_one_is_superseded() 
     let (done, text) = restore(&["--backup", "monday"]);
     assert!(done && text.contains("created incarnation number 1 of the group") && text.contains("1 namespaces"), "{text}");
     let (done, text) = restore(&["--backup", "monday"]);
-    assert!(!done && text.contains("choose one that is empty"), "{text}");
+    assert!(!done && text.contains("choose an empty or new directory"), "{text}");
 
     let old_members: Vec<_> = old.iter().map(|id| (*id, group.members.remove(id).unwrap())).collect();
     group.spawn(11, &["--heartbeat-ms", "100"]);

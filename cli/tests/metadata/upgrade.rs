@@ -16,7 +16,7 @@ async fn members_are_upgraded_one_by_one_newer_commands_wait_for_the_last_and_th
         let leader = group.leader(None).await;
         let refused = group.put(leader, "x", b"v").await.unwrap_err();
         assert_eq!(refused.code(), tonic::Code::Unavailable);
-        assert!(refused.message().contains("put_setting is a command of version"), "{refused}");
+        assert!(refused.message().contains("put_setting requires command version"), "{refused}");
         // The reported member may be slightly out of date.
         assert!((id..=3).any(|id| refused.message().contains(&format!("member {id} "))), "{refused}");
         group.signal(id, Signal::TERM);
@@ -42,13 +42,13 @@ async fn members_are_upgraded_one_by_one_newer_commands_wait_for_the_last_and_th
     let (mut child, line) = group.try_spawn(follower, &[]);
     assert_eq!(line, "");
     assert_ne!(child.wait().unwrap().code(), Some(0));
-    assert!(group.log(follower).contains("start the newer program again"), "{}", group.log(follower));
+    assert!(group.log(follower).contains("start the newer binary again"), "{}", group.log(follower));
     // A new member that runs the older binary is also rejected.
     group.place(4).await;
     group.spawn(4, &["--join"]);
     let address = format!("127.0.0.1:{}", group.proxies[&4].port);
     let (done, text) = group.cli(&["members", "add", "--id", "4", "--address", &address]);
-    assert!(!done && text.contains("start it with a newer program"), "{text}");
+    assert!(!done && text.contains("start it with a newer binary"), "{text}");
     group.flags.clear();
     group.spawn(follower, &[]);
     let index = group.put_at_leader("y", b"v").await;

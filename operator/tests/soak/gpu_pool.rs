@@ -88,7 +88,7 @@ impl Asker {
         let mut spec = QuerySpec { namespaces, query: "*".to_owned(), min_commit, vector: Some(vector.clone()), ..QuerySpec::default() };
         until("the vectors have an index", LONG, async || {
             let plan = client.search().explain(ExplainRequest { spec: Some(spec.clone()) }).await?.into_inner().plan;
-            Ok(plan.contains("bytes a vector").then_some(()))
+            Ok(plan.contains("bytes per vector").then_some(()))
         })
         .await?;
         spec.vector = Some(VectorQuery { way: SearchWay::Exact.into(), ..vector });
