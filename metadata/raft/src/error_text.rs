@@ -117,9 +117,9 @@ mod tests {
         let cause = WalError::Io { verb: "write", path: PathBuf::from("/data/wal/1"), source: full };
         let told = |error: &WalError| StorageError::from(StorageIOError::write_logs(AnyError::new(error)));
         let fatal = RaftError::<u64, Infallible>::Fatal(Fatal::StorageError(told(&cause)));
-        assert_eq!(fatal.error_text(), "write /data/wal/1: no space: source: none");
+        assert_eq!(fatal.error_text(), "failed to write /data/wal/1: no space: source: none");
         let later = WalError::Poisoned { source: Arc::new(cause) };
-        assert_eq!(told(&later).error_text(), "use the log after it failed: write /data/wal/1: no space: source: none");
+        assert_eq!(told(&later).error_text(), "the log is unusable after an earlier failure: failed to write /data/wal/1: no space: source: none");
     }
 
     #[test]
@@ -128,6 +128,6 @@ mod tests {
             let leader_node = leader.map(|_| BasicNode::new("127.0.0.1:7401/1f"));
             RaftError::APIError(CheckIsLeaderError::ForwardToLeader(ForwardToLeader { leader_id: leader, leader_node })).error_text()
         };
-        assert_eq!([read(Some(2)), read(None)], ["member 2 leads the group", "the group has no leader"]);
+        assert_eq!([read(Some(2)), read(None)], ["member 2 is the leader", "the group has no leader"]);
     }
 }

@@ -167,7 +167,7 @@ async fn a_directory_that_holds_something_is_refused_and_left_alone() {
     make(&disk, &machine).unwrap();
     let error = make(&disk, &machine).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Conflict);
-    assert!(error.to_string().contains("choose one that is empty"), "{error}");
+    assert!(error.to_string().contains("choose an empty or new directory"), "{error}");
     assert!(check_left(&disk, &machine, "what was there goes on").await);
 }
 
@@ -214,7 +214,7 @@ async fn a_survivor_is_read_from_snapshot_and_log_and_not_changed() {
     assert_eq!(survivor.torn, None);
 
     // A directory with a missing part is rejected with the same error as at startup.
-    for (gone, reason) in [("member", "no member's directory"), ("wal", "its log is gone"), ("snapshots", "read snapshot file")] {
+    for (gone, reason) in [("member", "not a member's directory"), ("wal", "its log is missing"), ("snapshots", "read snapshot file")] {
         let disk = disk.crash_image(1);
         let paths: Vec<_> = files(&disk).into_keys().filter(|path| path.starts_with(Path::new(DIR).join(gone))).collect();
         assert!(!paths.is_empty(), "{gone}");
@@ -223,5 +223,5 @@ async fn a_survivor_is_read_from_snapshot_and_log_and_not_changed() {
         assert!(error.to_string().contains(reason), "{gone}: {error}");
     }
     let error = read_surviving_member(&LossyDisk::new(), Path::new(DIR)).unwrap_err();
-    assert!(error.to_string().contains("no member's directory"), "{error}");
+    assert!(error.to_string().contains("not a member's directory"), "{error}");
 }

@@ -62,7 +62,7 @@ async fn a_removed_members_number_is_never_taken_again() {
     let refused = |outcome: Result<(), MembershipError>| {
         let error = outcome.unwrap_err();
         assert!(matches!(error, MembershipError::Removed { id: 4, .. }), "{error}");
-        assert!(error.to_string().contains("never used again"), "{error}");
+        assert!(error.to_string().contains("never reused"), "{error}");
     };
     refused(add(&group, 4, "elsewhere").await);
     let leader = group.leader(None).await;

@@ -250,8 +250,8 @@ fn settings_that_contradict_each_other_are_refused_with_the_relation() {
         error.to_string()
     };
     assert!(refused(|config| config.heartbeat_ms = 400).contains("more than two heartbeats"));
-    assert!(refused(|config| config.election_ms_max = 800).contains("longest election timeout"));
-    assert!(refused(|config| config.stall_ms_yield = 900).contains("fall silent before"));
-    assert!(refused(|config| config.stall_ms_fatal = 1_000).contains("longer than an election"));
+    assert!(refused(|config| config.election_ms_max = 800).contains("maximum election timeout must be greater"));
+    assert!(refused(|config| config.stall_ms_yield = 900).contains("must not exceed the minimum election timeout"));
+    assert!(refused(|config| config.stall_ms_fatal = 1_000).contains("fatal disk stall limit must be longer"));
     assert!(refused(|config| config.node_id = 7).contains("include this one"));
 }

@@ -33,7 +33,7 @@ async fn propose(group: &Group, body: &CommandBody) -> Result<Reply, String> {
         let leader = group.leader(None).await;
         match group.nodes[&leader].propose(body.clone()).await {
             Ok((_, reply)) => return Ok(reply),
-            Err(ClientError::Unavailable { reason }) if reason.contains("is a command of version") => return Err(reason),
+            Err(ClientError::Unavailable { reason }) if reason.contains("requires command version") => return Err(reason),
             Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,
         }
     }
@@ -80,8 +80,8 @@ async fn a_group_with_one_older_member_uses_no_newer_commands_until_that_is_upgr
         let mut group = group(versions).await;
         group.create("before").await;
         let reason = propose(&group, &put("x")).await.unwrap_err();
-        assert!(reason.contains(&format!("put_setting is a command of version {SETTINGS}")), "{reason}");
-        assert!(reason.contains(&format!("member {older} reads up to version {BEFORE}: upgrade it")), "{reason}");
+        assert!(reason.contains(&format!("put_setting requires command version {SETTINGS}")), "{reason}");
+        assert!(reason.contains(&format!("member {older} supports up to version {BEFORE}: upgrade it")), "{reason}");
         assert!(group.nodes.values().all(|node| node.manifest().settings.is_empty()));
         assert_eq!(group.nodes[&group.leader(None).await].status().await.command_version, BEFORE);
 
@@ -95,7 +95,7 @@ async fn a_group_with_one_older_member_uses_no_newer_commands_until_that_is_upgr
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         };
-        assert!(reason.contains(&format!("member {older} was not heard")), "{reason}");
+        assert!(reason.contains(&format!("member {older} is unreachable")), "{reason}");
         group.create("meanwhile").await;
 
         // After the upgrade, it reads what the others wrote before and after.
@@ -159,7 +159,7 @@ async fn a_new_group_uses_what_its_members_said_they_read_though_one_is_lost_as_
             assert!(set(&propose_until_done(&group, &put("x")).await));
         } else {
             let reason = propose(&group, &put("x")).await.unwrap_err();
-            assert!(reason.contains("member 3 was not heard"), "{reason}");
+            assert!(reason.contains("member 3 is unreachable"), "{reason}");
         }
         assert!(is_lost.load(Ordering::SeqCst));
         end(group).await;
@@ -179,7 +179,7 @@ async fn an_older_program_does_not_start_where_newer_commands_were_written() {
         let older = NodeConfig { command_version_max: BEFORE, ..Group::config(follower) };
         let error = MetadataNode::start(older, parts(&group.disks[&follower], group.network.member(follower), follower).0).await.err().unwrap();
         assert!(matches!(error, StartError::Newer { version: COMMAND_VERSION, version_max: BEFORE, .. }), "{error}");
-        assert!(error.to_string().contains(place) && error.to_string().contains("start the newer program again"), "{error}");
+        assert!(error.to_string().contains(place) && error.to_string().contains("start the newer binary again"), "{error}");
         assert_eq!(error.kind(), ErrorKind::Unsupported);
         // The newer binary resumes where it left off.
         group.start_member(follower).await;
@@ -250,7 +250,7 @@ async fn who_reads_less_than_the_log_holds_may_not_join_and_a_learner_that_reads
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     };
-    assert!(reason.contains(&format!("member 4 reads up to version {BEFORE}: upgrade it")) && !reason.contains("member 3"), "{reason}");
+    assert!(reason.contains(&format!("member 4 supports up to version {BEFORE}: upgrade it")) && !reason.contains("member 3"), "{reason}");
     let leader = group.leader(None).await;
     group.nodes[&leader].remove_member(4).await.unwrap();
     assert!(set(&propose_until_done(&group, &put("x")).await));
@@ -262,7 +262,7 @@ async fn who_reads_less_than_the_log_holds_may_not_join_and_a_learner_that_reads
     let leader = group.leader(None).await;
     let error = group.nodes[&leader].add_learner(5, "member-5").await.unwrap_err();
     assert!(matches!(error, MembershipError::OldProgram { id: 5, version: BEFORE, needed: COMMAND_VERSION, .. }), "{error}");
-    assert!(error.to_string().contains("start it with a newer program"), "{error}");
+    assert!(error.to_string().contains("start it with a newer binary"), "{error}");
     older.shutdown().await;
     let newer = start(&LossyDisk::new(), 5, COMMAND_VERSION).await;
     group.nodes[&leader].add_learner(5, "member-5").await.unwrap();
@@ -297,7 +297,7 @@ async fn a_group_of_one_takes_newer_commands_at_once_and_reads_what_its_older_pr
     let older = MetadataNode::start(NodeConfig { command_version_max: BEFORE, ..single_config() }, parts(&disk, NoPeers, 1).0).await.unwrap();
     create(&older, "before").await.unwrap();
     let refused = older.propose(put("x")).await.unwrap_err();
-    assert!(refused.to_string().contains(&format!("member 1 reads up to version {BEFORE}: upgrade it")), "{refused}");
+    assert!(refused.to_string().contains(&format!("member 1 supports up to version {BEFORE}: upgrade it")), "{refused}");
     // It cannot be made to raise the version beyond what it supports.
     let raise = CommandBody::RaiseVersion { version: COMMAND_VERSION };
     assert!(matches!(older.propose(raise).await, Err(ClientError::Unavailable { .. })));

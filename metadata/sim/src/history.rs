@@ -159,6 +159,6 @@ mod tests {
         let read = settings.begin(50, "a", SettingCall::Read, 52);
         settings.end(&read, SettingReturn::Value(Some("y".to_owned())), 53);
         let failure = history.check().unwrap_err();
-        assert!(failure.what.contains("no order"), "{failure}");
+        assert!(failure.what.contains("not linearizable"), "{failure}");
     }
 }

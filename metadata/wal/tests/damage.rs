@@ -148,7 +148,7 @@ fn damage_names_its_file_and_place() {
     assert_eq!(error.kind(), ErrorKind::Corrupt);
     assert_eq!(
         error.to_string(),
-        format!("read log file {}: a record that was durable before the file got its name is broken at byte 64; nothing was changed", path.display())
+        format!("failed to read log file {}: a record in the segment's prologue is corrupt at byte 64; nothing was changed", path.display())
     );
 }
 

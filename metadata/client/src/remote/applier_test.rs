@@ -47,7 +47,7 @@ fn a_command_of_a_newer_program_is_never_passed_over() {
     newer[10..14].copy_from_slice(&checksum.to_le_bytes());
     let error = applier.deltas(&[delta(4, newer.into()), delta(5, name("c"))]).unwrap_err();
     assert!(matches!(error, FollowError::UnknownCommand { index: CommitIndex(4), .. }), "{error}");
-    assert!(error.is_final() && error.to_string().contains("update this program"));
+    assert!(error.is_final() && error.to_string().contains("upgrade this binary"));
     assert_eq!(applier.manifest().version, CommitIndex(3));
     // Bytes corrupted in transit produce a different error.
     let mut broken = name("b").to_vec();

@@ -40,6 +40,7 @@ fn a_reason_is_the_innermost_cause_without_what_is_said_around_it_anyway() {
     assert!(reason_of(&never_sent).contains("connection refused"), "{}", reason_of(&never_sent));
     let refused = Status::unavailable(ClientError::Unavailable { reason: "member 2 leads".to_owned() }.to_string());
     assert_eq!(reason_of(&refused), "member 2 leads");
+    assert_eq!(reason_of(&Status::unavailable("reach the metadata group: member 2 leads")), "member 2 leads", "wording of an older member");
     let too_long = ClientError::TooLong { reason: "seal has 9 bytes".to_owned() };
     let told = ClientError::TooLong { reason: reason_of(&Status::out_of_range(too_long.to_string())) };
     assert_eq!(told, too_long);

@@ -107,7 +107,7 @@ fn a_life_that_has_given_out_all_its_ids_says_so_and_takes_none_of_the_next() {
     group.machine.manifest.counters.chunk = last.chunk;
     group.machine.manifest.counters.id = last.id;
     assert_eq!(group.apply(CommandBody::AllocateChunkIds { epoch, count: 2 }), used_up("chunk ids"));
-    assert_eq!(group.apply(CommandBody::AllocateIds { epoch, count: 2 }), used_up("ids of objects"));
+    assert_eq!(group.apply(CommandBody::AllocateIds { epoch, count: 2 }), used_up("object ids"));
     assert_eq!((group.chunk(epoch), group.id(epoch)), (ChunkId(last.chunk), last.id));
     assert_eq!(group.apply(CommandBody::AllocateChunkIds { epoch, count: 1 }), used_up("chunk ids"));
     group.machine.manifest.counters.namespace = last.namespace;

@@ -83,7 +83,7 @@ pub enum PeerRequest {
     Vote(VoteRequest<u64>),
     /// A pre-vote request. It changes no state.
     PreVote(PreVote),
-    /// Tells the successor in a leadership transfer to start an election (`TimeoutNow` in Raft).
+    /// Asks the successor in a leadership transfer to start an election (`TimeoutNow` in Raft).
     Campaign,
     /// A snapshot, for a member that is too far behind to catch up from the log.
     Snapshot(SnapshotRequest),

@@ -124,7 +124,7 @@ async fn a_member_that_lags_is_left_for_the_leader_whom_it_names() {
     remote.create_namespace("shop").await.unwrap();
     assert!(remote.manifest().names.contains_key("shop"), "what is answered is shown");
     assert_eq!(remote.metrics().address, leader);
-    assert!(remote.metrics().last_error.is_some_and(|error| error.contains("lacks")));
+    assert!(remote.metrics().last_error.is_some_and(|error| error.contains("is lagging: it has applied")));
     // Switching to the leader needs no second snapshot.
     assert_eq!(remote.metrics().states, 1);
     drop(remote);

@@ -32,7 +32,7 @@ async fn refused(files: Option<&TlsFiles>, address: &str) -> String {
     let text = error.to_string();
     println!("{text}");
     assert!(matches!(error, TransportError::Unreachable { .. }), "{text}");
-    assert!(text.starts_with(&format!("reach metadata member 1 at {address}: ")), "{text}");
+    assert!(text.starts_with(&format!("failed to reach metadata member 1 at {address}: ")), "{text}");
     text
 }
 
@@ -157,12 +157,12 @@ async fn who_has_no_certificate_of_the_authority_is_refused_with_the_reason() {
     // It is trusted, and does not trust the member.
     let suspicious = TlsFiles { authority: other.files("suspicious", "x", false).authority, ..good.clone() };
     let text = refused(Some(&suspicious), &server.address).await;
-    assert!(text.contains("invalid peer certificate") && text.contains("another authority than the one in --tls-ca"), "{text}");
+    assert!(text.contains("invalid peer certificate") && text.contains("not issued by the CA in --tls-ca"), "{text}");
     let expired = authority.files("expired", "127.0.0.1", true);
     let text = refused(Some(&expired), &server.address).await;
     assert!(tells(&text, &["CertificateExpired"]) && text.contains("expired") && text.contains("--tls-cert"), "{text}");
     let text = refused(None, &server.address).await;
-    assert!(text.contains("give --tls-ca, --tls-cert and --tls-key"), "{text}");
+    assert!(text.contains("pass --tls-ca, --tls-cert and --tls-key"), "{text}");
 
     // A client without a certificate.
     let authorities = Certificate::from_pem(std::fs::read(&good.authority).unwrap());
@@ -198,7 +198,7 @@ async fn a_member_without_tls_is_told_from_one_that_is_away() {
     let members = BTreeMap::from([(1, listener.local_addr().unwrap().to_string())]);
     let plain = Served::start(id, listener, members, None, |_| {}).await;
     let text = refused(Some(&authority.files("good", "127.0.0.1", false)), &plain.address).await;
-    assert!(text.contains("does not seem to speak TLS: leave out --tls-ca"), "{text}");
+    assert!(text.contains("does not seem to use TLS: omit --tls-ca"), "{text}");
     plain.stop().await;
 }
 
