@@ -31,8 +31,5 @@ pub trait Embedder: Send + Sync {
     fn dimension(&self) -> usize;
 
     /// Returns one unit vector per text, in order: `texts.len() × dimension()` numbers, row-major. A text with no known word gets the zero vector.
-    ///
-    /// # Errors
-    /// [`EmbedError`] where the model cannot run.
     fn embed(&self, texts: &[&str]) -> Result<Vec<f32>, EmbedError>;
 }
