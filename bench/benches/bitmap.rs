@@ -6,7 +6,7 @@
 use criterion::{Criterion, criterion_group};
 use roaring::RoaringBitmap;
 use siltstone_core::bitmap::RowSet;
-use siltstone_core::bitmap::kernels::{Level, active};
+use siltstone_core::bitmap::kernels::{SimdLevel, active};
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
@@ -125,7 +125,7 @@ fn table() {
         "{ROWS} rows, kernels {}, median µs of {ROUNDS} rounds; ratio = roaring / siltstone (above 1: siltstone is faster)",
         active().level().as_str()
     );
-    println!("available: {:?}", Level::available().map(Level::as_str).collect::<Vec<_>>());
+    println!("available: {:?}", SimdLevel::available().map(SimdLevel::as_str).collect::<Vec<_>>());
     println!("{:<18} {:<18} {:>12} {:>12} {:>7}", "sets", "operation", "siltstone", "roaring", "ratio");
     for case in cases() {
         for op in &OPS {

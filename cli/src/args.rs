@@ -18,7 +18,7 @@ use std::path::PathBuf;
 
 /// Parses the command line of this process.
 pub(crate) fn parse<P: Parser>() -> P {
-    crate::metadata::parse(dashes::with_query_behind(&P::command(), std::env::args_os()))
+    crate::metadata::parse(dashes::move_query_to_end(&P::command(), std::env::args_os()))
 }
 
 /// Log search for Kubernetes: semantic search, full-text search with exact counts, and log patterns, isolated by namespace.
@@ -240,12 +240,12 @@ pub(crate) struct VectorArgs {
     pub metric: Option<MetricArg>,
     /// Vector search method: exact scan or approximate graph search. Default: chosen by the query planner (explain shows the choice and the reason).
     #[arg(long, value_enum)]
-    pub vector_search: Option<WayArg>,
+    pub vector_search: Option<VectorSearchArg>,
 }
 
 /// Vector search method.
 #[derive(ValueEnum, Clone, Copy, Debug)]
-pub(crate) enum WayArg {
+pub(crate) enum VectorSearchArg {
     /// Compare every vector that passes the filter.
     Exact,
     /// Use the graph index, if there is one.

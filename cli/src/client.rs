@@ -2,7 +2,7 @@
 
 use crate::args::{ServerArgs, TokenArgs};
 use crate::failure::Failure;
-use siltstone_client::{Authorities, ClientConfig, ClientError, Fault};
+use siltstone_client::{Authorities, ClientConfig, ClientError, TlsFault};
 
 pub(crate) use siltstone_client::Client;
 
@@ -44,10 +44,10 @@ fn failure_of(error: &ClientError) -> Failure {
         }
         ClientError::Tls { fault, .. } => {
             let help = match fault {
-                Fault::SpeaksPlainly => "the server does not use TLS: on a trusted network, omit https:// and --ca",
-                Fault::OtherAuthority => "the server's certificate is signed by an untrusted CA: pass the CA certificate with --ca FILE",
-                Fault::OtherName => "the server's certificate is for a different host name: use that name in --server",
-                Fault::NotValidNow => "the server's certificate has expired, or the local clock is wrong: ask the administrator to renew it",
+                TlsFault::SpeaksPlainly => "the server does not use TLS: on a trusted network, omit https:// and --ca",
+                TlsFault::OtherAuthority => "the server's certificate is signed by an untrusted CA: pass the CA certificate with --ca FILE",
+                TlsFault::OtherName => "the server's certificate is for a different host name: use that name in --server",
+                TlsFault::NotValidNow => "the server's certificate has expired, or the local clock is wrong: ask the administrator to renew it",
                 _ => "the server requires a client certificate, which this command cannot provide: check that --server is the client port",
             };
             Failure::usage(format!("{error}\n  help: {help}"))

@@ -8,7 +8,7 @@ use crate::support::indexers::Indexers;
 use crate::support::{Server, count, rows, settle};
 use serde_json::Value;
 use siltstone_proto::v1::Order;
-use siltstone_testkit::{Line, Referee, TextQuery, ascii_tokens, own_lines, own_queries, real_lines, real_queries, tokens, write_ndjson};
+use siltstone_testkit::{Line, TextSearchOracle, TextQuery, ascii_tokens, own_lines, own_queries, real_lines, real_queries, tokens, write_ndjson};
 use std::collections::BTreeSet;
 
 /// Larger match sets are compared by count only.
@@ -16,7 +16,7 @@ const ROWS_MAX: usize = 2_000;
 
 struct Truth<'t> {
     lines: &'t [Line],
-    referee: Referee,
+    referee: TextSearchOracle,
     queries: Vec<TextQuery>,
 }
 
@@ -67,7 +67,7 @@ impl Truth<'_> {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_query_equals_brute_force() {
     let lines = own_lines(15_000);
-    let referee = Referee::new(lines.iter().map(|line| line.body.as_str()), tokens);
+    let referee = TextSearchOracle::new(lines.iter().map(|line| line.body.as_str()), tokens);
     let queries = own_queries(&referee, 300);
     Truth { lines: &lines, referee, queries }.check_life().await;
 }
@@ -75,7 +75,7 @@ async fn every_query_equals_brute_force() {
 #[tokio::test(flavor = "multi_thread")]
 async fn queries_on_three_indexers_equal_brute_force_while_one_is_paused_and_one_is_killed() {
     let lines = own_lines(6_000);
-    let referee = Referee::new(lines.iter().map(|line| line.body.as_str()), tokens);
+    let referee = TextSearchOracle::new(lines.iter().map(|line| line.body.as_str()), tokens);
     let truth = Truth { lines: &lines, queries: own_queries(&referee, 60), referee };
     let (mut indexers, folder) = (Indexers::start(3, &["--small-view-bytes-max", "0"]), tempfile::tempdir().unwrap());
     for (number, part) in lines.chunks(lines.len().div_ceil(3)).enumerate() {
@@ -101,12 +101,12 @@ async fn every_query_of_real_lines_equals_brute_force() {
         queries = queries.into_iter().step_by(3).collect();
     } else {
         assert!(real.lines.len() == 237_764 && queries.len() > 700, "the test material is whole");
-        let by_file = Referee::new(bodies(), ascii_tokens);
+        let by_file = TextSearchOracle::new(bodies(), ascii_tokens);
         for query in &queries {
             let found = by_file.matching(query);
             assert_eq!(found.len(), query.count, "brute force here and the truth file agree on {}", query.text());
             assert!(found.iter().take(query.first_rows.len()).eq(&query.first_rows));
         }
     }
-    Truth { lines: &real.lines, referee: Referee::new(bodies(), tokens), queries }.check_life().await;
+    Truth { lines: &real.lines, referee: TextSearchOracle::new(bodies(), tokens), queries }.check_life().await;
 }

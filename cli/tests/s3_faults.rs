@@ -4,7 +4,7 @@ use crate::support::{PATIENCE, Server, get, rows, settle};
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::{LogEntry, Order, WriteRequest};
 use siltstone_store::SeaweedServer;
-use siltstone_testkit::s3_proxy::{Faults, Outage, S3Proxy};
+use siltstone_testkit::s3_proxy::{ProxyFaults, Outage, S3Proxy};
 use std::time::{Duration, Instant};
 use tonic::{Code, Status};
 
@@ -49,7 +49,7 @@ async fn a_slow_or_failing_store_fails_no_call_and_what_is_cached_is_read_while_
     let (store, data) = (format!("s3://logs?endpoint={}&region=us-east-1", proxy.endpoint()), tempfile::tempdir().unwrap());
     let arguments = ["--store", &store, "--cache-bytes", "64MiB", "--merge-fan-in", "3", "--listen-metrics", "127.0.0.1:0"];
 
-    proxy.set(Faults { delay: Duration::from_millis(60), failing_share: 0.05, outage: None });
+    proxy.set(ProxyFaults { delay: Duration::from_millis(60), failing_share: 0.05, outage: None });
     // No request may fail, so a busy machine must not be mistaken for an outage.
     let server = Server::start_with(data.path(), &[&arguments[..], &["--store-answer-ms-max", "20000"]].concat(), &variables);
     let (mut requests, mut failed) = (0, 0);
@@ -62,7 +62,7 @@ async fn a_slow_or_failing_store_fails_no_call_and_what_is_cached_is_read_while_
     }
     server.kill();
 
-    proxy.set(Faults::default());
+    proxy.set(ProxyFaults::default());
     // A seal between the last search and an outage would add a segment that is not cached.
     let server = Server::start_with(data.path(), &[&arguments[..], &["--seal-wait-ms-max", "3600000"]].concat(), &variables);
     let metrics = server.ready.split_whitespace().find_map(|word| word.strip_prefix("metrics=")).unwrap();
@@ -74,7 +74,7 @@ async fn a_slow_or_failing_store_fails_no_call_and_what_is_cached_is_read_while_
     let outage_for = Duration::from_secs(std::env::var("SILTSTONE_OUTAGE_SECONDS").map_or(1, |seconds| seconds.parse().unwrap()));
     for outage in [Outage::Silent, Outage::Closed] {
         check(&server, requests).await;
-        proxy.set(Faults { outage: Some(outage), ..Faults::default() });
+        proxy.set(ProxyFaults { outage: Some(outage), ..ProxyFaults::default() });
         let (gone, mut is_over) = (Instant::now(), false);
         while !is_over {
             assert_eq!(write(&server, requests + 1).await.unwrap_err().code(), Code::Unavailable);
@@ -82,7 +82,7 @@ async fn a_slow_or_failing_store_fails_no_call_and_what_is_cached_is_read_while_
             tokio::time::sleep(Duration::from_millis(100)).await;
             is_over = gone.elapsed() >= outage_for;
         }
-        proxy.set(Faults::default());
+        proxy.set(ProxyFaults::default());
         let back = Instant::now();
         requests += 1;
         while let Err(status) = write(&server, requests).await {

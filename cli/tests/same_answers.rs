@@ -3,15 +3,15 @@
 use crate::support::vectors::{npy, numbers, write_import};
 use crate::support::{cli_with, text};
 use serde_json::Value;
-use siltstone_access::{Asked as About, Authenticator, Credentials, Right, StaticTokens};
+use siltstone_access::{AccessTarget as About, Authenticator, Credentials, Permission, StaticTokens};
 use siltstone_api::{OtlpMapping, ServeConfig, ServeError, Startup};
 use siltstone_core::{CallerScope, Clock, ErrorKind, RowAddress, SystemClock};
 use siltstone_disk::RealDisk;
 use siltstone_node::{Node, NodeConfig, NodeParts};
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::{CountRequest, HistogramRequest, PatternsRequest, QuerySpec, Row, SearchRequest, VectorQuery};
-use siltstone_search::answer::{Answers, Ask, HistogramAsk, PatternsAsk, SearchAsk};
-use siltstone_search::query::{EntryVectorAsk, FoundRow, Like, Metric, Order, Way};
+use siltstone_search::answer::{SearchEngine, SearchRequest, HistogramParams, PatternsParams, RowsRequest};
+use siltstone_search::query::{EntryVectorQuery, FoundRow, VectorSource, Metric, Order, VectorSearchMode};
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -97,7 +97,7 @@ impl From<Value> for Shown {
 /// An in-process node, and the three interfaces to it.
 struct Asked {
     node: Node,
-    answers: Answers,
+    answers: SearchEngine,
     tokens: Arc<StaticTokens>,
     channel: Channel,
     grpc: SocketAddr,
@@ -122,14 +122,14 @@ impl Asked {
         let startup = Startup::default();
         let served = tokio::spawn(siltstone_api::serve(config, startup.clone(), clock.clone(), stopped));
         startup.open(node.indexer().clone()).await;
-        let answers = Answers::new(node.indexer().views().clone(), node.indexer().models().clone(), clock);
+        let answers = SearchEngine::new(node.indexer().views().clone(), node.indexer().models().clone(), clock);
         let channel = Channel::from_shared(format!("http://{grpc}")).unwrap().connect().await.unwrap();
         Self { node, answers, tokens, channel, grpc, stop, served }
     }
 
     async fn scope(&self, token: &str) -> CallerScope {
         let credentials = Credentials { bearer: Some(token.to_owned()), narrow: None };
-        self.tokens.identify(&credentials).await.unwrap().scope(Right::Read, About::Everything).await.unwrap()
+        self.tokens.identify(&credentials).await.unwrap().scope(Permission::Read, About::Everything).await.unwrap()
     }
 
     fn client(&self) -> SearchClient<Channel> {
@@ -172,9 +172,9 @@ fn authorized<T>(token: &str, message: T) -> Request<T> {
     request
 }
 
-fn ask(namespaces: &[&str], query: &str) -> Ask {
+fn ask(namespaces: &[&str], query: &str) -> SearchRequest {
     let namespaces = namespaces.iter().map(|name| (*name).to_owned()).collect();
-    Ask { namespaces, query: query.to_owned(), wait_pattern_vectors: true, ..Ask::default() }
+    SearchRequest { namespaces, query: query.to_owned(), wait_pattern_vectors: true, ..SearchRequest::default() }
 }
 
 fn spec(namespaces: &[&str], query: &str) -> QuerySpec {
@@ -196,14 +196,14 @@ async fn same_rows(asked: &Asked, folder: &Path) {
         ("vectors of entries", "row>=20", true),
     ] {
         for namespaces in [&["shop"][..], &["shop", "bank"]] {
-            let vectors = has_vector.then(|| EntryVectorAsk {
-                like: Like::Vector(query.clone()),
+            let vectors = has_vector.then(|| EntryVectorQuery {
+                like: VectorSource::Vector(query.clone()),
                 field: None,
                 metric: Metric::Cosine,
                 within: None,
-                way: Way::Planned,
+                way: VectorSearchMode::Planned,
             });
-            let request = SearchAsk { limit: 50, ..SearchAsk::from(Ask { entry_vectors: vectors, ..ask(namespaces, text) }) };
+            let request = RowsRequest { limit: 50, ..RowsRequest::from(SearchRequest { entry_vectors: vectors, ..ask(namespaces, text) }) };
             let found = asked.answers.search(&asked.scope(WRITER).await, request).await.unwrap().found;
             let here: Vec<Shown> = found.into_iter().map(Shown::from).collect();
             assert!(here.len() > 10, "{kind}: {here:?}");
@@ -234,7 +234,7 @@ async fn same_numbers(asked: &Asked) {
         let printed = &asked.json(WRITER, &args("count")).await[0];
         assert_eq!((printed["count"].as_u64(), printed["by_namespace"]["bank"].as_u64()), (Some(counts.total()), Some(counts.by_namespace[1].1)));
 
-        let request = HistogramAsk { ask: ask(&namespaces, query), step_ns: 0 };
+        let request = HistogramParams { ask: ask(&namespaces, query), step_ns: 0 };
         let histogram = asked.answers.histogram(&scope, request).await.unwrap().found;
         let message = HistogramRequest { spec: Some(spec(&namespaces, query)), step_ns: 0 };
         let remote = asked.client().histogram(authorized(WRITER, message)).await.unwrap().into_inner();
@@ -243,7 +243,7 @@ async fn same_numbers(asked: &Asked) {
         let printed: Vec<_> = asked.json(WRITER, &args("histogram")).await.iter().map(|bucket| bucket["count"].as_u64().unwrap()).collect();
         assert_eq!(printed, histogram.buckets.iter().map(|(_, count)| *count).collect::<Vec<_>>(), "{query}");
 
-        let request = PatternsAsk { ask: ask(&namespaces, query), limit: 0 };
+        let request = PatternsParams { ask: ask(&namespaces, query), limit: 0 };
         let patterns = asked.answers.patterns(&scope, request).await.unwrap().found.patterns;
         let here: Vec<_> = patterns.iter().map(|found| (found.pattern.hash.to_string(), found.pattern.count)).collect();
         let message = PatternsRequest { spec: Some(spec(&namespaces, query)), limit: 0 };
@@ -258,7 +258,7 @@ async fn same_numbers(asked: &Asked) {
 /// A reader of the shop sees only the shop (NS-2) and gets the same errors through every interface.
 async fn same_walls(asked: &Asked) {
     let reader = asked.scope(READER).await;
-    let all = SearchAsk { limit: 1_000, ..SearchAsk::from(ask(&["shop"], "*")) };
+    let all = RowsRequest { limit: 1_000, ..RowsRequest::from(ask(&["shop"], "*")) };
     let found = asked.answers.search(&reader, all).await.unwrap().found;
     assert!(found.len() == ROWS * 3 / 4 && found.iter().all(|row| row.entry.namespace == "shop"), "NS-2");
     let printed = asked.json(READER, &["search", "*", "--namespace", "shop", "--limit", "1000"]).await;
@@ -277,7 +277,7 @@ async fn same_walls(asked: &Asked) {
 
 /// Errors name request fields in the API, and flags in the CLI.
 async fn same_errors(asked: &Asked) {
-    let request = SearchAsk { order: Order::Newest, ..SearchAsk::from(ask(&["shop"], "near:x")) };
+    let request = RowsRequest { order: Order::Newest, ..RowsRequest::from(ask(&["shop"], "near:x")) };
     let error = asked.answers.search(&asked.scope(WRITER).await, request).await.unwrap_err();
     assert_eq!((error.kind(), error.fields()), (ErrorKind::InvalidInput, &["order"][..]));
     assert!(error.to_string().ends_with("omit `order`"), "{error}");

@@ -9,7 +9,7 @@
 //!
 //! Not handled here: extracting the pattern from a body (`siltstone_core::pattern`).
 
-use siltstone_core::pattern::{Piece, Split, pieces, split};
+use siltstone_core::pattern::{PatternPiece, Split, pieces, split};
 
 /// The version of the rule, shown as `+p1` in a model's id. Vectors from different versions are never compared.
 pub const PATTERN_TEXT_RULE: u32 = 1;
@@ -20,7 +20,7 @@ pub fn pattern_text(pattern: &[u8]) -> String {
     let mut words = Words::default();
     for piece in pieces(pattern) {
         words.end();
-        if let Piece::Literal(bytes) = piece {
+        if let PatternPiece::Literal(bytes) = piece {
             for chunk in bytes.utf8_chunks() {
                 chunk.valid().chars().for_each(|char| words.push(char));
                 if !chunk.invalid().is_empty() {

@@ -9,7 +9,7 @@ use siltstone_jobs::merge::MergeConfig;
 use siltstone_jobs::seal::SealConfig;
 use siltstone_jobs::vector_index::IndexConfig;
 use siltstone_runtime::costs::CostConfig;
-use siltstone_runtime::patience::Patience;
+use siltstone_runtime::retry_policy::RetryPolicy;
 use siltstone_runtime::storage::{CacheConfig, StorageConfig};
 use siltstone_runtime::usage::UsageConfig;
 use siltstone_search::gpu::BackendKind;
@@ -43,7 +43,7 @@ pub struct IndexerConfig {
     pub cache: CacheConfig,
     pub live: LiveConfig,
     /// The retry policy of background jobs. The writer has its own.
-    pub patience: Patience,
+    pub patience: RetryPolicy,
 }
 
 impl IndexerConfig {

@@ -9,21 +9,21 @@ use siltstone_core::{Clock, CommitToken, ModelId, NamespaceId};
 use siltstone_ingest::{Ingest, IngestMetrics, receive_slices};
 use siltstone_jobs::embed::{EmbedJob, EmbedProgress};
 use siltstone_jobs::gc::GarbageCollector;
-use siltstone_jobs::{Build, JobMetrics};
+use siltstone_jobs::{BuildJobs, JobMetrics};
 use siltstone_metadata_client::{EpochKeeper, MetadataClient};
-use siltstone_metrics::{Families, MetricFamily};
+use siltstone_metrics::{MetricFamilies, MetricFamily};
 use siltstone_runtime::Runtime;
 use siltstone_runtime::cluster::{Cluster, PeerPort};
-use siltstone_runtime::costs::Costs;
+use siltstone_runtime::costs::CostTracker;
 use siltstone_runtime::metrics::PREFIX;
-use siltstone_runtime::models::Models;
-use siltstone_runtime::problems::Problems;
+use siltstone_runtime::models::ModelCache;
+use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::LiveRows;
-use siltstone_runtime::rivals::Rivals;
+use siltstone_runtime::duplicate_writers::DuplicateWriterDetector;
 use siltstone_runtime::roles::{Role, RoleError, Roles};
-use siltstone_runtime::storage::{CacheDirectory, DiskCache, Questions, ReadStore, StorageHealth};
-use siltstone_runtime::usage::Usage;
-use siltstone_search::gpu::{Batcher, GpuPool, Worker};
+use siltstone_runtime::storage::{CacheDirectory, DiskCache, StoreProber, ReadStore, StorageHealth};
+use siltstone_runtime::usage::UsageTracker;
+use siltstone_search::gpu::{GpuBatcher, GpuPool, GpuWorker};
 use siltstone_search::view::Views;
 use siltstone_store::ObjectStore;
 use siltstone_store::paths::ObjectPath;
@@ -42,14 +42,14 @@ struct Inner {
     requests: RequestConfig,
     runtime: Runtime,
     views: Views,
-    models: Arc<Models>,
+    models: Arc<ModelCache>,
     call_metrics: Arc<CallMetrics>,
     ingest_metrics: Arc<IngestMetrics>,
     job_metrics: JobMetrics,
     ingest: Option<Ingest>,
-    build: Option<Arc<Build>>,
+    build: Option<Arc<BuildJobs>>,
     settler: Arc<Settler>,
-    costs: Costs,
+    costs: CostTracker,
     embedder: Option<Arc<EmbedJob>>,
     gpu_pool: GpuPool,
     /// Dropped last: dropping it ends the background tasks.
@@ -91,7 +91,7 @@ impl Indexer {
         metadata: Arc<dyn MetadataClient>,
         clock: Arc<dyn Clock>,
     ) -> Result<Self, IndexerError> {
-        let usage = Usage::new(config.usage);
+        let usage = UsageTracker::new(config.usage);
         let store = usage.metered(store);
         let live = Arc::new(LiveRows::new(config.live.bytes_max));
         let storage = StorageHealth::new(config.storage);
@@ -107,24 +107,24 @@ impl Indexer {
             tasks.spawn(cache.sweep(metadata.clone(), Duration::from_millis(config.gc.round_ms)));
         }
         // Start before joining the cluster, so that a worker without a device never receives work.
-        let batcher = if roles.has(Role::Gpu) { Some(Batcher::start(config.gpu_backend).await?) } else { None };
+        let batcher = if roles.has(Role::Gpu) { Some(GpuBatcher::start(config.gpu_backend).await?) } else { None };
         let cluster = match peers {
             Some(port) => Cluster::join(port, roles, metadata.clone(), keeper.clone(), config.patience, &mut tasks).await?,
             None => Cluster::default(),
         };
         let views = Views::with_cache(config.view, metadata.clone(), reads, cache, live.clone());
-        let (models, problems, patience) = (Arc::<Models>::default(), Problems::default(), config.patience);
+        let (models, problems, patience) = (Arc::<ModelCache>::default(), BackgroundErrors::default(), config.patience);
         let (call_metrics, ingest_metrics, job_metrics) = (Arc::default(), Arc::default(), JobMetrics::default());
-        let rivals = Rivals::new(problems.clone());
+        let rivals = DuplicateWriterDetector::new(problems.clone());
         let runtime = Runtime { store, storage, readers: views.readers(), metadata, keeper, cluster, problems, rivals, usage, patience, clock };
         if runtime.cluster.id().is_some() {
             receive_slices(&runtime.cluster, &live);
             tasks.spawn(live.sweep(runtime.metadata.watch()));
         }
         views.join(&runtime.cluster, &runtime.usage);
-        let costs = Costs::start(config.costs, &runtime);
+        let costs = CostTracker::start(config.costs, &runtime);
         if let Some(batcher) = batcher {
-            Worker::start(batcher, &runtime, &mut tasks);
+            GpuWorker::start(batcher, &runtime, &mut tasks);
         }
         let gpu_pool =
             if roles.has(Role::Search) && runtime.cluster.id().is_some() { GpuPool::start(&runtime, &mut tasks) } else { GpuPool::default() };
@@ -133,7 +133,7 @@ impl Indexer {
             let retired_kept = Duration::from_millis(u64::try_from(config.gc.keep_ms).unwrap_or(0));
             ingest = Some(Ingest::start(config.ingest, retired_kept, &runtime, &ingest_metrics).await?);
         }
-        let questions = Questions {
+        let questions = StoreProber {
             store: runtime.store.clone(),
             head: ObjectPath::Owner { incarnation: runtime.metadata.incarnation() }.key(),
             put: ingest.as_ref().map(|ingest| ingest.spare_key().clone()),
@@ -142,7 +142,7 @@ impl Indexer {
         tasks.spawn(async move { match storage.follow(questions).await {} });
         let mut build = None;
         if roles.has(Role::Build) {
-            build = Some(Arc::new(Build::start(config.build(), &runtime, &job_metrics, &mut tasks).await?));
+            build = Some(Arc::new(BuildJobs::start(config.build(), &runtime, &job_metrics, &mut tasks).await?));
         }
         let mut embedder = None;
         if roles.has(Role::Embed) {
@@ -209,7 +209,7 @@ impl Indexer {
 
     /// Loaded models.
     #[must_use]
-    pub fn models(&self) -> &Arc<Models> {
+    pub fn models(&self) -> &Arc<ModelCache> {
         &self.inner.models
     }
 
@@ -225,7 +225,7 @@ impl Indexer {
     #[must_use]
     pub fn metrics(&self) -> Vec<MetricFamily> {
         let Inner { runtime, views, embedder, call_metrics, ingest_metrics, job_metrics, .. } = self.inner.as_ref();
-        let mut families = Families::new(PREFIX);
+        let mut families = MetricFamilies::new(PREFIX);
         row_families(&mut families, &runtime.metadata.manifest(), runtime.clock.now_ms());
         self.gpu_pool().add_metrics(&mut families);
         memory_families(&mut families, &views.held());
@@ -253,13 +253,13 @@ impl Indexer {
 
     /// Query limits and usage accounting.
     #[must_use]
-    pub fn usage(&self) -> &Usage {
+    pub fn usage(&self) -> &UsageTracker {
         &self.inner.runtime.usage
     }
 
     /// The meter of this process, and cost reports.
     #[must_use]
-    pub fn costs(&self) -> &Costs {
+    pub fn costs(&self) -> &CostTracker {
         &self.inner.costs
     }
 
@@ -273,7 +273,7 @@ impl Indexer {
 
     /// Recent background errors.
     #[must_use]
-    pub fn problems(&self) -> &Problems {
+    pub fn problems(&self) -> &BackgroundErrors {
         &self.inner.runtime.problems
     }
 

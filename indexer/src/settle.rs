@@ -9,27 +9,27 @@ use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use siltstone_core::{CommitToken, ErrorKind, NamespaceId};
 use siltstone_ingest::{Ingest, writer_of};
-use siltstone_jobs::Build;
+use siltstone_jobs::BuildJobs;
 use siltstone_jobs::embed::EmbedJob;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_runtime::Runtime;
 use siltstone_runtime::assignment::{Assignment, by_owner};
-use siltstone_runtime::cluster::{self, Cluster, Member, Method};
-use siltstone_runtime::patience::Patience;
+use siltstone_runtime::cluster::{self, Cluster, Member, PeerMethod};
+use siltstone_runtime::retry_policy::RetryPolicy;
 use siltstone_runtime::peer_handler::{refused, serve_with};
 use siltstone_runtime::roles::Role;
-use siltstone_runtime::usage::{Usage, WorkKind};
+use siltstone_runtime::usage::{UsageTracker, WorkKind};
 use std::sync::Arc;
 use tokio::time::Instant;
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
-enum Step {
+enum SettleStep {
     CloseChunks,
     Build,
     Embed,
 }
 
-impl Step {
+impl SettleStep {
     const ALL: [Self; 3] = [Self::CloseChunks, Self::Build, Self::Embed];
 
     const fn role(self) -> Role {
@@ -43,7 +43,7 @@ impl Step {
 
 #[derive(Serialize, Deserialize)]
 struct SettleRequest {
-    step: Step,
+    step: SettleStep,
     /// Ignored by writers, which close all their chunks.
     namespaces: Vec<NamespaceId>,
 }
@@ -52,18 +52,18 @@ struct SettleRequest {
 pub(crate) struct Settler {
     cluster: Cluster,
     metadata: Arc<dyn MetadataClient>,
-    patience: Patience,
-    usage: Usage,
+    patience: RetryPolicy,
+    usage: UsageTracker,
     ingest: Option<Ingest>,
-    build: Option<Arc<Build>>,
+    build: Option<Arc<BuildJobs>>,
     embedder: Option<Arc<EmbedJob>>,
 }
 
 impl Settler {
-    pub(crate) fn start(runtime: &Runtime, ingest: Option<Ingest>, build: Option<Arc<Build>>, embedder: Option<Arc<EmbedJob>>) -> Arc<Self> {
+    pub(crate) fn start(runtime: &Runtime, ingest: Option<Ingest>, build: Option<Arc<BuildJobs>>, embedder: Option<Arc<EmbedJob>>) -> Arc<Self> {
         let (cluster, metadata) = (runtime.cluster.clone(), runtime.metadata.clone());
         let settler = Arc::new(Self { cluster, metadata, patience: runtime.patience, usage: runtime.usage.clone(), ingest, build, embedder });
-        serve_with(&runtime.cluster, Method::Settle, &settler, |settler, request| async move {
+        serve_with(&runtime.cluster, PeerMethod::Settle, &settler, |settler, request| async move {
             settler.answer(cluster::decode(&request)?).await.map_err(|error| refused(error.kind(), &error))?;
             Ok(Bytes::new())
         });
@@ -72,12 +72,12 @@ impl Settler {
 
     pub(crate) async fn settle(&self) -> Result<CommitToken, IndexerError> {
         if self.cluster.id().is_none() {
-            for step in Step::ALL {
+            for step in SettleStep::ALL {
                 self.run_here(step, &Assignment::Placed(self.cluster.clone(), step.role())).await?;
             }
             return Ok(self.metadata.manifest().token());
         }
-        for step in Step::ALL {
+        for step in SettleStep::ALL {
             // Calls to a member that has just died are retried until the failure is detected. Its share then moves to other members.
             let mut first_failure = None;
             while let Err(error) = self.run_everywhere(step).await {
@@ -91,10 +91,10 @@ impl Settler {
         Ok(self.metadata.linearizable_manifest().await?.token())
     }
 
-    async fn run_everywhere(&self, step: Step) -> Result<(), IndexerError> {
+    async fn run_everywhere(&self, step: SettleStep) -> Result<(), IndexerError> {
         let manifest = self.metadata.linearizable_manifest().await?;
         let mut asked = Vec::new();
-        if matches!(step, Step::CloseChunks) {
+        if matches!(step, SettleStep::CloseChunks) {
             let members = self.cluster.members(Role::Ingest);
             for (writer, epoch) in &manifest.writers {
                 // The chunks of an unreachable writer can only be closed by fencing it.
@@ -116,7 +116,7 @@ impl Settler {
         if self.cluster.is_me(&member) {
             return self.answer(request).await;
         }
-        self.cluster.call(&member, Method::Settle, cluster::encode(&request)?).await?;
+        self.cluster.call(&member, PeerMethod::Settle, cluster::encode(&request)?).await?;
         Ok(())
     }
 
@@ -126,11 +126,11 @@ impl Settler {
         self.run_here(step, &Assignment::Listed(namespaces.into_iter().collect())).await
     }
 
-    async fn run_here(&self, step: Step, assignment: &Assignment) -> Result<(), IndexerError> {
+    async fn run_here(&self, step: SettleStep, assignment: &Assignment) -> Result<(), IndexerError> {
         match (step, self) {
-            (Step::CloseChunks, Self { ingest: Some(ingest), .. }) => _ = ingest.close_all().await?,
-            (Step::Build, Self { build: Some(build), .. }) => build.settle(assignment, &self.usage).await?,
-            (Step::Embed, Self { embedder: Some(embedder), .. }) => {
+            (SettleStep::CloseChunks, Self { ingest: Some(ingest), .. }) => _ = ingest.close_all().await?,
+            (SettleStep::Build, Self { build: Some(build), .. }) => build.settle(assignment, &self.usage).await?,
+            (SettleStep::Embed, Self { embedder: Some(embedder), .. }) => {
                 self.usage.background(WorkKind::Embed).scope(embedder.embed_all(assignment)).await?
             }
             _ => {}

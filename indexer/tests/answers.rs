@@ -4,12 +4,12 @@ use futures::StreamExt;
 use siltstone_access::AllowAllOnLoopback;
 use siltstone_api::{OtlpMapping, ServeConfig, ServeError, Startup};
 use siltstone_core::{CallerScope, Clock, Entry, Incarnation, ManualClock, NamespaceSet, Principal, RowAddress, Severity, Value};
-use siltstone_indexer::{Indexer, IndexerConfig, Patience, Roles};
-use siltstone_ingest::Arrival;
+use siltstone_indexer::{Indexer, IndexerConfig, RetryPolicy, Roles};
+use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::{QuerySpec, SearchRequest, TailRequest};
-use siltstone_search::answer::{Answer, AnswerError, Answers, Ask, HistogramAsk, PageAsk, PartSize, SearchAsk};
+use siltstone_search::answer::{QueryResponse, SearchError, SearchEngine, SearchRequest, HistogramParams, PageParams, PartSize, RowsRequest};
 use siltstone_search::query::{FoundRow, Histogram, Order};
 use siltstone_store::MemoryStore;
 use std::net::SocketAddr;
@@ -26,7 +26,7 @@ pub(crate) const MONDAY_NS: i64 = 1_772_409_600 * SECOND_NS;
 pub(crate) struct Bed {
     clock: Arc<ManualClock>,
     pub(crate) indexer: Indexer,
-    pub(crate) answers: Answers,
+    pub(crate) answers: SearchEngine,
 }
 
 impl Bed {
@@ -35,30 +35,30 @@ impl Bed {
         let mut config = IndexerConfig::default();
         config.ingest.auto_create_namespaces = true;
         config.ingest.writer.flush_interval_ms = 1;
-        config.ingest.writer.patience = Patience { unknown_outcome_ms_max: 10, retry_ms: 1, failure_ms: 1 };
+        config.ingest.writer.patience = RetryPolicy { unknown_outcome_ms_max: 10, retry_ms: 1, failure_ms: 1 };
         config.patience = config.ingest.writer.patience;
         let group = Arc::new(LocalMetadata::new(Incarnation(7), clock.clone()));
         let indexer = Indexer::start(Roles::ALL, config, Arc::new(MemoryStore::new()), group, clock.clone()).await.unwrap();
-        let answers = Answers::new(indexer.views().clone(), indexer.models().clone(), clock.clone());
+        let answers = SearchEngine::new(indexer.views().clone(), indexer.models().clone(), clock.clone());
         Self { clock, indexer, answers }
     }
 
     pub(crate) async fn write(&self, entries: Vec<Entry>) {
-        self.indexer.ingest().unwrap().write(&reader(None), None, entries.into_iter().map(Arrival::from)).await.unwrap();
+        self.indexer.ingest().unwrap().write(&reader(None), None, entries.into_iter().map(IncomingEntry::from)).await.unwrap();
     }
 
-    async fn search(&self, ask: SearchAsk) -> Answer<Vec<FoundRow>> {
+    async fn search(&self, ask: RowsRequest) -> QueryResponse<Vec<FoundRow>> {
         self.answers.search(&reader(None), ask).await.unwrap()
     }
 
     /// The bodies that a query finds, newest first, and its hints.
     async fn find(&self, query: &str) -> (Vec<String>, Vec<String>) {
-        let Answer { found, info } = self.search(SearchAsk { order: Order::Newest, ..SearchAsk::from(ask(query)) }).await;
+        let QueryResponse { found, info } = self.search(RowsRequest { order: Order::Newest, ..RowsRequest::from(ask(query)) }).await;
         (found.iter().map(|row| String::from_utf8(row.entry.body.clone()).unwrap()).collect(), info.hints)
     }
 
-    async fn histogram(&self, query: &str, step_ns: i64) -> Answer<Histogram> {
-        self.answers.histogram(&reader(None), HistogramAsk { ask: ask(query), step_ns }).await.unwrap()
+    async fn histogram(&self, query: &str, step_ns: i64) -> QueryResponse<Histogram> {
+        self.answers.histogram(&reader(None), HistogramParams { ask: ask(query), step_ns }).await.unwrap()
     }
 }
 
@@ -68,8 +68,8 @@ pub(crate) fn reader(names: Option<&[&str]>) -> CallerScope {
     CallerScope::from_authenticator(Principal("test".to_owned()), set(), set(), set())
 }
 
-fn ask(query: &str) -> Ask {
-    Ask { namespaces: vec!["shop".to_owned()], query: query.to_owned(), ..Ask::default() }
+fn ask(query: &str) -> SearchRequest {
+    SearchRequest { namespaces: vec!["shop".to_owned()], query: query.to_owned(), ..SearchRequest::default() }
 }
 
 fn entry(body: &str, after_ns: i64, attributes: &[(&str, Value)]) -> Entry {
@@ -176,7 +176,7 @@ async fn who_finds_nothing_is_told_where_it_stands() {
 async fn only_who_may_read_a_namespace_hears_of_its_name() {
     let bed = Bed::start().await;
     bed.write(vec![entry("order", 0, &[])]).await;
-    let misspelt = || Ask { namespaces: vec!["shpo".to_owned()], query: "order".to_owned(), ..Ask::default() };
+    let misspelt = || SearchRequest { namespaces: vec!["shpo".to_owned()], query: "order".to_owned(), ..SearchRequest::default() };
     let told = bed.answers.count(&reader(None), misspelt()).await.unwrap().info;
     assert_eq!(told.hints, ["there is no namespace \"shpo\": did you mean shop?"]);
     let told = bed.answers.count(&reader(Some(&["shpo", "bank"])), misspelt()).await.unwrap().info;
@@ -224,7 +224,7 @@ async fn pages_and_streams_have_the_rows_of_the_whole_answer_in_its_order() {
     let addresses = |rows: &[FoundRow]| rows.iter().map(|row| row.address).collect::<Vec<RowAddress>>();
     let mut newest = Vec::new();
     for (query, order) in [("*", Order::Newest), ("*", Order::Oldest), ("order OR more", Order::Best), ("timestamp<now", Order::Natural)] {
-        let search = || SearchAsk { order, limit: 450, ..SearchAsk::from(ask(query)) };
+        let search = || RowsRequest { order, limit: 450, ..RowsRequest::from(ask(query)) };
         let whole = bed.search(search()).await;
         let whole = addresses(&whole.found);
         assert_eq!(whole.len(), 450);
@@ -242,7 +242,7 @@ async fn pages_and_streams_have_the_rows_of_the_whole_answer_in_its_order() {
         let (mut paged, mut after, mut pages) = (Vec::new(), None, 0);
         loop {
             let page =
-                bed.answers.search_page(&reader(None), search(), PageAsk { after, size: SMALL, is_limit_per_page: false }).await.unwrap().found;
+                bed.answers.search_page(&reader(None), search(), PageParams { after, size: SMALL, is_limit_per_page: false }).await.unwrap().found;
             assert!(page.rows.iter().map(SMALL.bytes_of).sum::<usize>() <= SMALL.bytes_max);
             paged.extend(addresses(&page.rows));
             pages += 1;
@@ -257,9 +257,9 @@ async fn pages_and_streams_have_the_rows_of_the_whole_answer_in_its_order() {
         assert_eq!(paged, whole, "{query}, {order:?}");
         assert!(pages > 5);
         match order {
-            Order::Newest => newest = bed.search(SearchAsk { limit: 1_000, ..search() }).await.found,
+            Order::Newest => newest = bed.search(RowsRequest { limit: 1_000, ..search() }).await.found,
             Order::Oldest => {
-                let mut oldest = bed.search(SearchAsk { limit: 1_000, ..search() }).await.found;
+                let mut oldest = bed.search(RowsRequest { limit: 1_000, ..search() }).await.found;
                 oldest.retain(|row| newest.iter().any(|other| other.address == row.address));
                 oldest.reverse();
                 assert_eq!(addresses(&oldest), addresses(&newest), "one order is the other turned round");
@@ -273,15 +273,15 @@ async fn pages_and_streams_have_the_rows_of_the_whole_answer_in_its_order() {
 async fn by_time_pages_go_on_behind_the_last_row_on_a_server_that_remembers_nothing() {
     let bed = Bed::start().await;
     bed.write((0..200).map(|at| entry(&"order ".repeat(100), at * SECOND_NS, &[])).collect()).await;
-    let search = || SearchAsk { order: Order::Newest, limit: 150, ..SearchAsk::from(ask("*")) };
-    let first = bed.answers.search_page(&reader(None), search(), PageAsk { after: None, size: SMALL, is_limit_per_page: false }).await.unwrap().found;
+    let search = || RowsRequest { order: Order::Newest, limit: 150, ..RowsRequest::from(ask("*")) };
+    let first = bed.answers.search_page(&reader(None), search(), PageParams { after: None, size: SMALL, is_limit_per_page: false }).await.unwrap().found;
     bed.write(vec![entry("newer", 1_000 * SECOND_NS, &[])]).await;
-    let other = Answers::new(bed.indexer.views().clone(), bed.indexer.models().clone(), bed.clock.clone());
-    let rest = PageAsk { after: first.next, size: PartSize::ALL, is_limit_per_page: false };
+    let other = SearchEngine::new(bed.indexer.views().clone(), bed.indexer.models().clone(), bed.clock.clone());
+    let rest = PageParams { after: first.next, size: PartSize::ALL, is_limit_per_page: false };
     let second = other.search_page(&reader(None), search(), rest).await.unwrap().found;
     let times: Vec<i64> = first.rows.iter().chain(&second.rows).map(|row| (row.entry.timestamp_ns.unwrap() - MONDAY_NS) / SECOND_NS).collect();
     assert_eq!(times, (50..200).rev().collect::<Vec<_>>());
-    assert!("1-1.0".parse::<siltstone_search::answer::PageToken>().is_err_and(|error| matches!(error, AnswerError::Page)));
+    assert!("1-1.0".parse::<siltstone_search::answer::PageToken>().is_err_and(|error| matches!(error, SearchError::Page)));
 }
 
 /// Serves the test fixture until it is stopped.

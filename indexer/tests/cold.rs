@@ -7,11 +7,11 @@ use siltstone_core::{Entry, Incarnation, ManualClock};
 use siltstone_disk::{Disk, RealDisk};
 use siltstone_format::manifest::{Retention, retention_key};
 use siltstone_indexer::{CacheDirectory, Indexer, IndexerConfig, Roles};
-use siltstone_ingest::Arrival;
+use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_query::{Expr, TimeRange};
-use siltstone_search::answer::{Answers, Ask};
+use siltstone_search::answer::{SearchEngine, SearchRequest};
 use siltstone_search::query::{self, FoundRow, Order, RowFilter};
 use siltstone_store::{ListPage, MemoryStore, ObjectKey, ObjectStore, StoreError};
 use std::ops::Range;
@@ -105,7 +105,7 @@ impl Bed {
                     _ => format!("order {:x} placed", (pack * 1_000 + row).wrapping_mul(0x1e37_79b9_7f4a_7c15)),
                 };
                 let timestamp_ns = Some(MONDAY_NS + (pack * 1_000 + row) * SECOND_NS);
-                Arrival::from(Entry { namespace: namespace.to_owned(), body: body.into_bytes(), timestamp_ns, ..Entry::default() })
+                IncomingEntry::from(Entry { namespace: namespace.to_owned(), body: body.into_bytes(), timestamp_ns, ..Entry::default() })
             };
             let entries: Vec<_> = NAMESPACES.into_iter().flat_map(|namespace| (0..200).map(move |row| entry(namespace, row))).collect();
             writer.ingest().unwrap().write(&reader(None), None, entries).await.unwrap();
@@ -128,8 +128,8 @@ impl Bed {
     }
 
     async fn search(&self, indexer: &Indexer, query: &str) -> Vec<FoundRow> {
-        let answers = Answers::new(indexer.views().clone(), indexer.models().clone(), self.clock.clone());
-        let ask = Ask { namespaces: NAMESPACES.map(str::to_owned).into(), query: query.to_owned(), ..Ask::default() };
+        let answers = SearchEngine::new(indexer.views().clone(), indexer.models().clone(), self.clock.clone());
+        let ask = SearchRequest { namespaces: NAMESPACES.map(str::to_owned).into(), query: query.to_owned(), ..SearchRequest::default() };
         answers.search(&reader(None), ask.into()).await.unwrap().found
     }
 }

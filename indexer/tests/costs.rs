@@ -3,10 +3,10 @@
 use siltstone_core::{CallerScope, Entry, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_cost::{CostSettings, DAY_MS, GIB, HOUR_MS, Micros, Period, PodGroup, Prices, Report, Resource};
 use siltstone_indexer::{Indexer, IndexerConfig, Roles};
-use siltstone_ingest::Arrival;
+use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::MetadataClientExt;
 use siltstone_metadata_client::local::LocalMetadata;
-use siltstone_store::{CountingStore, MemoryStore, ObjectKey, ObjectStore, Operation, StoreMetrics, list_all};
+use siltstone_store::{CountingStore, MemoryStore, ObjectKey, ObjectStore, StoreOperation, StoreMetrics, list_all};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -54,16 +54,16 @@ async fn the_report_equals_an_independent_count_to_the_last_millionth() {
             bed.group.put_setting(&key, value, None).await.unwrap();
         }
         let (indexer, seen) = bed.start(Roles::ALL).await;
-        let entry = |namespace: &str| Arrival::from(Entry { namespace: namespace.to_owned(), body: b"order 17 placed".to_vec(), ..Entry::default() });
+        let entry = |namespace: &str| IncomingEntry::from(Entry { namespace: namespace.to_owned(), body: b"order 17 placed".to_vec(), ..Entry::default() });
         indexer.ingest().unwrap().write(&scope, None, ["shop", "bank", "shop"].into_iter().map(entry)).await.unwrap();
         indexer.settle().await.unwrap();
         indexer.costs().save().await.unwrap();
         tokio::time::sleep(Duration::from_millis(1_237)).await;
         let stored = list_all(bed.store.as_ref(), "v1/").await.unwrap();
         let bytes: u64 = stored.iter().filter(|object| object.key.as_str().contains("/objects/")).map(|object| object.size).sum();
-        let requests = |operations: &[Operation]| operations.iter().map(|operation| seen.of(*operation).requests).sum::<u64>();
-        let gets = requests(&[Operation::Get, Operation::GetRange, Operation::Head]);
-        let puts = requests(&[Operation::Put, Operation::PutIfAbsent, Operation::List]);
+        let requests = |operations: &[StoreOperation]| operations.iter().map(|operation| seen.of(*operation).requests).sum::<u64>();
+        let gets = requests(&[StoreOperation::Get, StoreOperation::GetRange, StoreOperation::Head]);
+        let puts = requests(&[StoreOperation::Put, StoreOperation::PutIfAbsent, StoreOperation::List]);
         counted.iter_mut().zip([2_500 * minutes, bytes * minutes, 3 * gets, 70 * puts]).for_each(|(sum, cost)| *sum += cost * life);
         bed.clock.advance_ns(minutes as i64 * 60_000_000_000);
         indexer.costs().save().await.unwrap();
@@ -95,6 +95,6 @@ async fn an_idle_process_puts_one_object_an_hour() {
         bed.clock.advance_ns(60_000_000_000);
         tokio::time::sleep(Duration::from_secs(60)).await;
     }
-    assert_eq!(seen.of(Operation::Put).requests, 2);
+    assert_eq!(seen.of(StoreOperation::Put).requests, 2);
     assert_eq!(cost_of(&indexer.costs().report(ALWAYS, false).await.unwrap(), Resource::Pods), 80_000);
 }

@@ -7,13 +7,13 @@ use bytes::Bytes;
 use siltstone_core::{CallerScope, Entry, EntryVector, Incarnation, ManualClock, NamespaceSet, Principal, RowAddress};
 use siltstone_format::manifest::VectorIndexRecord;
 use siltstone_indexer::{Indexer, IndexerConfig, Role, Roles};
-use siltstone_ingest::Arrival;
+use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::read::LiveRows;
 use siltstone_search::gpu::GpuPool;
-use siltstone_search::query::{EntryVectorAsk, Like, RowFilter, Way, explain_entry_vectors, search_entry_vectors};
+use siltstone_search::query::{EntryVectorQuery, VectorSource, RowFilter, VectorSearchMode, explain_entry_vectors, search_entry_vectors};
 use siltstone_search::view::{ViewConfig, Views};
 use siltstone_store::paths::ObjectPath;
 use siltstone_store::{MemoryStore, ObjectKey, ObjectStore};
@@ -96,7 +96,7 @@ impl Bed {
             let all = || NamespaceSet::All;
             let scope = CallerScope::from_authenticator(Principal("test".to_owned()), all(), all(), all());
             for part in entries.chunks(1_000) {
-                indexer.ingest().unwrap().write(&scope, None, part.iter().map(|entry| Arrival::from(entry.clone()))).await.unwrap();
+                indexer.ingest().unwrap().write(&scope, None, part.iter().map(|entry| IncomingEntry::from(entry.clone()))).await.unwrap();
             }
         }
         indexer.settle().await.unwrap();
@@ -120,12 +120,12 @@ impl Bed {
     }
 }
 
-fn ask(way: Way) -> (RowFilter, EntryVectorAsk) {
-    let like = Like::Vector(Random(99).vector());
-    (RowFilter { expr: Expr::All, range: TimeRange::ALL }, EntryVectorAsk { like, field: None, metric: Metric::Cosine, within: None, way })
+fn ask(way: VectorSearchMode) -> (RowFilter, EntryVectorQuery) {
+    let like = VectorSource::Vector(Random(99).vector());
+    (RowFilter { expr: Expr::All, range: TimeRange::ALL }, EntryVectorQuery { like, field: None, metric: Metric::Cosine, within: None, way })
 }
 
-async fn search(views: &Views, name: &str, way: Way) -> Answer {
+async fn search(views: &Views, name: &str, way: VectorSearchMode) -> Answer {
     let view = views.open(&[name.to_owned()], None).await.unwrap();
     let (filter, ask) = ask(way);
     let found = tokio::task::spawn_blocking(move || search_entry_vectors(&view.namespaces, &filter, &ask, LIMIT, &GpuPool::default()))
@@ -137,14 +137,14 @@ async fn search(views: &Views, name: &str, way: Way) -> Answer {
 
 async fn explain(views: &Views, name: &str) -> String {
     let view = views.open(&[name.to_owned()], None).await.unwrap();
-    let (filter, ask) = ask(Way::Planned);
+    let (filter, ask) = ask(VectorSearchMode::Planned);
     tokio::task::spawn_blocking(move || explain_entry_vectors(&view.namespaces, &filter, &ask, LIMIT, &GpuPool::default())).await.unwrap().unwrap()
 }
 
 /// Replaces the index with damaged bytes and runs a query. Returns whether the damage was detected.
 async fn is_noticed(bed: &Bed, stored: &Stored, damaged: Bytes, index_bytes_max: u64, sound: &Answer, exact: &Answer, what: &str) -> bool {
     bed.store.put(&stored.key, damaged).await.unwrap();
-    let (rows, degraded) = search(&bed.views(index_bytes_max), "shop", Way::Planned).await;
+    let (rows, degraded) = search(&bed.views(index_bytes_max), "shop", VectorSearchMode::Planned).await;
     if degraded.is_empty() {
         assert_eq!(rows, sound.0, "{what}: not noticed, so it must be without effect");
         return false;
@@ -162,7 +162,7 @@ const LITTLE: u64 = 1;
 async fn every_byte_and_every_cut_of_an_index_is_found_or_without_effect() {
     let bed = Bed::new(&[("shop", 60)]).await;
     let stored = bed.index_of("shop").await;
-    let (sound, exact) = (search(&bed.views(WHOLE), "shop", Way::Planned).await, search(&bed.views(WHOLE), "shop", Way::Exact).await);
+    let (sound, exact) = (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
     assert_eq!((sound.0.len(), &sound), (LIMIT, &exact), "an index without a graph is exact");
     let is_read = |at: usize| stored.ranges().iter().any(|range| range.contains(&at));
     let (mut noticed, mut harmless) = (0, 0);
@@ -185,7 +185,7 @@ async fn every_byte_and_every_cut_of_an_index_is_found_or_without_effect() {
 async fn damage_of_a_graph_is_found_or_without_effect() {
     let bed = Bed::new(&[("shop", GRAPH_ROWS_MIN + 100)]).await;
     let stored = bed.index_of("shop").await;
-    let (sound, exact) = (search(&bed.views(WHOLE), "shop", Way::Planned).await, search(&bed.views(WHOLE), "shop", Way::Exact).await);
+    let (sound, exact) = (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
     let plan = explain(&bed.views(WHOLE), "shop").await;
     assert!(plan.contains("a graph") && sound.0.len() == LIMIT && sound.1.is_empty(), "{plan}");
     let [addresses, index] = stored.ranges();
@@ -213,7 +213,7 @@ async fn damage_of_a_graph_is_found_or_without_effect() {
 async fn another_index_or_none_in_its_place_is_no_answer_ns_1() {
     let bed = Bed::new(&[("shop", 60), ("bank", 60)]).await;
     let (stored, other) = (bed.index_of("shop").await, bed.index_of("bank").await);
-    let (sound, exact) = (search(&bed.views(WHOLE), "shop", Way::Planned).await, search(&bed.views(WHOLE), "shop", Way::Exact).await);
+    let (sound, exact) = (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
     assert!(is_noticed(&bed, &stored, other.bytes.clone(), WHOLE, &sound, &exact, "the other namespace's object").await);
     // NS-1: an intact index with the same rows, field and dimension. Only the namespace in its header differs.
     let ([_, own], [_, foreign]) = (stored.ranges(), other.ranges());
@@ -222,7 +222,7 @@ async fn another_index_or_none_in_its_place_is_no_answer_ns_1() {
     mixed[own].copy_from_slice(&other.bytes[foreign]);
     assert!(is_noticed(&bed, &stored, mixed.into(), WHOLE, &sound, &exact, "the other namespace's index").await);
     bed.store.delete(&stored.key).await.unwrap();
-    let (rows, degraded) = search(&bed.views(WHOLE), "shop", Way::Planned).await;
+    let (rows, degraded) = search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await;
     assert!(rows == exact.0 && degraded[0].contains(stored.key.as_str()), "an object that is gone: {degraded:?}");
     let plan = explain(&bed.views(WHOLE), "shop").await;
     assert!(plan.contains("damaged: ") && plan.contains("60 rows without a usable index"), "{plan}");
@@ -233,12 +233,12 @@ async fn damage_that_comes_while_an_index_is_open_is_found_when_it_is_read() {
     let bed = Bed::new(&[("shop", 60)]).await;
     let stored = bed.index_of("shop").await;
     let views = bed.views(LITTLE);
-    let exact = search(&views, "shop", Way::Exact).await;
-    assert_eq!(search(&views, "shop", Way::Planned).await, exact);
+    let exact = search(&views, "shop", VectorSearchMode::Exact).await;
+    assert_eq!(search(&views, "shop", VectorSearchMode::Planned).await, exact);
     // The last bytes belong to full vectors, which are fetched for each query.
     bed.store.put(&stored.key, stored.flipped(stored.ranges()[1].end - 1)).await.unwrap();
     for _ in 0..2 {
-        let (rows, degraded) = search(&views, "shop", Way::Planned).await;
+        let (rows, degraded) = search(&views, "shop", VectorSearchMode::Planned).await;
         assert!(rows == exact.0 && degraded.len() == 1 && degraded[0].contains(stored.key.as_str()), "{degraded:?}");
     }
 }
@@ -248,9 +248,9 @@ async fn a_damaged_index_is_told_of_and_built_anew_by_itself() {
     let bed = Bed::new(&[("shop", 60)]).await;
     let stored = bed.index_of("shop").await;
     let views = bed.indexer.views();
-    let exact = search(views, "shop", Way::Exact).await;
+    let exact = search(views, "shop", VectorSearchMode::Exact).await;
     bed.store.put(&stored.key, stored.flipped(stored.ranges()[1].start + 40)).await.unwrap();
-    let (rows, degraded) = search(views, "shop", Way::Planned).await;
+    let (rows, degraded) = search(views, "shop", VectorSearchMode::Planned).await;
     assert!(rows == exact.0 && degraded.len() == 1, "{degraded:?}");
     let begun = Instant::now();
     while bed.group.manifest().namespace_by_name("shop").unwrap().vector_indexes.contains_key(&stored.record.id) {
@@ -260,7 +260,7 @@ async fn a_damaged_index_is_told_of_and_built_anew_by_itself() {
     let rebuilt = bed.index_of("shop").await;
     let content = |stored: &Stored| stored.ranges().map(|range| stored.bytes.slice(range));
     assert_eq!(content(&rebuilt), content(&stored), "the same entries give the same index");
-    assert_eq!(search(views, "shop", Way::Planned).await, exact, "and nothing more is said of answers");
+    assert_eq!(search(views, "shop", VectorSearchMode::Planned).await, exact, "and nothing more is said of answers");
     while !bed.indexer.problems().latest().iter().any(|problem| problem.contains(stored.key.as_str())) {
         assert!(begun.elapsed() < BOUND, "the status does not tell of it");
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -272,13 +272,13 @@ async fn an_index_of_a_later_version_is_passed_over_and_left_alone() {
     let bed = Bed::new(&[("shop", 60)]).await;
     let stored = bed.index_of("shop").await;
     let views = bed.indexer.views();
-    let exact = search(views, "shop", Way::Exact).await;
+    let exact = search(views, "shop", VectorSearchMode::Exact).await;
     // The version follows the magic number.
     let mut later = stored.bytes.to_vec();
     later[stored.ranges()[1].start + 8] = 2;
     bed.store.put(&stored.key, later.into()).await.unwrap();
     for _ in 0..2 {
-        let (rows, degraded) = search(views, "shop", Way::Planned).await;
+        let (rows, degraded) = search(views, "shop", VectorSearchMode::Planned).await;
         assert!(rows == exact.0 && degraded.len() == 1, "{degraded:?}");
         assert!(degraded[0].contains("version 2: this binary supports versions up to 1") && !degraded[0].contains("rebuilt"), "{degraded:?}");
         bed.indexer.settle().await.unwrap();

@@ -4,7 +4,7 @@
 use siltstone_core::{CallerScope, Entry, ErrorKind, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, SmallMap};
 use siltstone_indexer::{Indexer, IndexerConfig, Roles};
-use siltstone_ingest::Arrival;
+use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_runtime::read::LiveRows;
@@ -36,7 +36,7 @@ impl Bed {
             timestamp_ns: Some(1),
             ..Entry::default()
         });
-        indexer.ingest().unwrap().write(&scope, None, entries.map(Arrival::from)).await.unwrap();
+        indexer.ingest().unwrap().write(&scope, None, entries.map(IncomingEntry::from)).await.unwrap();
         Self { group, store, indexer }
     }
 

@@ -6,9 +6,9 @@ use parking_lot::Mutex;
 use siltstone_core::{CallerScope, CommitIndex, CommitToken, Entry, EntryVector, Incarnation, ManualClock, NamespaceId, NamespaceSet, Principal};
 use siltstone_format::command::{CommandBody, Reply};
 use siltstone_format::manifest::Manifest;
-use siltstone_indexer::{Indexer, IndexerConfig, Patience, Roles};
-use siltstone_ingest::Arrival;
-use siltstone_metadata_client::local::{Fault, LocalMetadata};
+use siltstone_indexer::{Indexer, IndexerConfig, RetryPolicy, Roles};
+use siltstone_ingest::IncomingEntry;
+use siltstone_metadata_client::local::{ProposalFault, LocalMetadata};
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_store::MemoryStore;
 use std::collections::BTreeSet;
@@ -33,7 +33,7 @@ struct Group {
     group: Arc<LocalMetadata>,
     kind: &'static str,
     /// The fault injected into the command that follows the rejection.
-    fault: Fault,
+    fault: ProposalFault,
     /// The commands of that kind since the drop, including retries.
     after: Mutex<Option<Vec<Named>>>,
 }
@@ -61,7 +61,7 @@ impl MetadataClient for Group {
             self.group.set_faults(move |body| {
                 let is_of_kind = named(body).is_some_and(|(other, _)| other == kind);
                 seen += u32::from(is_of_kind);
-                if is_of_kind && seen == 2 { fault } else { Fault::None }
+                if is_of_kind && seen == 2 { fault } else { ProposalFault::None }
             });
         }
         self.group.propose(body).await
@@ -84,7 +84,7 @@ fn config() -> IndexerConfig {
     let mut config = IndexerConfig::default();
     config.ingest.auto_create_namespaces = true;
     config.ingest.writer.flush_interval_ms = 1;
-    config.patience = Patience { retry_ms: 1, ..Patience::default() };
+    config.patience = RetryPolicy { retry_ms: 1, ..RetryPolicy::default() };
     // Ensure that everything is sealed or embedded by a single command.
     config.seal.wait_ms_max = 1_000_000;
     config.merge.fan_in = 2;
@@ -101,7 +101,7 @@ async fn write(indexer: &Indexer, namespaces: &[&str], body: &str) {
         vectors: vec![EntryVector { field: "text".into(), values: vec![0.5, 1.0] }],
         ..Entry::default()
     });
-    indexer.ingest().unwrap().write(&scope, None, entries.map(Arrival::from)).await.unwrap();
+    indexer.ingest().unwrap().write(&scope, None, entries.map(IncomingEntry::from)).await.unwrap();
 }
 
 /// Checks the sealed chunks of a namespace, and that each structure covers them exactly once.
@@ -124,7 +124,7 @@ fn check_whole(manifest: &Manifest, name: &str, rows: u64) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_namespace_that_is_dropped_before_a_commit_takes_no_other_one_with_it() {
     for kind in ["seal", "merge", "index", "embed"] {
-        for fault in [Fault::None, Fault::RequestLost, Fault::ReplyLost, Fault::Late] {
+        for fault in [ProposalFault::None, ProposalFault::RequestLost, ProposalFault::ReplyLost, ProposalFault::Late] {
             let clock = Arc::new(ManualClock::at_ns(1_700_000_000_000_000_000));
             let local = Arc::new(LocalMetadata::new(Incarnation(7), clock.clone()));
             let group = Arc::new(Group { group: local.clone(), kind, fault, after: Mutex::default() });
@@ -143,7 +143,7 @@ async fn a_namespace_that_is_dropped_before_a_commit_takes_no_other_one_with_it(
             if refused > 1 {
                 assert_eq!(after[1].1.len(), refused - 1, "{kind}, {fault:?}: the others are proposed again at once");
             }
-            local.set_faults(|_| Fault::None);
+            local.set_faults(|_| ProposalFault::None);
             local.deliver_late();
             let manifest = local.manifest();
             assert!(manifest.namespace_by_name("gone").is_none());

@@ -3,13 +3,13 @@
 use siltstone_core::{CallerScope, Entry, EntryVector, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_format::command::CommandBody;
 use siltstone_format::manifest::{Manifest, Retention, retention_key};
-use siltstone_indexer::{Indexer, IndexerConfig, Patience, Roles};
-use siltstone_ingest::Arrival;
-use siltstone_metadata_client::local::{Fault, LocalMetadata};
+use siltstone_indexer::{Indexer, IndexerConfig, RetryPolicy, Roles};
+use siltstone_ingest::IncomingEntry;
+use siltstone_metadata_client::local::{ProposalFault, LocalMetadata};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_query::{ParseOptions, TimeRange, parse};
 use siltstone_search::gpu::GpuPool;
-use siltstone_search::query::{EntryVectorAsk, Like, Metric, Order, RowFilter, Way, count, patterns, search, search_entry_vectors};
+use siltstone_search::query::{EntryVectorQuery, VectorSource, Metric, Order, RowFilter, VectorSearchMode, count, patterns, search, search_entry_vectors};
 use siltstone_store::paths::{PathKind, kind_prefix};
 use siltstone_store::{MemoryStore, ObjectStore, list_all};
 use std::sync::Arc;
@@ -38,7 +38,7 @@ impl Bed {
         let mut config = IndexerConfig::default();
         config.ingest.auto_create_namespaces = true;
         config.ingest.writer.flush_interval_ms = 1;
-        config.ingest.writer.patience = Patience { unknown_outcome_ms_max: 10, retry_ms: 1, failure_ms: 1 };
+        config.ingest.writer.patience = RetryPolicy { unknown_outcome_ms_max: 10, retry_ms: 1, failure_ms: 1 };
         config.patience = config.ingest.writer.patience;
         // Merge the days, so that packs and segments have both expired and unexpired chunks.
         config.merge.fan_in = 2;
@@ -73,7 +73,7 @@ async fn write_days(indexer: &Indexer, namespace: &str) {
             vectors: vec![EntryVector { field: "text".into(), values: vec![1.0 + day as f32, number as f32] }],
             ..Entry::default()
         };
-        indexer.ingest().unwrap().write(&scope, None, (0..ENTRIES).map(|number| Arrival::from(entry(number)))).await.unwrap();
+        indexer.ingest().unwrap().write(&scope, None, (0..ENTRIES).map(|number| IncomingEntry::from(entry(number)))).await.unwrap();
         indexer.settle().await.unwrap();
     }
 }
@@ -83,7 +83,7 @@ async fn answers(indexer: &Indexer, namespace: &str) -> [u64; 4] {
     let view = indexer.views().open(&[namespace.to_owned()], None).await.unwrap();
     let filter = |text: &str| RowFilter { expr: parse(text, &ParseOptions { now_ns: 0 }).unwrap().expr, range: TimeRange::ALL };
     let (words, all) = (filter("order"), filter("*"));
-    let near = EntryVectorAsk { like: Like::Vector(vec![1.0, 1.0]), field: None, metric: Metric::Cosine, within: None, way: Way::Planned };
+    let near = EntryVectorQuery { like: VectorSource::Vector(vec![1.0, 1.0]), field: None, metric: Metric::Cosine, within: None, way: VectorSearchMode::Planned };
     let ask = move || {
         let found = search(&view.namespaces, &all, Order::Newest, 1_000).unwrap();
         let by_vector = search_entry_vectors(&view.namespaces, &all, &near, 1_000, &GpuPool::default()).unwrap();
@@ -139,19 +139,19 @@ async fn old_entries_go_with_their_bytes_and_the_others_are_found_as_before() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removal_whose_process_died_is_completed_by_the_next() {
-    for fault in [Fault::RequestLost, Fault::ReplyLost, Fault::Late] {
+    for fault in [ProposalFault::RequestLost, ProposalFault::ReplyLost, ProposalFault::Late] {
         let bed = Bed::new();
         let indexer = bed.start().await;
         write_days(&indexer, "shop").await;
         bed.group.set_faults(move |command| match command {
             CommandBody::CommitExpiry(commit) if !commit.parts.is_empty() => fault,
-            _ => Fault::None,
+            _ => ProposalFault::None,
         });
         bed.keep(None, Retention::Hours(25 * 24)).await;
         // The background job may have hit the fault first and already removed the expired data.
         let _ = indexer.settle().await;
         drop(indexer);
-        bed.group.set_faults(|_| Fault::None);
+        bed.group.set_faults(|_| ProposalFault::None);
         let next = bed.start().await;
         next.settle().await.unwrap();
         assert_eq!(answers(&next, "shop").await, days(2), "{fault:?}");

@@ -4,11 +4,11 @@
 
 use siltstone_core::{CallerScope, Entry, Incarnation, ManualClock, NamespaceSet, Principal, WriterId};
 use siltstone_indexer::{Indexer, IndexerConfig, Role};
-use siltstone_ingest::{Arrival, IngestError, Receipt, RequestKey};
+use siltstone_ingest::{IncomingEntry, IngestError, WriteReceipt, RequestKey};
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_runtime::cluster::PeerPort;
-use siltstone_store::{Effect, FaultRule, FaultyStore, MemoryStore};
+use siltstone_store::{FaultEffect, FaultRule, FaultyStore, MemoryStore};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -84,9 +84,9 @@ impl Bed {
 }
 
 impl Process {
-    async fn write(&self, namespaces: &[&str], sequence: Option<u64>) -> Result<Receipt, IngestError> {
+    async fn write(&self, namespaces: &[&str], sequence: Option<u64>) -> Result<WriteReceipt, IngestError> {
         let scope = CallerScope::from_authenticator(Principal("test".to_owned()), NamespaceSet::All, NamespaceSet::All, NamespaceSet::All);
-        let entry = |namespace: &&str| Arrival::from(Entry { namespace: (*namespace).to_owned(), body: b"a line".to_vec(), ..Entry::default() });
+        let entry = |namespace: &&str| IncomingEntry::from(Entry { namespace: (*namespace).to_owned(), body: b"a line".to_vec(), ..Entry::default() });
         let key = sequence.map(|sequence| RequestKey { producer: "till".to_owned(), sequence, is_in_order: true });
         self.indexer.ingest().unwrap().write(&scope, key, namespaces.iter().map(entry)).await
     }
@@ -118,7 +118,7 @@ async fn when_the_answer_to_a_committed_forward_is_lost_a_key_is_taken_once_and_
         writer.is_muted.send_replace(false);
         let added = (bed.added(&keyed), bed.added(&plain));
         assert!(added.0 <= 1 && added.1 <= 1, "AK-2: {added:?} after {outcomes:?}");
-        if matches!((&outcomes, added), ((Ok(Receipt { duplicates: 1, .. }), Err(IngestError::MaybeWritten { .. })), (1, 1))) {
+        if matches!((&outcomes, added), ((Ok(WriteReceipt { duplicates: 1, .. }), Err(IngestError::MaybeWritten { .. })), (1, 1))) {
             return;
         }
         bed.pause(&format!("both are committed unheard: {outcomes:?}")).await;
@@ -132,7 +132,7 @@ async fn a_request_that_is_stored_in_part_says_so_and_is_whole_where_another_wri
     for (door, sequence, expected) in [(&well, Some(1), (1, 1)), (&ill, None, (1, 0))] {
         loop {
             let (one, other) = (bed.namespace(door, &well).await, bed.namespace(door, &ill).await);
-            ill.store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(3_600))));
+            ill.store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_secs(3_600))));
             let outcome = door.write(&[&one, &other], sequence).await;
             ill.store.heal();
             let added = (bed.added(&one), bed.added(&other));

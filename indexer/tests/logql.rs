@@ -2,8 +2,8 @@
 
 use crate::answers::{Bed, MONDAY_NS, SECOND_NS, reader};
 use siltstone_core::{Entry, ErrorKind, Severity, Value};
-use siltstone_logql::{Answer, Direction, Query, parse, parse_selector};
-use siltstone_search::logql::{LogQlAnswer, LogQlAnswers};
+use siltstone_logql::{MetricResult, Direction, Query, parse, parse_selector};
+use siltstone_search::logql::{LogQlResult, LogQlEngine};
 use std::fmt::Debug;
 
 pub(crate) const ENTRIES: i64 = 1_200;
@@ -78,11 +78,11 @@ pub(crate) const QUERIES: &[&str] = &[
     "vector(1) + vector(1)",
 ];
 
-fn is_empty(answer: &LogQlAnswer) -> bool {
+fn is_empty(answer: &LogQlResult) -> bool {
     match answer {
-        LogQlAnswer::Lines(lines) => lines.is_empty(),
-        LogQlAnswer::Metric(Answer::Matrix(series)) => series.is_empty(),
-        LogQlAnswer::Metric(_) => false,
+        LogQlResult::Lines(lines) => lines.is_empty(),
+        LogQlResult::Metric(MetricResult::Matrix(series)) => series.is_empty(),
+        LogQlResult::Metric(_) => false,
     }
 }
 
@@ -100,7 +100,7 @@ where
 async fn indexes_answer_as_rows_do() {
     let bed = Bed::start().await;
     bed.write((0..ENTRIES).map(entry).collect()).await;
-    let (quick, plain, scope) = (LogQlAnswers::new(bed.answers.clone()), LogQlAnswers::plain(bed.answers.clone()), reader(None));
+    let (quick, plain, scope) = (LogQlEngine::new(bed.answers.clone()), LogQlEngine::plain(bed.answers.clone()), reader(None));
     for is_sealed in [false, true] {
         if is_sealed {
             bed.indexer.settle().await.unwrap();
@@ -110,7 +110,7 @@ async fn indexes_answer_as_rows_do() {
             let query = parse(text).unwrap();
             let directions = if matches!(query, Query::Log(_)) { vec![Direction::Forward, Direction::Backward] } else { vec![Direction::Forward] };
             for direction in directions {
-                let ask = async |answers: &LogQlAnswers| {
+                let ask = async |answers: &LogQlEngine| {
                     answers.query_range(&scope, None, &query, MONDAY_NS + 90 * SECOND_NS, END_NS, 60 * SECOND_NS, 300, direction).await
                 };
                 if is_empty(&same(text, ask(&quick).await, ask(&plain).await)) {
@@ -124,19 +124,19 @@ async fn indexes_answer_as_rows_do() {
             let selector = parse_selector(text).unwrap();
             let (start_ns, end_ns) = (MONDAY_NS + 100 * SECOND_NS, END_NS - 100 * SECOND_NS);
             let selectors = [selector.clone()];
-            let series = async |answers: &LogQlAnswers| answers.series(&scope, None, &selectors, start_ns, end_ns).await;
+            let series = async |answers: &LogQlEngine| answers.series(&scope, None, &selectors, start_ns, end_ns).await;
             assert!(!same(text, series(&quick).await, series(&plain).await).is_empty(), "{text}");
-            let names = async |answers: &LogQlAnswers| answers.labels(&scope, None, Some(&selector), start_ns, end_ns).await;
+            let names = async |answers: &LogQlEngine| answers.labels(&scope, None, Some(&selector), start_ns, end_ns).await;
             assert!(same(text, names(&quick).await, names(&plain).await).contains("service_name"), "{text}");
             for name in ["namespace", "pod", "app", "detected_level", "http_route", "service_name"] {
-                let values = async |answers: &LogQlAnswers| answers.label_values(&scope, None, name, Some(&selector), start_ns, end_ns).await;
+                let values = async |answers: &LogQlEngine| answers.label_values(&scope, None, name, Some(&selector), start_ns, end_ns).await;
                 same(&format!("{name} of {text}"), values(&quick).await, values(&plain).await);
             }
-            let stats = async |answers: &LogQlAnswers| answers.stats(&scope, None, &selector, start_ns, end_ns).await;
+            let stats = async |answers: &LogQlEngine| answers.stats(&scope, None, &selector, start_ns, end_ns).await;
             assert!(same(text, stats(&quick).await, stats(&plain).await).entries > 0, "{text}");
-            let volume = async |answers: &LogQlAnswers| answers.volume(&scope, None, &selector, start_ns, end_ns, 5).await;
+            let volume = async |answers: &LogQlEngine| answers.volume(&scope, None, &selector, start_ns, end_ns, 5).await;
             assert!(!same(text, volume(&quick).await, volume(&plain).await).is_empty(), "{text}");
-            let patterns = async |answers: &LogQlAnswers| answers.patterns(&scope, None, &selector, start_ns, end_ns, 60 * SECOND_NS).await;
+            let patterns = async |answers: &LogQlEngine| answers.patterns(&scope, None, &selector, start_ns, end_ns, 60 * SECOND_NS).await;
             let found = same(text, patterns(&quick).await, patterns(&plain).await);
             assert!(found.iter().any(|pattern| pattern.pattern == "GET /cart/<_> took <_>"), "{text}: {found:?}");
         }
@@ -148,11 +148,11 @@ async fn lines_are_kept_by_what_they_mean_and_by_who_asks() {
     let bed = Bed::start().await;
     bed.write((0..ENTRIES).map(entry).collect()).await;
     bed.indexer.settle().await.unwrap();
-    let logql = LogQlAnswers::new(bed.answers.clone());
+    let logql = LogQlEngine::new(bed.answers.clone());
     let count = async |names: Option<&[&str]>, tenants: Option<&[&str]>, text: &str| {
         let (query, tenants) = (parse(text).unwrap(), tenants.map(|names| names.iter().map(|name| (*name).to_owned()).collect()));
         match logql.query_at(&reader(names), tenants, &query, END_NS).await {
-            Ok(LogQlAnswer::Metric(Answer::Vector(samples))) => Ok(samples.first().map_or(0.0, |sample| sample.value)),
+            Ok(LogQlResult::Metric(MetricResult::Vector(samples))) => Ok(samples.first().map_or(0.0, |sample| sample.value)),
             Ok(other) => panic!("{text}: {other:?}"),
             Err(error) => Err(error.kind()),
         }

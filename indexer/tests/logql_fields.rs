@@ -7,8 +7,8 @@ use proptest::sample::select;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use siltstone_core::{Entry, Severity, Value};
-use siltstone_logql::{Answer, Direction, parse};
-use siltstone_search::logql::{LogQlAnswer, LogQlAnswers};
+use siltstone_logql::{MetricResult, Direction, parse};
+use siltstone_search::logql::{LogQlResult, LogQlEngine};
 
 /// The time span of the entries in seconds. There are more entries than that, so many share a timestamp.
 const SPAN_S: i64 = 600;
@@ -86,20 +86,20 @@ async fn slots_answer_as_lines_do() {
     bed.indexer.settle().await.unwrap();
     // Add live rows in the same time range as the sealed ones.
     bed.write(vec(entry(), 200).new_tree(&mut random).unwrap().current()).await;
-    let (quick, plain, scope) = (LogQlAnswers::new(bed.answers.clone()), LogQlAnswers::plain(bed.answers.clone()), reader(None));
+    let (quick, plain, scope) = (LogQlEngine::new(bed.answers.clone()), LogQlEngine::plain(bed.answers.clone()), reader(None));
     let mut found_on_columns = 0;
     let asks = (query(), select(vec![Direction::Forward, Direction::Backward]), 1..400_usize);
     for (text, direction, limit) in vec(asks, QUERIES).new_tree(&mut random).unwrap().current() {
         let query = parse(&text).unwrap();
-        let ask = async |answers: &LogQlAnswers| {
+        let ask = async |answers: &LogQlEngine| {
             let (start_ns, end_ns) = (MONDAY_NS + 70 * SECOND_NS, MONDAY_NS + SPAN_S * SECOND_NS);
             answers.query_range(&scope, None, &query, start_ns, end_ns, 60 * SECOND_NS, limit, direction).await.map_err(|error| error.to_string())
         };
         let found = ask(&quick).await;
         assert_eq!(found, ask(&plain).await, "{text}");
         let has_some = match found {
-            Ok(LogQlAnswer::Lines(lines)) => !lines.is_empty(),
-            Ok(LogQlAnswer::Metric(Answer::Matrix(series))) => !series.is_empty(),
+            Ok(LogQlResult::Lines(lines)) => !lines.is_empty(),
+            Ok(LogQlResult::Metric(MetricResult::Matrix(series))) => !series.is_empty(),
             _ => false,
         };
         found_on_columns += usize::from(has_some && !quick.explain(&scope, None, &query).await.unwrap()[0].columns.is_empty());

@@ -13,13 +13,13 @@ use siltstone_core::{CallerScope, Incarnation, ManualClock, NamespaceSet, Princi
 use siltstone_format::command::CommandBody;
 use siltstone_indexer::{Indexer, IndexerConfig, Roles};
 use siltstone_metadata_client::MetadataClient;
-use siltstone_metadata_client::local::{Fault as GroupFault, LocalMetadata};
+use siltstone_metadata_client::local::{ProposalFault as GroupFault, LocalMetadata};
 use siltstone_proto::v1::admin_client::AdminClient;
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::value::Kind;
 use siltstone_proto::v1::{Attribute, LogEntry, Order, QuerySpec, RefusedEntries, Row, SearchRequest, StatusRequest, Value, WriteRequest};
-use siltstone_store::{Effect, Fault, FaultRule, FaultyStore, MemoryStore, Operation};
+use siltstone_store::{FaultEffect, StoreFault, FaultRule, FaultyStore, MemoryStore, StoreOperation};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::net::SocketAddr;
@@ -285,12 +285,12 @@ async fn senders_keep_what_the_object_store_does_not_take() {
     let bed = Bed::new().await;
     let place = || "s3://logs".to_owned();
     for fault in [
-        Fault::Full { place: place(), detail: "quota".to_owned() },
-        Fault::AccessDenied { place: place(), detail: "expired".to_owned(), check: "the key" },
-        Fault::Throttled { detail: "SlowDown".to_owned(), retry_after: None },
-        Fault::Other { detail: "what is this".to_owned() },
+        StoreFault::Full { place: place(), detail: "quota".to_owned() },
+        StoreFault::AccessDenied { place: place(), detail: "expired".to_owned(), check: "the key" },
+        StoreFault::Throttled { detail: "SlowDown".to_owned(), retry_after: None },
+        StoreFault::Other { detail: "what is this".to_owned() },
     ] {
-        bed.store.inject(FaultRule::new(Effect::Fail(fault.clone())).on(Operation::Put));
+        bed.store.inject(FaultRule::new(FaultEffect::Fail(fault.clone())).on(StoreOperation::Put));
         let status = bed.export("agent", shop("later")).await.unwrap_err();
         assert_eq!(status.code(), Code::Unavailable, "{fault}: {status}");
         assert!(String::from_utf8_lossy(status.details()).contains("google.rpc.RetryInfo"), "{fault}: {status}");

@@ -5,15 +5,15 @@ use crate::logql::{END_NS, ENTRIES, QUERIES, entry};
 use bytes::Bytes;
 use siltstone_core::{Entry, Incarnation, ManualClock};
 use siltstone_indexer::{Indexer, IndexerConfig, Role, Roles};
-use siltstone_ingest::Arrival;
+use siltstone_ingest::IncomingEntry;
 use siltstone_logql::{Direction, parse};
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
-use siltstone_runtime::cluster::{Method, PeerPort};
-use siltstone_search::answer::{Answers, Ask, HistogramAsk, PatternsAsk, SearchAsk};
-use siltstone_search::logql::LogQlAnswers;
+use siltstone_runtime::cluster::{PeerMethod, PeerPort};
+use siltstone_search::answer::{SearchEngine, SearchRequest, HistogramParams, PatternsParams, RowsRequest};
+use siltstone_search::logql::LogQlEngine;
 use siltstone_search::query::Order;
-use siltstone_search::view::{Searched, ViewConfig};
+use siltstone_search::view::{SearchStats, ViewConfig};
 use siltstone_store::MemoryStore;
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,7 +51,7 @@ impl Bed {
     }
 
     async fn write(&self, entries: Vec<Entry>) {
-        self.alone.ingest().unwrap().write(&reader(None), None, entries.into_iter().map(Arrival::from)).await.unwrap();
+        self.alone.ingest().unwrap().write(&reader(None), None, entries.into_iter().map(IncomingEntry::from)).await.unwrap();
     }
 
     async fn join(&self, roles: &str, view: ViewConfig, store: Arc<MemoryStore>) -> Indexer {
@@ -75,12 +75,12 @@ impl Bed {
         self.join("metadata", view, self.store.clone()).await
     }
 
-    fn answers(&self, of: &Indexer) -> Answers {
-        Answers::new(of.views().clone(), self.alone.models().clone(), self.clock.clone())
+    fn answers(&self, of: &Indexer) -> SearchEngine {
+        SearchEngine::new(of.views().clone(), self.alone.models().clone(), self.clock.clone())
     }
 
     /// Counts, and compares with brute force.
-    async fn count(&self, at: &Indexer) -> Searched {
+    async fn count(&self, at: &Indexer) -> SearchStats {
         let answer = self.answers(at).count(&reader(None), ask("happened")).await.unwrap();
         assert_eq!(answer.found.total(), (0..ENTRIES).filter(|number| entry(*number).body == b"nothing happened").count() as u64);
         answer.info.searched
@@ -91,22 +91,22 @@ impl Bed {
         let (answers, scope, mut all) = (self.answers(at), reader(None), Vec::new());
         for query in ["*", "refused OR cart OR took", "\"slow query\" -pod:web-1", "status>=500", "staus:200", "absent"] {
             for (start_ns, end_ns) in [(None, None), (Some(MONDAY_NS + 299 * SECOND_NS), Some(MONDAY_NS + 601 * SECOND_NS))] {
-                let ask = Ask { start_ns, end_ns, ..ask(query) };
+                let ask = SearchRequest { start_ns, end_ns, ..ask(query) };
                 let counted = answers.count(&scope, ask.clone()).await.unwrap();
                 all.push(format!("{query}: {:?} {:?}", counted.found, counted.info.hints));
                 for (order, limit) in [(Order::Best, 30), (Order::Newest, 3), (Order::Oldest, 10_000)] {
-                    let rows = answers.search(&scope, SearchAsk { order, limit, ..ask.clone().into() }).await.unwrap().found;
+                    let rows = answers.search(&scope, RowsRequest { order, limit, ..ask.clone().into() }).await.unwrap().found;
                     assert_eq!(rows.len() as u64, counted.found.total().min(limit.into()), "CT-1: {query}");
                     all.extend(rows.iter().map(|row| format!("{query} {order:?}: {} {}", row.address, row.score)));
                 }
-                all.push(format!("{:?}", answers.histogram(&scope, HistogramAsk { ask: ask.clone(), step_ns: 0 }).await.unwrap().found));
-                all.push(format!("{:?}", answers.patterns(&scope, PatternsAsk { ask, limit: 5 }).await.unwrap().found));
+                all.push(format!("{:?}", answers.histogram(&scope, HistogramParams { ask: ask.clone(), step_ns: 0 }).await.unwrap().found));
+                all.push(format!("{:?}", answers.patterns(&scope, PatternsParams { ask, limit: 5 }).await.unwrap().found));
             }
         }
         for query in ["near:\"cannot connect\"", "why is the connection refused?"] {
             all.push(format!("{:?}", answers.search(&scope, ask(query).into()).await.unwrap().found));
         }
-        let logql = LogQlAnswers::new(answers);
+        let logql = LogQlEngine::new(answers);
         for text in QUERIES {
             let query = parse(text).unwrap();
             let found = logql.query_range(&scope, None, &query, MONDAY_NS + 90 * SECOND_NS, END_NS, 60 * SECOND_NS, 300, Direction::Backward).await;
@@ -116,8 +116,8 @@ impl Bed {
     }
 }
 
-fn ask(query: &str) -> Ask {
-    Ask { namespaces: ["shop", "bank", "shop-test"].map(str::to_owned).into(), query: query.to_owned(), wait_pattern_vectors: true, ..Ask::default() }
+fn ask(query: &str) -> SearchRequest {
+    SearchRequest { namespaces: ["shop", "bank", "shop-test"].map(str::to_owned).into(), query: query.to_owned(), wait_pattern_vectors: true, ..SearchRequest::default() }
 }
 
 fn never_small() -> ViewConfig {
@@ -137,7 +137,7 @@ async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
 fn hang(indexer: &Indexer) -> Arc<()> {
     let token = Arc::new(());
     let weak = Arc::downgrade(&token);
-    indexer.cluster().serve(Method::Part, move |request| {
+    indexer.cluster().serve(PeerMethod::Part, move |request| {
         // Calls that only open segments belong to no query.
         let held = weak.upgrade().filter(|_| request.ends_with(b"happened"));
         Box::pin(async move {
@@ -178,7 +178,7 @@ async fn a_part_goes_to_the_second_copy_and_then_to_the_store() {
 
     // An empty list of replies, and bytes that do not decode.
     for (holder, answer) in holders.iter().zip([&[0][..], &[0xff; 3]]) {
-        holder.cluster().serve(Method::Part, move |_| Box::pin(async move { Ok(Bytes::from_static(answer)) }));
+        holder.cluster().serve(PeerMethod::Part, move |_| Box::pin(async move { Ok(Bytes::from_static(answer)) }));
     }
     assert_eq!(bed.count(&asker).await.indexers, 1);
 }

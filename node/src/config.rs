@@ -1,7 +1,7 @@
 //! Node configuration and its validation.
 
 use crate::memory;
-use crate::{NodeEnd, RemoteConfig, Role, Roles};
+use crate::{FatalNodeError, RemoteConfig, Role, Roles};
 use siltstone_core::Clock;
 use siltstone_disk::Disk;
 use siltstone_indexer::IndexerConfig;
@@ -115,7 +115,7 @@ pub struct NodeParts {
     /// A fresh, nonzero random number. It determines the incarnation of a new group, and seeds retries.
     pub random: u64,
     /// Called once when the process must exit. Must not block.
-    pub on_fatal: Arc<dyn Fn(NodeEnd) + Send + Sync>,
+    pub on_fatal: Arc<dyn Fn(FatalNodeError) + Send + Sync>,
     /// Called repeatedly with the reason while startup is waiting. Must not block.
     pub on_wait: Arc<dyn Fn(String) + Send + Sync>,
 }

@@ -73,7 +73,7 @@ impl NodeError {
 
 /// A fatal error of a running process.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum NodeEnd {
+pub enum FatalNodeError {
     /// The state of the disk is unknown.
     #[error("storage failed: {cause}\n  help: acknowledged writes are safe; fix the disk and restart")]
     Storage {

@@ -1,7 +1,7 @@
 //! The metadata group that a process uses, either embedded or external.
 
-use crate::NodeEnd;
-use siltstone_indexer::{Indexer, Problems};
+use crate::FatalNodeError;
+use siltstone_indexer::{Indexer, BackgroundErrors};
 use siltstone_metadata_client::MetadataClient;
 use siltstone_metadata_client::remote::RemoteMetadata;
 use siltstone_raft::MetadataNode;
@@ -16,14 +16,14 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// The metadata group that a process uses.
-pub(crate) enum Group {
+pub(crate) enum NodeMetadataGroup {
     /// An embedded single-member group.
     Own(MetadataNode),
     /// Members in other processes.
     Remote(Arc<RemoteMetadata>),
 }
 
-impl Group {
+impl NodeMetadataGroup {
     pub(crate) fn client(&self) -> Arc<dyn MetadataClient> {
         match self {
             Self::Own(node) => Arc::new(node.clone()),
@@ -39,7 +39,7 @@ impl Group {
 }
 
 /// Reports loss of contact with the group, and calls `on_end` if it can no longer be followed.
-pub(crate) fn watch(remote: &Arc<RemoteMetadata>, indexer: &Indexer, on_end: Arc<dyn Fn(NodeEnd) + Send + Sync>) -> JoinHandle<()> {
+pub(crate) fn watch(remote: &Arc<RemoteMetadata>, indexer: &Indexer, on_end: Arc<dyn Fn(FatalNodeError) + Send + Sync>) -> JoinHandle<()> {
     let (remote, problems) = (Arc::downgrade(remote), indexer.problems().clone());
     tokio::spawn(async move {
         while let Some(remote) = remote.upgrade() {
@@ -53,7 +53,7 @@ pub(crate) fn watch(remote: &Arc<RemoteMetadata>, indexer: &Indexer, on_end: Arc
     })
 }
 
-fn note_silence(remote: &RemoteMetadata, problems: &Problems) {
+fn note_silence(remote: &RemoteMetadata, problems: &BackgroundErrors) {
     if remote.metrics().silence > SILENCE_MAX {
         let group = remote.addresses().join(",");
         problems.note(&format!(

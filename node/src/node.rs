@@ -1,10 +1,10 @@
 //! Running roles that share one object store and one metadata group.
 
-use crate::group::{self, Group};
-use crate::patience::Waiting;
+use crate::group::{self, NodeMetadataGroup};
+use crate::startup_wait::StartupWait;
 use crate::report::Running;
 use crate::unknown;
-use crate::{NodeConfig, NodeEnd, NodeError, NodeParts, Roles};
+use crate::{NodeConfig, FatalNodeError, NodeError, NodeParts, Roles};
 use siltstone_core::Clock;
 use siltstone_disk::create_dir_durable;
 use siltstone_indexer::{CacheDirectory, Indexer, IndexerConfig};
@@ -23,7 +23,7 @@ const DISK_ANSWER_MS_MAX: u64 = 10_000;
 
 /// A set of running roles.
 pub struct Node {
-    group: Group,
+    group: NodeMetadataGroup,
     store: Arc<dyn ObjectStore>,
     store_metrics: Arc<StoreMetrics>,
     indexer: Indexer,
@@ -53,7 +53,7 @@ impl Node {
         let cache = is_remote.then(|| CacheDirectory { disk: disk.clone(), path: config.data.join("cache") });
         // A process with an embedded group has no other process to wait for.
         let limit = config.group.as_ref().map_or(0, |_| config.group_ready_ms_max);
-        let mut waiting = Waiting::new(Duration::from_millis(limit), on_wait);
+        let mut waiting = StartupWait::new(Duration::from_millis(limit), on_wait);
         let is_passing = |error: &StoreError| error.kind().is_retryable();
         let options = StoreOptions::new(random);
         let store = waiting.tried(is_passing, || store_config.open_on(disk.clone(), &options)).await?;
@@ -61,7 +61,7 @@ impl Node {
             Some(remote) => {
                 let remote = RemoteMetadata::start(remote, random)?;
                 waiting.for_group(&remote).await?;
-                Group::Remote(Arc::new(remote))
+                NodeMetadataGroup::Remote(Arc::new(remote))
             }
             None => {
                 let on_fatal = on_fatal.clone();
@@ -73,9 +73,9 @@ impl Node {
                     incarnation: fresh_incarnation(random),
                     seed: random,
                     blocking: Blocking::Threads,
-                    on_fatal: Arc::new(move |error: &_| on_fatal(NodeEnd::Storage { cause: format!("{error}") })),
+                    on_fatal: Arc::new(move |error: &_| on_fatal(FatalNodeError::Storage { cause: format!("{error}") })),
                 };
-                Group::Own(MetadataNode::start(config.metadata, member_parts).await?)
+                NodeMetadataGroup::Own(MetadataNode::start(config.metadata, member_parts).await?)
             }
         };
         let is_passing = |error: &NodeError| error.kind().is_retryable();
@@ -87,8 +87,8 @@ impl Node {
         match begun {
             Ok(indexer) => {
                 let watched = match &group {
-                    Group::Own(_) => None,
-                    Group::Remote(remote) => Some(group::watch(remote, &indexer, on_fatal)),
+                    NodeMetadataGroup::Own(_) => None,
+                    NodeMetadataGroup::Remote(remote) => Some(group::watch(remote, &indexer, on_fatal)),
                 };
                 Ok(Self { group, store, store_metrics: options.metrics, indexer, watched })
             }
@@ -104,13 +104,13 @@ impl Node {
         cache: Option<CacheDirectory>,
         roles: Roles,
         config: IndexerConfig,
-        group: &Group,
+        group: &NodeMetadataGroup,
         store: Arc<dyn ObjectStore>,
         clock: Arc<dyn Clock>,
     ) -> Result<Indexer, NodeError> {
         let metadata = group.client();
         claim_first(store.as_ref(), metadata.incarnation(), clock.now_ms()).await.map_err(|error| match (group, error) {
-            (Group::Remote(remote), source @ OwnerError::OtherOwner { .. }) => {
+            (NodeMetadataGroup::Remote(remote), source @ OwnerError::OtherOwner { .. }) => {
                 NodeError::GroupOwner { source, members: remote.addresses().join(",") }
             }
             (_, error) => error.into(),
@@ -119,7 +119,7 @@ impl Node {
         let unknown = unknown::lost(store.as_ref(), metadata.as_ref()).await?;
         let indexer = Indexer::start_with_peers(peers, cache, roles, config, store, metadata, clock).await?;
         if let Some(key) = unknown {
-            indexer.problems().note_lasting(&unknown::message(&key));
+            indexer.problems().record_permanent(&unknown::message(&key));
         }
         Ok(indexer)
     }
@@ -133,8 +133,8 @@ impl Node {
     /// Returns the handles that metrics and health checks need.
     pub(crate) fn running(&self) -> Running {
         let remote = match &self.group {
-            Group::Own(_) => None,
-            Group::Remote(remote) => Some(remote.clone()),
+            NodeMetadataGroup::Own(_) => None,
+            NodeMetadataGroup::Remote(remote) => Some(remote.clone()),
         };
         Running { indexer: self.indexer.clone(), store: self.store_metrics.clone(), remote }
     }

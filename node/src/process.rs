@@ -2,8 +2,8 @@
 
 use crate::descriptors;
 use crate::report::Reporting;
-use crate::{Node, NodeConfig, NodeEnd, NodeError, NodeParts, PeerConfig};
-use siltstone_api::{AllowAllOnLoopback, AuthError, Authenticator, Either, Gateway, OtlpMapping, ServeConfig, ServeError, Startup, StaticTokens};
+use crate::{Node, NodeConfig, FatalNodeError, NodeError, NodeParts, PeerConfig};
+use siltstone_api::{AllowAllOnLoopback, AuthError, Authenticator, ChainedAuthenticator, Gateway, OtlpMapping, ServeConfig, ServeError, Startup, StaticTokens};
 use siltstone_core::{Clock, ErrorKind, SystemClock};
 use siltstone_disk::{DirLock, LockError, RealDisk, lock_dir};
 use siltstone_tls::{ServerFiles, ServerTls, TlsError};
@@ -148,7 +148,7 @@ pub enum Stop {
     /// Ctrl-C or SIGTERM was received. Call [`Process::shutdown`] next.
     Asked,
     /// The state of the disk or the group is unknown. Exit immediately: nothing more may be acknowledged, not even during a graceful shutdown.
-    Fatal(NodeEnd),
+    Fatal(FatalNodeError),
     /// The server has stopped.
     Ended,
 }
@@ -164,7 +164,7 @@ pub struct Process {
     metering: JoinSet<()>,
     stop: watch::Sender<bool>,
     served: JoinHandle<Result<(), ServeError>>,
-    fatal: watch::Receiver<Option<NodeEnd>>,
+    fatal: watch::Receiver<Option<FatalNodeError>>,
     signals: Signals,
     _lock: DirLock,
 }
@@ -205,7 +205,7 @@ impl Process {
         let descriptors = descriptors::raise_limit();
         let tokens = tokens.map(|path| StaticTokens::from_file(&path)).transpose()?.map(|tokens| Arc::new(tokens) as Arc<dyn Authenticator>);
         let authenticator: Arc<dyn Authenticator> = match (tokens, access) {
-            (Some(tokens), Some(access)) => Arc::new(Either(tokens, access)),
+            (Some(tokens), Some(access)) => Arc::new(ChainedAuthenticator(tokens, access)),
             (Some(known), None) | (None, Some(known)) => known,
             (None, None) => Arc::new(AllowAllOnLoopback::for_binds(&[listen, listen_http])?),
         };
@@ -293,12 +293,12 @@ impl Process {
 }
 
 /// Waits for Ctrl-C or SIGTERM. Once a process has been started, these signals no longer terminate the binary by default.
-pub async fn told_to_stop() -> Result<(), ProcessError> {
+pub async fn wait_for_stop_signal() -> Result<(), ProcessError> {
     Signals::hear()?.stop().await;
     Ok(())
 }
 
-async fn fatal(end: &mut watch::Receiver<Option<NodeEnd>>) -> NodeEnd {
+async fn fatal(end: &mut watch::Receiver<Option<FatalNodeError>>) -> FatalNodeError {
     match end.wait_for(Option::is_some).await.map(|end| end.clone()) {
         Ok(Some(end)) => end,
         _ => std::future::pending().await,

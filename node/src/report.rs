@@ -9,8 +9,8 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use siltstone_indexer::Indexer;
 use siltstone_metadata_client::remote::RemoteMetadata;
-use siltstone_metrics::{Families, MetricFamily, Report};
-use siltstone_store::{Operation, OperationCounts, StoreMetrics};
+use siltstone_metrics::{MetricFamilies, MetricFamily, MetricsSource};
+use siltstone_store::{StoreOperation, OperationCounts, StoreMetrics};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::task::JoinSet;
@@ -76,9 +76,9 @@ struct ProcessReport {
 }
 
 #[async_trait]
-impl Report for ProcessReport {
+impl MetricsSource for ProcessReport {
     async fn metrics(&self) -> Vec<MetricFamily> {
-        let mut families = Families::new("siltstone_indexer");
+        let mut families = MetricFamilies::new("siltstone_indexer");
         families.gauge("is_ready", "Whether this process is ready.", f64::from(u8::from(self.not_ready().await.is_none())));
         if let Some(bytes) = self.memory_bytes_max {
             families.gauge("memory_limit_bytes", "Memory limit that this process is sized for.", bytes as f64);
@@ -112,8 +112,8 @@ where
     if roles.has(Role::Search) { None } else { of_ingest() }
 }
 
-fn store_families(families: &mut Families, store: &StoreMetrics) {
-    let counts = |of: fn(OperationCounts) -> u64| Operation::ALL.map(|operation| (operation.as_str(), of(store.of(operation)) as f64));
+fn store_families(families: &mut MetricFamilies, store: &StoreMetrics) {
+    let counts = |of: fn(OperationCounts) -> u64| StoreOperation::ALL.map(|operation| (operation.as_str(), of(store.of(operation)) as f64));
     let (requests, failures, bytes) = (counts(|counts| counts.requests), counts(|counts| counts.failures), counts(|counts| counts.bytes));
     families.counters("store_requests_total", "Completed object store requests, including retries.", "operation", requests);
     families.counters("store_failures_total", "Failed object store requests, including those for missing objects.", "operation", failures);

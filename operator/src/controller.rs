@@ -3,7 +3,7 @@
 use crate::cluster::names::Names;
 use crate::cluster::{Context, ReconcileError, forget, reconcile};
 use crate::crd::SearchCluster;
-use crate::watched::Wakes;
+use crate::watched::ReconcileTriggers;
 use futures::{FutureExt, StreamExt};
 use kube::runtime::controller::{self, Action, applier};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ const AT_ONCE: u16 = 16;
 const AFTER_ERROR: Duration = Duration::from_secs(5);
 
 /// Runs forever: the watch streams never end.
-pub(crate) async fn run(context: Arc<Context>, wakes: Wakes) {
+pub(crate) async fn run(context: Arc<Context>, wakes: ReconcileTriggers) {
     let look = |cluster, context: Arc<Context>| {
         async move {
             let began = Instant::now();

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use prometheus::{Gauge, GaugeVec, Histogram, HistogramOpts, IntCounterVec, Opts, Registry};
-use siltstone_metrics::{MetricFamily, Report};
+use siltstone_metrics::{MetricFamily, MetricsSource};
 use std::time::{Duration, Instant};
 
 /// The metrics and their registry.
@@ -93,7 +93,7 @@ impl Metrics {
 }
 
 #[async_trait]
-impl Report for Metrics {
+impl MetricsSource for Metrics {
     async fn metrics(&self) -> Vec<MetricFamily> {
         self.watch_silence.set(self.watched_at.lock().elapsed().as_secs_f64());
         self.registry.gather()

@@ -7,7 +7,7 @@ use crate::costs;
 use crate::events::Events;
 use crate::lease::{Leadership, LeaseError};
 use crate::metrics::Metrics;
-use crate::watched::Watched;
+use crate::watched::WatchCaches;
 use clap::{Args, Subcommand};
 use kube::{Api, Client};
 use siltstone_core::{ErrorKind, SystemClock};
@@ -116,7 +116,7 @@ pub async fn run(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<(),
         leadership.acquire().await;
         tracing::info!(identity, namespace, "acquired the lease; this operator is now the leader");
         metrics.lead();
-        let (watched, wakes) = Watched::start(&client, args.watch_namespace.as_deref(), &metrics);
+        let (watched, wakes) = WatchCaches::start(&client, args.watch_namespace.as_deref(), &metrics);
         let context = Context {
             watched,
             writer: Writer { client: client.clone(), metrics: metrics.clone() },

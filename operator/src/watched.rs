@@ -25,10 +25,10 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 /// The stream of clusters to reconcile.
-pub(crate) type Wakes = mpsc::UnboundedReceiver<Result<ObjectRef<SearchCluster>, watcher::Error>>;
+pub(crate) type ReconcileTriggers = mpsc::UnboundedReceiver<Result<ObjectRef<SearchCluster>, watcher::Error>>;
 
 /// The caches of all watched objects.
-pub(crate) struct Watched {
+pub(crate) struct WatchCaches {
     pub(crate) clusters: Store<SearchCluster>,
     pub(crate) namespaces: Store<LogNamespace>,
     pub(crate) stateful_sets: Store<StatefulSet>,
@@ -46,7 +46,7 @@ pub(crate) struct Watched {
 }
 
 /// Starts and owns the watch tasks.
-struct Follower {
+struct WatchSpawner {
     client: Client,
     namespace: Option<String>,
     wakes: mpsc::UnboundedSender<Result<ObjectRef<SearchCluster>, watcher::Error>>,
@@ -54,12 +54,12 @@ struct Follower {
     tasks: JoinSet<()>,
 }
 
-impl Watched {
+impl WatchCaches {
     /// Watches one Kubernetes namespace, or all.
-    pub(crate) fn start(client: &Client, namespace: Option<&str>, metrics: &Arc<Metrics>) -> (Self, Wakes) {
+    pub(crate) fn start(client: &Client, namespace: Option<&str>, metrics: &Arc<Metrics>) -> (Self, ReconcileTriggers) {
         let (wakes, woken) = mpsc::unbounded();
         let namespace = namespace.map(ToOwned::to_owned);
-        let mut follower = Follower { client: client.clone(), namespace, wakes, metrics: metrics.clone(), tasks: JoinSet::new() };
+        let mut follower = WatchSpawner { client: client.clone(), namespace, wakes, metrics: metrics.clone(), tasks: JoinSet::new() };
         let clusters = follower.clusters();
         let of_all = clusters.clone();
         let namespaces = follower.follow(follower.api(), watcher::Config::default(), move |_: &LogNamespace| {
@@ -126,7 +126,7 @@ pub(crate) fn is_of_former(owners: &[OwnerReference], cluster: &SearchCluster) -
     owners.iter().any(|owner| owner.kind == "SearchCluster" && Some(&owner.uid) != cluster.metadata.uid.as_ref())
 }
 
-impl Follower {
+impl WatchSpawner {
     fn api<K: Resource<DynamicType = (), Scope = NamespaceResourceScope>>(&self) -> Api<K> {
         match &self.namespace {
             Some(namespace) => Api::namespaced(self.client.clone(), namespace),

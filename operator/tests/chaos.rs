@@ -8,12 +8,12 @@ use crate::images::{NEW, OLD};
 use crate::nodes::Nodes;
 use crate::oracle::{Load, Oracle};
 use crate::quickstart::{NAMESPACE, Quickstart};
-use crate::story::{Teller, begin};
+use crate::story::{ProgressReporter, begin};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use serde_json::json;
-use siltstone_testkit::s3_proxy::{Faults, Outage, S3Proxy};
+use siltstone_testkit::s3_proxy::{ProxyFaults, Outage, S3Proxy};
 use siltstone_testkit::{all_real_lines, own_lines};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -88,7 +88,7 @@ struct Chaos<'n> {
 /// a target is missed.
 pub(crate) async fn run(nodes: &Nodes, seed: u64, length: Duration) -> Result<usize> {
     ensure!(nodes.are_ours, "chaos loses nodes and kills processes, so it needs a cluster of its own");
-    let mut teller = Teller::new();
+    let mut teller = ProgressReporter::new();
     let files = tempfile::tempdir()?;
     let (quickstart, server) = begin(nodes, &mut teller, files.path()).await?;
     let store = nodes.kubectl(&["get", "service", "s3", "-n", NAMESPACE, "-o", "jsonpath={.spec.clusterIP}:{.spec.ports[0].port}"])?;
@@ -188,22 +188,22 @@ impl Chaos<'_> {
                 self.version = if self.version == OLD { NEW } else { OLD };
                 quickstart.patch(&json!({"version": self.version}))?;
             }
-            Fault::SlowStore => self.disturb_store(Faults { delay: Duration::from_millis(60), ..Faults::default() }).await,
-            Fault::FailingStore => self.disturb_store(Faults { failing_share: 0.05, ..Faults::default() }).await,
+            Fault::SlowStore => self.disturb_store(ProxyFaults { delay: Duration::from_millis(60), ..ProxyFaults::default() }).await,
+            Fault::FailingStore => self.disturb_store(ProxyFaults { failing_share: 0.05, ..ProxyFaults::default() }).await,
             Fault::LoseStore => {
                 let is_silent = self.tallies.get(&fault).is_some_and(|tally| tally.times % 2 == 1);
                 let (outage, detail) = if is_silent { (Outage::Silent, " (it is silent)") } else { (Outage::Closed, " (it hangs up)") };
-                self.disturb_store(Faults { outage: Some(outage), ..Faults::default() }).await;
+                self.disturb_store(ProxyFaults { outage: Some(outage), ..ProxyFaults::default() }).await;
                 return Ok(detail.to_owned());
             }
         }
         Ok(String::new())
     }
 
-    async fn disturb_store(&self, faults: Faults) {
+    async fn disturb_store(&self, faults: ProxyFaults) {
         self.proxy.set(faults);
         tokio::time::sleep(STORE_FAULT).await;
-        self.proxy.set(Faults::default());
+        self.proxy.set(ProxyFaults::default());
     }
 }
 

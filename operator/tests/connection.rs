@@ -1,6 +1,6 @@
 //! Connects Siltstone's client to a cluster, either through its Service or directly to every indexer.
 
-use crate::door::Door;
+use crate::tunnel::ServiceTunnel;
 use crate::failure::{Context, Failure, Result};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::api::{Api, ListParams};
@@ -24,7 +24,7 @@ const RESOLVE_EVERY: Duration = Duration::from_secs(2);
 /// The destination of calls.
 pub(crate) enum Route {
     /// One address, behind which Kubernetes selects a pod for each connection.
-    Service(Door),
+    Service(ServiceTunnel),
     /// All addresses of the headless Service.
     Pods(watch::Receiver<String>),
 }

@@ -9,7 +9,7 @@ mod chaos;
 mod chart;
 mod connection;
 mod costs;
-mod door;
+mod tunnel;
 mod evidence;
 mod failure;
 mod faults;

@@ -1,7 +1,7 @@
 //! A black-box view of the quickstart: the operator, the SearchCluster, its pods, and their status.
 
 use crate::connection::{GRPC_PORT, Route, Server};
-use crate::door::Door;
+use crate::tunnel::ServiceTunnel;
 use crate::failure::{Context, Result, ensure, fail};
 use crate::images;
 use crate::nodes::{Nodes, said};
@@ -52,7 +52,7 @@ impl Quickstart<'_> {
 
     /// Waits for the cluster's Service, and returns a route to it.
     pub(crate) async fn server(&self, client: &kube::Client, files: &Path) -> Result<Server> {
-        let door = async || Door::to(self.nodes, client, NAMESPACE, self.name, GRPC_PORT).await.map(Some);
+        let door = async || ServiceTunnel::to(self.nodes, client, NAMESPACE, self.name, GRPC_PORT).await.map(Some);
         let door = until("the cluster has a service", LONG, door).await?;
         let path = files.join("ca.crt");
         let authority = async || {

@@ -22,7 +22,7 @@ struct Request {
 }
 
 /// A snapshot from the start of an idle period.
-pub(crate) struct Rest {
+pub(crate) struct IdleCheck {
     /// The version of each object, by kind and name.
     versions: BTreeMap<String, String>,
     /// The length of the audit log at that time.
@@ -35,7 +35,7 @@ fn versions(nodes: &Nodes, namespace: &str) -> Result<BTreeMap<String, String>> 
     Ok(lines.lines().filter_map(|line| line.split_once(' ')).map(|(name, version)| (name.to_owned(), version.to_owned())).collect())
 }
 
-impl Rest {
+impl IdleCheck {
     /// Takes the snapshot.
     pub(crate) fn begin(nodes: &Nodes, namespace: &str) -> Result<Self> {
         let log_end = nodes.audit_log().map(std::fs::metadata).transpose().context("look at the log of requests")?.map_or(0, |file| file.len());

@@ -10,7 +10,7 @@ use crate::nodes::Nodes;
 use crate::oracle::{Load, Oracle};
 use crate::people::{READ, somebody};
 use crate::quickstart::{CLUSTER, NAMESPACE, OPERATOR, Pod, Quickstart};
-use crate::rest::Rest;
+use crate::rest::IdleCheck;
 use crate::wait::{LONG, until};
 use serde_json::{Value, json};
 use siltstone_proto::v1::{QuerySpec, Row, SearchRequest};
@@ -27,12 +27,12 @@ const REST: Duration = Duration::from_secs(30);
 const REST_ATTEMPTS: usize = 4;
 
 /// Prints each completed step with the elapsed time.
-pub(crate) struct Teller {
+pub(crate) struct ProgressReporter {
     begin: Instant,
     pub(crate) steps: usize,
 }
 
-impl Teller {
+impl ProgressReporter {
     pub(crate) fn new() -> Self {
         Self { begin: Instant::now(), steps: 0 }
     }
@@ -45,7 +45,7 @@ impl Teller {
 
 /// Runs the whole scenario and returns the number of steps.
 pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
-    let mut teller = Teller::new();
+    let mut teller = ProgressReporter::new();
     let files = tempfile::tempdir()?;
     let (quickstart, server) = begin(nodes, &mut teller, files.path()).await?;
 
@@ -112,7 +112,7 @@ pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
 }
 
 /// Installs everything and waits for the first search results.
-pub(crate) async fn begin<'n>(nodes: &'n Nodes, teller: &mut Teller, files: &Path) -> Result<(Quickstart<'n>, Arc<Server>)> {
+pub(crate) async fn begin<'n>(nodes: &'n Nodes, teller: &mut ProgressReporter, files: &Path) -> Result<(Quickstart<'n>, Arc<Server>)> {
     teller.tell("the nodes run");
     images::make(nodes)?;
     teller.tell("images are made and loaded");
@@ -173,7 +173,7 @@ async fn operator_is_upgraded(quickstart: Quickstart<'_>) -> Result<()> {
     quickstart.helm("upgrade", NEW, &[])?;
     quickstart.operator_acts(NEW).await?;
     for attempt in 1.. {
-        let rest = Rest::begin(quickstart.nodes, NAMESPACE)?;
+        let rest = IdleCheck::begin(quickstart.nodes, NAMESPACE)?;
         // A fixed sleep, because the test is that nothing happens.
         tokio::time::sleep(REST).await;
         match rest.end(quickstart.nodes, NAMESPACE, OPERATOR) {

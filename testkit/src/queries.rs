@@ -1,6 +1,6 @@
 //! Text queries, either generated from the words of lines or read from the real data set with their expected results.
 
-use crate::referee::Referee;
+use crate::oracle::TextSearchOracle;
 use serde::Deserialize;
 use std::path::Path;
 
@@ -51,7 +51,7 @@ impl TextQuery {
 
 /// Deterministically generates `count` queries of all kinds from the words of the lines. Most have matches.
 #[must_use]
-pub fn own_queries(lines: &Referee, count: usize) -> Vec<TextQuery> {
+pub fn own_queries(lines: &TextSearchOracle, count: usize) -> Vec<TextQuery> {
     let kinds = [QueryKind::Term, QueryKind::And, QueryKind::Or, QueryKind::AndNot, QueryKind::Phrase];
     // A prime stride avoids periodic patterns, so that lines and word positions vary between queries.
     let words = |number: usize| lines.words_of(number * 7_919 % lines.len());
@@ -93,7 +93,7 @@ mod tests {
     #[test]
     fn own_queries_find_something_and_leave_something_out() {
         let lines = own_lines(3_000);
-        let referee = Referee::new(lines.iter().map(|line| line.body.as_str()), tokens);
+        let referee = TextSearchOracle::new(lines.iter().map(|line| line.body.as_str()), tokens);
         let queries = own_queries(&referee, 300);
         assert_eq!(queries.len(), 300);
         let counts: Vec<usize> = queries.iter().map(|query| referee.matching(query).len()).collect();
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn the_referee_reads_line_by_line() {
-        let referee = Referee::new(["a b c", "b a", "c c a", ""], tokens);
+        let referee = TextSearchOracle::new(["a b c", "b a", "c c a", ""], tokens);
         let find = |kind, terms: &[&str]| {
             let terms = terms.iter().map(|term| (*term).to_owned()).collect();
             referee.matching(&TextQuery { kind, terms, count: 0, first_rows: Vec::new() })

@@ -7,7 +7,7 @@ use futures::{Stream, StreamExt};
 use serde_json::{Map, Value, json};
 use siltstone_client::neighbours;
 use siltstone_proto::v1::{self, AnswerInfo, Order, QuerySpec, Row};
-use siltstone_query::is_by_meaning;
+use siltstone_query::is_semantic_query;
 use siltstone_render::{changes_json, count_json, message_of, pattern_json, pattern_message, row_json, time_text, values_json, without_head};
 
 const LIMIT_DEFAULT: u32 = 20;
@@ -15,10 +15,10 @@ const LIMIT_DEFAULT: u32 = 20;
 /// Maximum number of rows, patterns or values per response.
 const LIMIT_MAX: u32 = 1_000;
 
-type Answered = Result<Value, WebError>;
+type ApiResult = Result<Value, WebError>;
 
 /// Handles every endpoint except `tail`.
-pub(crate) async fn answer(endpoint: &str, backend: &Backend, params: &Params) -> Answered {
+pub(crate) async fn answer(endpoint: &str, backend: &Backend, params: &Params) -> ApiResult {
     match endpoint {
         "search" => search(backend, params).await,
         "count" => count(backend, params).await,
@@ -38,7 +38,7 @@ pub(crate) async fn answer(endpoint: &str, backend: &Backend, params: &Params) -
 
 /// Builds the query specification for an endpoint that also accepts the parameters in `more`.
 fn spec_of(params: &Params, more: &[&str]) -> Result<Option<QuerySpec>, WebError> {
-    params.refuse_others(&[Params::OF_SPEC, more].concat())?;
+    params.reject_unknown(&[Params::OF_SPEC, more].concat())?;
     params.spec()
 }
 
@@ -65,7 +65,7 @@ fn rows_json(rows: &[Row]) -> Value {
     rows.collect()
 }
 
-async fn search(backend: &Backend, params: &Params) -> Answered {
+async fn search(backend: &Backend, params: &Params) -> ApiResult {
     // The page token includes the time of the first page, so that `since=15m` means the same on every page.
     let (now_ns, page) = match params.text("page") {
         None => (params.now_ns, ""),
@@ -78,7 +78,7 @@ async fn search(backend: &Backend, params: &Params) -> Answered {
     params.now_ns = now_ns;
     let spec = spec_of(&params, &["near", "order", "collapse", "limit", "page"])?;
     let order = match params.text("order") {
-        None if spec.as_ref().is_some_and(|spec| is_by_meaning(&spec.query, now_ns)) => Order::Unspecified,
+        None if spec.as_ref().is_some_and(|spec| is_semantic_query(&spec.query, now_ns)) => Order::Unspecified,
         None | Some("newest") => Order::Newest,
         Some("oldest") => Order::Oldest,
         Some("best") => Order::Best,
@@ -99,7 +99,7 @@ async fn search(backend: &Backend, params: &Params) -> Answered {
     Ok(with_info(json!({"rows": rows_json(&answer.rows), "next_page": next_page}), answer.info))
 }
 
-async fn count(backend: &Backend, params: &Params) -> Answered {
+async fn count(backend: &Backend, params: &Params) -> ApiResult {
     let (spec, limit) = (spec_of(params, &["by", "limit"])?, params.limit(LIMIT_DEFAULT, LIMIT_MAX)?);
     let Some(field) = params.parsed("by")? else {
         let answer = backend.search().count(v1::CountRequest { spec }).await?.into_inner();
@@ -109,7 +109,7 @@ async fn count(backend: &Backend, params: &Params) -> Answered {
     Ok(with_info(values_json(&answer), answer.info))
 }
 
-async fn histogram(backend: &Backend, params: &Params) -> Answered {
+async fn histogram(backend: &Backend, params: &Params) -> ApiResult {
     const VALUES_MAX: u32 = 100;
     let (spec, step_ns, limit) = (spec_of(params, &["step", "by", "limit"])?, params.step_ns()?, params.limit(LIMIT_DEFAULT, VALUES_MAX)?);
     let Some(field) = params.parsed("by")? else {
@@ -123,7 +123,7 @@ async fn histogram(backend: &Backend, params: &Params) -> Answered {
     Ok(with_info(json!({"count": answer.count, "start": start, "step_s": answer.step_ns as f64 / 1e9, "series": series}), answer.info))
 }
 
-async fn patterns(backend: &Backend, params: &Params) -> Answered {
+async fn patterns(backend: &Backend, params: &Params) -> ApiResult {
     let request = v1::PatternsRequest { spec: spec_of(params, &["near", "limit"])?, limit: params.limit(LIMIT_DEFAULT, LIMIT_MAX)? };
     let answer = backend.search().patterns(request).await?.into_inner();
     let patterns = answer.patterns.iter().map(|pattern| {
@@ -134,7 +134,7 @@ async fn patterns(backend: &Backend, params: &Params) -> Answered {
     Ok(with_info(json!({"count": answer.count, "patterns_total": answer.patterns_total, "patterns": patterns.collect::<Value>()}), answer.info))
 }
 
-async fn changes(backend: &Backend, params: &Params) -> Answered {
+async fn changes(backend: &Backend, params: &Params) -> ApiResult {
     let request = v1::ChangesRequest {
         spec: spec_of(params, &["new_since", "all", "limit"])?,
         new_since_ns: params.time_ns("new_since")?,
@@ -145,9 +145,9 @@ async fn changes(backend: &Backend, params: &Params) -> Answered {
     Ok(with_info(changes_json(&answer), answer.info))
 }
 
-async fn context(backend: &Backend, params: &Params) -> Answered {
+async fn context(backend: &Backend, params: &Params) -> ApiResult {
     const NAMES: [&str; 7] = ["namespace", "deployment", "pod", "container", "address", "timestamp", "limit"];
-    params.refuse_others(&NAMES)?;
+    params.reject_unknown(&NAMES)?;
     let [namespace, deployment, pod, container, address, ..] = NAMES.map(|name| params.text(name).unwrap_or_default().to_owned());
     let missing = |name| WebError::parameter(name, "use the value from a search result row");
     let address = u64::from_str_radix(&address, 16).map_err(|_| missing("address"))?;
@@ -160,19 +160,19 @@ async fn context(backend: &Backend, params: &Params) -> Answered {
     Ok(json!({"before": rows_json(&before), "after": rows_json(&after)}))
 }
 
-async fn fields(backend: &Backend, params: &Params) -> Answered {
-    params.refuse_others(&["namespace"])?;
+async fn fields(backend: &Backend, params: &Params) -> ApiResult {
+    params.reject_unknown(&["namespace"])?;
     let answer = backend.search().fields(v1::FieldsRequest { spec: params.spec()? }).await?.into_inner();
     Ok(with_info(json!({"fields": answer.names}), answer.info))
 }
 
-async fn explain(backend: &Backend, params: &Params) -> Answered {
+async fn explain(backend: &Backend, params: &Params) -> ApiResult {
     let answer = backend.search().explain(v1::ExplainRequest { spec: spec_of(params, &["near"])? }).await?.into_inner();
     Ok(with_info(siltstone_render::explain_json(&answer), answer.info))
 }
 
-async fn namespaces(backend: &Backend, params: &Params) -> Answered {
-    params.refuse_others(&[])?;
+async fn namespaces(backend: &Backend, params: &Params) -> ApiResult {
+    params.reject_unknown(&[])?;
     let mut namespaces = backend.admin().status(v1::StatusRequest {}).await?.into_inner().namespaces;
     namespaces.sort_by_key(|namespace| std::cmp::Reverse(namespace.rows));
     Ok(json!({"namespaces": namespaces.iter().map(|namespace| json!({"name": namespace.name, "entries": namespace.rows})).collect::<Value>()}))

@@ -39,7 +39,7 @@ pub enum WebError {
     /// The request may be cross-site.
     #[error("rejected a request with host or origin {site:?}: without tokens, this server only accepts localhost or 127.0.0.1")]
     OtherSite {
-        /// Its `Host` or `Origin`.
+        /// Its `Host` or `LogOrigin`.
         site: String,
     },
     /// The MCP server failed or is not built in.

@@ -63,8 +63,8 @@ fn lines(frames: impl Stream<Item = Value> + Send + 'static) -> Response {
     ([("content-type", "application/x-ndjson"), ("x-accel-buffering", "no")], Body::from_stream(lines)).into_response()
 }
 
-/// Rejects cross-site requests. With DNS rebinding, the attacker's name is still in `Host`; a cross-origin request has it in `Origin`.
-pub(crate) async fn refuse_other_sites(request: Request, next: Next) -> Result<Response, WebError> {
+/// Rejects cross-site requests. With DNS rebinding, the attacker's name is still in `Host`; a cross-origin request has it in `LogOrigin`.
+pub(crate) async fn reject_cross_site(request: Request, next: Next) -> Result<Response, WebError> {
     for name in [header::HOST, header::ORIGIN] {
         if let Some(site) = request.headers().get(name).filter(|site| !is_local(site.as_bytes())) {
             return Err(WebError::OtherSite { site: String::from_utf8_lossy(site.as_bytes()).into_owned() });

@@ -32,7 +32,7 @@ pub fn routes(grpc: Router) -> Router {
 /// Returns all routes for a server without authentication. They reject cross-site requests, so that other sites cannot read logs through the
 /// user's browser.
 pub fn local_routes(grpc: Router) -> Router {
-    routes(grpc).route_layer(axum::middleware::from_fn(http::refuse_other_sites))
+    routes(grpc).route_layer(axum::middleware::from_fn(http::reject_cross_site))
 }
 
 /// Serves all routes to local callers with the permissions of a client, until the listener fails.

@@ -39,7 +39,7 @@ impl Params {
     }
 
     /// Rejects unknown parameters, because ignoring a misspelled filter would give a wrong result.
-    pub(crate) fn refuse_others(&self, known: &[&str]) -> Result<(), WebError> {
+    pub(crate) fn reject_unknown(&self, known: &[&str]) -> Result<(), WebError> {
         match self.pairs.iter().find(|(name, _)| !known.contains(&name.as_ref())) {
             Some((name, _)) => Err(WebError::parameter(name, format!("unknown parameter; expected one of [{}]", known.join(", ")))),
             None => Ok(()),

@@ -11,7 +11,7 @@ use anyhow::{Context, ensure};
 use serde_json::Value;
 use siltstone_core::{CallerScope, Entry, NamespaceSet, Principal, SystemClock};
 use siltstone_disk::RealDisk;
-use siltstone_ingest::{Arrival, RequestKey};
+use siltstone_ingest::{IncomingEntry, RequestKey};
 use siltstone_loggen::{Config, Generator, LogEntry};
 use siltstone_metadata_client::MetadataClientExt;
 use siltstone_node::{Node, NodeConfig, NodeParts};
@@ -110,7 +110,7 @@ async fn with_siltstone(lines: u64, data: &Path, path: &Path) -> anyhow::Result<
         let (ingest, scope) = (node.indexer().ingest()?.clone(), scope.clone());
         let key = RequestKey { producer: "bench".to_owned(), sequence, is_in_order: true };
         writes.spawn(async move {
-            let arrivals = entries.into_iter().map(Arrival::from);
+            let arrivals = entries.into_iter().map(IncomingEntry::from);
             if sequence == requests {
                 ingest.write_and_flush(&scope, Some(key), arrivals).await
             } else {

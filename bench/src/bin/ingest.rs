@@ -137,7 +137,7 @@ fn with_siltstone(lines: &[Line], threads: usize) -> anyhow::Result<Measured> {
             let (ingest, scope) = (node.indexer().ingest()?.clone(), scope.clone());
             let key = RequestKey { producer: "bench".to_owned(), sequence, is_in_order: true };
             writes.spawn(async move {
-                let arrivals = entries.into_iter().map(siltstone_ingest::Arrival::from);
+                let arrivals = entries.into_iter().map(siltstone_ingest::IncomingEntry::from);
                 if sequence == last {
                     ingest.write_and_flush(&scope, Some(key), arrivals).await
                 } else {

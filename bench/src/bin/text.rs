@@ -10,7 +10,7 @@ use flate2::read::GzDecoder;
 use siltstone_core::{ChunkId, EntryFlags, NamespaceId, Severity, analyze};
 use siltstone_format::{EntryRef, RowsBuilder};
 use siltstone_query::{Expr, Text};
-use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, ScoringTerms, SegmentBuilder, SegmentReader, SegmentSource, Source, TimeOrder};
+use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, ScoringTerms, SegmentBuilder, SegmentReader, SegmentSource, RowSource, TimeOrder};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -34,7 +34,7 @@ struct Line {
     timestamp_ns: i64,
 }
 
-struct Asked {
+struct BenchQuery {
     kind: String,
     expr: Expr,
     terms: Vec<String>,
@@ -131,7 +131,7 @@ fn read_lines(path: &std::path::Path) -> anyhow::Result<Vec<Line>> {
     Ok(lines)
 }
 
-fn read_queries(path: &std::path::Path) -> anyhow::Result<Vec<Asked>> {
+fn read_queries(path: &std::path::Path) -> anyhow::Result<Vec<BenchQuery>> {
     let mut queries = Vec::new();
     let mut prefixes = BTreeSet::new();
     for line in BufReader::new(File::open(path).with_context(|| format!("failed to open {}", path.display()))?).lines() {
@@ -153,11 +153,11 @@ fn read_queries(path: &std::path::Path) -> anyhow::Result<Vec<Asked>> {
         if kind == "term" && terms[0].chars().count() > PREFIX_CHARS {
             prefixes.insert(terms[0].chars().take(PREFIX_CHARS).collect::<String>());
         }
-        queries.push(Asked { kind: name, expr, terms });
+        queries.push(BenchQuery { kind: name, expr, terms });
     }
     let step = (prefixes.len() / PREFIXES).max(1);
     for prefix in prefixes.into_iter().step_by(step).take(PREFIXES) {
-        queries.push(Asked { kind: "prefix".to_owned(), expr: Expr::Text(Text::Prefix(prefix.clone())), terms: vec![prefix] });
+        queries.push(BenchQuery { kind: "prefix".to_owned(), expr: Expr::Text(Text::Prefix(prefix.clone())), terms: vec![prefix] });
     }
     Ok(queries)
 }
@@ -238,7 +238,7 @@ impl Peer {
         Ok(usage.total().get_bytes())
     }
 
-    fn query(&self, asked: &Asked) -> anyhow::Result<Box<dyn Query>> {
+    fn query(&self, asked: &BenchQuery) -> anyhow::Result<Box<dyn Query>> {
         let term = |term: &String| Term::from_field_text(self.body, term);
         let term_query = |word: &String| -> Box<dyn Query> { Box::new(TermQuery::new(term(word), IndexRecordOption::WithFreqs)) };
         let with = |occur: Occur| asked.terms.iter().map(|word| (occur, term_query(word))).collect::<Vec<_>>();

@@ -2,7 +2,7 @@
 
 use crate::kind::LineKind;
 use crate::limits::{REFUSAL_DETAIL_BYTES_MAX, REFUSAL_SAMPLES_MAX};
-use crate::log::{BatchEnd, RefusalCounts};
+use crate::log::{BatchEnd, RejectionCounts};
 use siltstone_core::Entry;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,9 +15,9 @@ pub struct Batch {
     /// The entries, in source order. Empty if all lines were rejected; an empty batch need not be sent.
     pub entries: Vec<Entry>,
     /// The lines rejected in this batch.
-    pub refused: Refusals,
+    pub refused: RejectedLines,
     /// Why the last line was rejected, if it was.
-    pub last_refused: Option<RefusalReason>,
+    pub last_refused: Option<LineRejectionReason>,
     /// Whether the batch starts with a line that the previous batch contained in unterminated form.
     pub has_grown_line: bool,
     /// Decompressed bytes consumed by this batch, including line terminators. For Parquet, the size of the values.
@@ -29,12 +29,12 @@ pub struct Batch {
     /// The end position of the batch. Not set for Parquet.
     pub end: BatchEnd,
     /// What follows the batch.
-    pub behind: Behind,
+    pub behind: AfterBatch,
 }
 
 /// What follows a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Behind {
+pub enum AfterBatch {
     /// Another batch, as far as is known.
     #[default]
     More,
@@ -46,18 +46,18 @@ pub enum Behind {
 
 /// A rejected line or row.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Refusal {
+pub struct RejectedLine {
     /// The 1-based line or row number.
     pub line: u64,
     /// The byte offset of the line in the decompressed content. For Parquet, the 0-based row index.
     pub offset: u64,
     /// Why it was rejected.
-    pub reason: RefusalReason,
+    pub reason: LineRejectionReason,
     /// Additional detail; may be empty.
     pub detail: String,
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for RejectedLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "line {} (byte {}): {}", self.line, self.offset, self.reason)?;
         if self.detail.is_empty() { Ok(()) } else { write!(f, ": {}", self.detail) }
@@ -66,7 +66,7 @@ impl fmt::Display for Refusal {
 
 /// Why a line or row was rejected.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum RefusalReason {
+pub enum LineRejectionReason {
     /// Neither the record nor the options specify a namespace.
     NamespaceMissing,
     /// The record has no body.
@@ -85,7 +85,7 @@ pub enum RefusalReason {
     UriMissing,
 }
 
-impl RefusalReason {
+impl LineRejectionReason {
     /// A stable, machine-readable name.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -102,7 +102,7 @@ impl RefusalReason {
     }
 }
 
-impl fmt::Display for RefusalReason {
+impl fmt::Display for LineRejectionReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Self::NamespaceMissing => "no namespace",
@@ -119,12 +119,12 @@ impl fmt::Display for RefusalReason {
 
 /// Rejected lines: counts for all, and details for the first few.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Refusals {
-    counts: BTreeMap<RefusalReason, u64>,
-    samples: Vec<Refusal>,
+pub struct RejectedLines {
+    counts: BTreeMap<LineRejectionReason, u64>,
+    samples: Vec<RejectedLine>,
 }
 
-impl Refusals {
+impl RejectedLines {
     /// Returns the total number of rejected lines.
     #[must_use]
     pub fn total(&self) -> u64 {
@@ -133,23 +133,23 @@ impl Refusals {
 
     /// Returns the counts by reason.
     #[must_use]
-    pub const fn counts(&self) -> &BTreeMap<RefusalReason, u64> {
+    pub const fn counts(&self) -> &BTreeMap<LineRejectionReason, u64> {
         &self.counts
     }
 
     /// Returns the counts by reason name, in the form that the server uses.
     #[must_use]
-    pub fn counts_by_name(&self) -> RefusalCounts {
+    pub fn counts_by_name(&self) -> RejectionCounts {
         self.counts.iter().map(|(reason, count)| (reason.as_str().to_owned(), *count)).collect()
     }
 
     /// Returns the first rejected lines, in source order.
     #[must_use]
-    pub fn samples(&self) -> &[Refusal] {
+    pub fn samples(&self) -> &[RejectedLine] {
         &self.samples
     }
 
-    pub(crate) fn push(&mut self, mut refusal: Refusal) {
+    pub(crate) fn push(&mut self, mut refusal: RejectedLine) {
         *self.counts.entry(refusal.reason).or_default() += 1;
         if self.samples.len() < REFUSAL_SAMPLES_MAX {
             let end = refusal.detail.floor_char_boundary(REFUSAL_DETAIL_BYTES_MAX);
@@ -170,7 +170,7 @@ impl Refusals {
 
 /// Statistics about what has been read from a source so far.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Summary {
+pub struct SourceSummary {
     /// The number of batches, which is also the last sequence number.
     pub batches: u64,
     /// The number of entries.
@@ -202,5 +202,5 @@ pub struct Summary {
     /// Entry counts by detected line format.
     pub kinds: BTreeMap<LineKind, u64>,
     /// The rejected lines.
-    pub refused: Refusals,
+    pub refused: RejectedLines,
 }

@@ -1,4 +1,4 @@
-//! Errors that abort an import. A single rejected line or row is a [`Refusal`](crate::Refusal), not an error.
+//! Errors that abort an import. A single rejected line or row is a [`Refusal`](crate::RejectedLine), not an error.
 
 use crate::input::Compression;
 use siltstone_core::ErrorKind;

@@ -40,8 +40,8 @@ impl LineKind {
             Self::Klog => "klog",
             Self::Access => "access log",
             Self::Csv => "CSV",
-            Self::Dated => "text with a timestamp",
-            Self::Text => "text without a timestamp",
+            Self::Dated => "text with a time",
+            Self::Text => "text without a time",
         }
     }
 }

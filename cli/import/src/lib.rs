@@ -3,7 +3,7 @@
 //! Data flows through the modules in this order: `input` (raw bytes, identity, decompression, format detection), `lines` (lines of bounded
 //! length), `reader` or `parquet` (entries from lines or rows, using `entry`, which applies the mapping), `source` (batches).
 //!
-//! A log is resumed where an earlier import ended ([`AnySource`], [`Ledger`]). Data that may already have been sent is split into the same
+//! A log is resumed where an earlier import ended ([`AnySource`], [`BatchLedger`]). Data that may already have been sent is split into the same
 //! batches with the same (producer, sequence) keys, so a server that remembers the keys stores no duplicates (AK-2). A Parquet file is identified
 //! by its whole content, which alone determines its batches.
 //!
@@ -49,12 +49,12 @@ mod parquet;
 mod reader;
 mod source;
 
-pub use batch::{Batch, Behind, Refusal, RefusalReason, Refusals, Summary};
+pub use batch::{Batch, AfterBatch, RejectedLine, LineRejectionReason, RejectedLines, SourceSummary};
 pub use error::{ImportError, MappingError};
-pub use input::{Compression, Follow, Format, HashProgress, Input, PRODUCER_PREFIX, Pause, SourceFacts, SourceId, decompressed};
+pub use input::{Compression, Follow, Format, HashProgress, Input, PRODUCER_PREFIX, Pause, SourceMetadata, SourceId, decompressed};
 pub use kind::LineKind;
 pub use limits::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, ENTRY_BYTES_MAX, LINE_BYTES_MAX, PARQUET_READER_VERSION, READER_VERSION};
-pub use log::{AnySource, BatchEnd, KeptRefusals, Ledger, LogSource, ReadOn, RefusalCounts, add_refusal_counts};
+pub use log::{AnySource, BatchEnd, StoredRejections, BatchLedger, LogSource, ResumeOutcome, RejectionCounts, add_rejection_counts};
 pub use mapping::{Field, Mapping};
 pub use npy::{NpyRows, VectorsFile, read_vector};
 pub use options::ImportOptions;

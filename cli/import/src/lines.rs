@@ -30,7 +30,7 @@ pub(crate) enum Line<'a> {
 
 /// The position of a line, or of all lines of an entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Place {
+pub(crate) struct LineSpan {
     /// The 1-based number of the first line.
     pub(crate) number: u64,
     /// The byte offset of the first line in the stream.
@@ -47,7 +47,7 @@ pub(crate) struct Place {
     pub(crate) is_overlapped: bool,
 }
 
-impl Place {
+impl LineSpan {
     /// Returns the position of a single line.
     pub(crate) const fn new(number: u64, offset: u64, bytes: u64) -> Self {
         Self { number, offset, bytes, lines: 1, last_number: number, end: offset + bytes, is_overlapped: false }
@@ -67,7 +67,7 @@ impl Place {
 
 /// The position in a stream's content at which reading starts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Begin {
+pub(crate) struct LineReadStart {
     /// The byte offset. If `open_bytes` is set, the offset after those bytes.
     pub(crate) offset: u64,
     /// The number of complete lines before the offset.
@@ -76,7 +76,7 @@ pub(crate) struct Begin {
     pub(crate) open_bytes: u64,
 }
 
-impl Begin {
+impl LineReadStart {
     /// Returns the offset at which the stream must be positioned. An unterminated line is read again, unless it is too long to buffer.
     pub(crate) const fn stream_offset(&self) -> u64 {
         if is_held(self.open_bytes) { self.offset - self.open_bytes } else { self.offset }
@@ -124,17 +124,17 @@ where
     R: Read,
 {
     pub(crate) fn new(stream: R) -> Self {
-        Self::from(stream, Begin::default(), &[])
+        Self::from(stream, LineReadStart::default(), &[])
     }
 
     /// Reads a stream from a position within its content. `before` holds the bytes preceding the stream's next byte.
-    pub(crate) fn from(stream: R, begin: Begin, before: &[u8]) -> Self {
+    pub(crate) fn from(stream: R, begin: LineReadStart, before: &[u8]) -> Self {
         let before = &before[before.len().saturating_sub(TAIL_BYTES)..];
         let mut buffer = vec![0; READ_BYTES];
         buffer[..before.len()].copy_from_slice(before);
         let start = before.len();
         let offset = begin.stream_offset();
-        let Begin { lines: number, open_bytes, .. } = begin;
+        let LineReadStart { lines: number, open_bytes, .. } = begin;
         Self {
             stream,
             buffer,
@@ -163,9 +163,9 @@ where
     }
 
     /// Returns the position at which reading would resume.
-    pub(crate) const fn place(&self) -> Begin {
+    pub(crate) const fn place(&self) -> LineReadStart {
         let open_bytes = if is_held(self.open_bytes) { self.open_bytes } else { 0 };
-        Begin { offset: self.offset + self.passed_bytes + open_bytes, lines: self.number, open_bytes: self.open_bytes }
+        LineReadStart { offset: self.offset + self.passed_bytes + open_bytes, lines: self.number, open_bytes: self.open_bytes }
     }
 
     /// Returns the underlying stream. Some of its data is already buffered.
@@ -187,7 +187,7 @@ where
 
     /// The next line, or `None` at the end.
     #[inline]
-    pub(crate) fn next(&mut self) -> io::Result<Option<(Line<'_>, Place)>> {
+    pub(crate) fn next(&mut self) -> io::Result<Option<(Line<'_>, LineSpan)>> {
         // Fast path: the whole line is in the buffer and needs no special handling.
         let is_begun = self.offset > 0 && self.open_bytes == 0 && self.buffer.get(self.start) != Some(&0);
         if is_begun && let Some((from, to, place)) = self.next_whole() {
@@ -198,13 +198,13 @@ where
 
     /// Consumes the next line if its terminator is buffered. Returns its range in the buffer and its position.
     #[inline]
-    fn next_whole(&mut self) -> Option<(usize, usize, Place)> {
+    fn next_whole(&mut self) -> Option<(usize, usize, LineSpan)> {
         let at = memchr::memchr(b'\n', &self.buffer[self.searched..self.until()])?;
         let (from, to) = (self.start, self.searched + at);
         Some((from, to, self.pass_to(to + 1)))
     }
 
-    fn next_of_stream(&mut self) -> io::Result<Option<(Line<'_>, Place)>> {
+    fn next_of_stream(&mut self) -> io::Result<Option<(Line<'_>, LineSpan)>> {
         if self.open_bytes > 0 && !self.pass_open_line()? {
             return Ok(None);
         }
@@ -234,7 +234,7 @@ where
             return Ok(has_zeros.then(|| (Line::Whole(b""), self.pass_to(from))));
         }
         self.open_bytes = (to - from) as u64;
-        let place = Place::new(self.number + 1, self.offset, self.passed_bytes + self.open_bytes);
+        let place = LineSpan::new(self.number + 1, self.offset, self.passed_bytes + self.open_bytes);
         Ok(Some((self.line(from, to), place)))
     }
 
@@ -255,11 +255,11 @@ where
     }
 
     /// Advances past a line terminator.
-    fn pass_to(&mut self, next: usize) -> Place {
+    fn pass_to(&mut self, next: usize) -> LineSpan {
         let bytes = self.passed_bytes + (next - self.start) as u64;
         (self.start, self.searched, self.passed_bytes) = (next, next, 0);
         self.number += 1;
-        let place = Place::new(self.number, self.offset, bytes);
+        let place = LineSpan::new(self.number, self.offset, bytes);
         self.offset += bytes;
         place
     }
@@ -290,7 +290,7 @@ where
     }
 
     /// Discards the rest of an overlong line.
-    fn skip_line(&mut self) -> io::Result<(Line<'static>, Place)> {
+    fn skip_line(&mut self) -> io::Result<(Line<'static>, LineSpan)> {
         let (offset, passed_bytes) = (self.offset, std::mem::take(&mut self.passed_bytes));
         self.offset += passed_bytes;
         let (bytes, has_end) = self.pass_line()?;
@@ -298,7 +298,7 @@ where
         let has_return = self.start >= 2 && self.buffer[self.start - 2] == b'\r';
         let line_bytes = bytes - u64::from(has_end) - u64::from(has_end && has_return);
         self.open_bytes = if has_end { 0 } else { bytes };
-        Ok((Line::TooLong { bytes: line_bytes }, Place::new(self.number, offset, passed_bytes + bytes)))
+        Ok((Line::TooLong { bytes: line_bytes }, LineSpan::new(self.number, offset, passed_bytes + bytes)))
     }
 
     /// Advances past the next line terminator. Returns the number of bytes skipped and whether a terminator was found.

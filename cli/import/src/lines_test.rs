@@ -14,7 +14,7 @@ impl Read for Dripping<'_> {
     }
 }
 
-fn all(stream: impl Read) -> Vec<(Result<Vec<u8>, u64>, Place)> {
+fn all(stream: impl Read) -> Vec<(Result<Vec<u8>, u64>, LineSpan)> {
     let mut lines = Lines::new(stream);
     let mut found = Vec::new();
     while let Some((line, place)) = lines.next().unwrap() {
@@ -45,7 +45,7 @@ fn line_ends_of_both_kinds_a_mark_at_the_start_and_no_end_at_the_end() {
 #[test]
 fn places_count_lines_and_bytes_with_the_mark() {
     let places: Vec<_> = all(&b"\xef\xbb\xbfab\r\n\nc"[..]).into_iter().map(|(_, place)| place).collect();
-    let expected = [Place::new(1, 0, 7), Place::new(2, 7, 1), Place::new(3, 8, 1)];
+    let expected = [LineSpan::new(1, 0, 7), LineSpan::new(2, 7, 1), LineSpan::new(3, 8, 1)];
     assert_eq!(places, expected);
 }
 
@@ -80,8 +80,8 @@ fn a_line_of_100_megabytes_passes_in_little_room() {
     assert_eq!(lines.next().unwrap().unwrap().0, Line::Whole(b"before"));
     let (line, place) = lines.next().unwrap().unwrap();
     assert_eq!(line, Line::TooLong { bytes: LONG_BYTES });
-    assert_eq!(place, Place::new(2, 7, LONG_BYTES + 2));
-    assert_eq!(lines.next().unwrap().unwrap(), (Line::Whole(b"after"), Place::new(3, 7 + LONG_BYTES + 2, 6)));
+    assert_eq!(place, LineSpan::new(2, 7, LONG_BYTES + 2));
+    assert_eq!(lines.next().unwrap().unwrap(), (Line::Whole(b"after"), LineSpan::new(3, 7 + LONG_BYTES + 2, 6)));
     assert!(lines.next().unwrap().is_none());
     assert!(lines.buffer_bytes() <= 4 * LINE_BYTES_MAX, "{}", lines.buffer_bytes());
 }

@@ -60,7 +60,7 @@ impl Field {
 
 /// A source key that is mapped to a field.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Key {
+pub(crate) struct MappedKey {
     /// The key after flattening nested objects, for example `kubernetes.namespace_name`.
     pub(crate) path: String,
     pub(crate) field: Field,
@@ -200,7 +200,7 @@ impl Mapping {
     }
 
     /// Returns the keys in order of preference.
-    pub(crate) fn keys(&self) -> Vec<Key> {
+    pub(crate) fn keys(&self) -> Vec<MappedKey> {
         let mut keys = Vec::new();
         for field in self.fields().iter().copied() {
             match self.keys_by_field.get(&field) {
@@ -213,9 +213,9 @@ impl Mapping {
     }
 
     /// Builds the key that maps `path` to this field.
-    pub(crate) fn key(&self, field: Field, path: &str) -> Key {
+    pub(crate) fn key(&self, field: Field, path: &str) -> MappedKey {
         let unit = if matches!(field, Field::Timestamp | Field::Start | Field::End) { self.unit.or_else(|| TimeUnit::of_key(path)) } else { None };
-        Key { path: path.to_owned(), field, unit }
+        MappedKey { path: path.to_owned(), field, unit }
     }
 
     /// Hashes, unambiguously, every part of the mapping that affects the resulting entries.

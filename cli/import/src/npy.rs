@@ -25,13 +25,13 @@ pub struct VectorsFile {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Number {
+enum NpyFloatType {
     F16,
     F32,
     F64,
 }
 
-impl Number {
+impl NpyFloatType {
     const fn bytes(self) -> usize {
         match self {
             Self::F16 => 2,
@@ -54,7 +54,7 @@ impl Number {
 pub struct NpyRows {
     name: String,
     file: BufReader<File>,
-    number: Number,
+    number: NpyFloatType,
     rows: u64,
     dimension: usize,
     rows_read: u64,
@@ -155,7 +155,7 @@ pub fn read_vector(bytes: &[u8]) -> Result<Vec<f32>, String> {
 }
 
 struct Header {
-    number: Number,
+    number: NpyFloatType,
     dimensions: usize,
     rows: u64,
     dimension: usize,
@@ -176,9 +176,9 @@ impl Header {
         let text = text.ok_or("the header is truncated, too long or not valid text")?;
         let kind = quoted(after(text, "'descr'")?)?;
         let number = match kind {
-            "<f2" => Number::F16,
-            "<f4" => Number::F32,
-            "<f8" => Number::F64,
+            "<f2" => NpyFloatType::F16,
+            "<f4" => NpyFloatType::F32,
+            "<f8" => NpyFloatType::F64,
             other => return Err(format!("unsupported data type {other}; expected little-endian 16-, 32- or 64-bit floats (<f2, <f4, <f8)")),
         };
         if !after(text, "'fortran_order'")?.starts_with("False") {

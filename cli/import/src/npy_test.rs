@@ -1,5 +1,5 @@
 use super::*;
-use crate::{ImportOptions, ImportSource, Input, RefusalReason};
+use crate::{ImportOptions, ImportSource, Input, LineRejectionReason};
 use siltstone_core::Entry;
 
 /// An NPY file with this header and data.
@@ -91,7 +91,7 @@ fn each_record_gets_its_row_and_a_vector_stands_in_for_a_body() {
     assert!(entries[1].body.is_empty() && entries[1].attributes[0].0 == "shard_uri");
     let refused = &source.summary().refused;
     let reasons: Vec<_> = refused.samples().iter().map(|refusal| (refusal.line, refusal.reason)).collect();
-    assert_eq!(reasons, [(3, RefusalReason::InvalidJson), (5, RefusalReason::InvalidVector)]);
+    assert_eq!(reasons, [(3, LineRejectionReason::InvalidJson), (5, LineRejectionReason::InvalidVector)]);
     assert!(refused.samples()[1].detail.contains("zero vector"), "{}", refused.samples()[1]);
 }
 

@@ -1,9 +1,9 @@
 //! Reads a source as a sequence of batches.
 
-use crate::batch::{Batch, Behind, Refusal, Summary};
-use crate::entry::{Made, Refused};
+use crate::batch::{Batch, AfterBatch, RejectedLine, SourceSummary};
+use crate::entry::{ParsedEntry, RecordRejection};
 use crate::error::ImportError;
-use crate::input::{self, Compression, Format, HashProgress, Input, Opened, Pause, fault_to_error, open, producer_of, released_producer};
+use crate::input::{self, Compression, Format, HashProgress, Input, OpenedSource, Pause, fault_to_error, open, producer_of, released_producer};
 use crate::kind::LineKind;
 use crate::limits::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX};
 use crate::lines::{Lines, TAIL_BYTES};
@@ -11,8 +11,8 @@ use crate::log::HEAD_BYTES;
 use crate::npy::NpyRows;
 use crate::options::ImportOptions;
 use crate::parquet::ParquetRows;
-use crate::reader::{LineReader, Step};
-use siltstone_format::manifest::{Fingerprint, ReadPosition};
+use crate::reader::{LineReader, ReadItem};
+use siltstone_format::manifest::{FileFingerprint, ReadPosition};
 use std::collections::VecDeque;
 use std::io::Read;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ pub struct ImportSource {
     content: Content,
     reader: LineReader,
     /// A Parquet row not yet added to a batch. Pending lines stay in the reader instead.
-    row: Option<Step>,
+    row: Option<ReadItem>,
     vectors: Option<NpyRows>,
     vector_field: String,
     /// The producer name that the first release used for this source.
@@ -43,7 +43,7 @@ pub struct ImportSource {
     records: u64,
     /// The entry capacity of the last batch, used to preallocate the next one.
     room: usize,
-    summary: Summary,
+    summary: SourceSummary,
     /// The position at which reading started, and the producer.
     position: ReadPosition,
     /// Fixed end offsets for the next batches, which may have been sent before.
@@ -65,7 +65,7 @@ enum Content {
 }
 
 /// The components of a resumed log source.
-pub(crate) struct SourceOfLines {
+pub(crate) struct LineSourceParts {
     pub(crate) name: String,
     pub(crate) compression: Compression,
     pub(crate) format: Format,
@@ -89,14 +89,14 @@ enum Next {
 
 /// A run of consecutive entries with the same line formats. Most entries of a source form one run, so they are counted in bulk.
 #[derive(Default)]
-struct Alike {
+struct LineKindRun {
     kinds: [Option<LineKind>; 2],
     entries: u64,
 }
 
-impl Alike {
+impl LineKindRun {
     /// Adds the run to the summary and resets it.
-    fn count(&mut self, summary: &mut Summary) {
+    fn count(&mut self, summary: &mut SourceSummary) {
         let entries = std::mem::take(&mut self.entries);
         for kind in self.kinds.into_iter().flatten().filter(|_| entries > 0) {
             *summary.kinds.entry(kind).or_default() += entries;
@@ -119,7 +119,7 @@ impl ImportSource {
     /// # Errors
     /// Fails if the source cannot be opened or read, or has an unsupported format.
     pub fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnMut(HashProgress)) -> Result<Self, ImportError> {
-        let Opened { name, facts, identity, compression, format, content, raw_bytes, raw_bytes_total } = open(input, options, progress)?;
+        let OpenedSource { name, facts, identity, compression, format, content, raw_bytes, raw_bytes_total } = open(input, options, progress)?;
         let content = match content {
             input::Content::Stream(stream) => Content::Lines(Lines::new(stream)),
             input::Content::File { file, expected } => Content::Parquet(Box::new(ParquetRows::open(file, expected, &name)?)),
@@ -136,8 +136,8 @@ impl ImportSource {
         Ok(Self { vectors, vector_field, released_producer, ..source })
     }
 
-    pub(crate) fn of_lines(parts: SourceOfLines) -> Self {
-        let SourceOfLines { name, compression, format, raw_bytes, raw_bytes_total, mut lines, reader, head, position } = parts;
+    pub(crate) fn of_lines(parts: LineSourceParts) -> Self {
+        let LineSourceParts { name, compression, format, raw_bytes, raw_bytes_total, mut lines, reader, head, position } = parts;
         let ends: VecDeque<u64> = position.batch_ends.iter().copied().collect();
         lines.cut_at(ends.front().copied().unwrap_or(u64::MAX));
         let source = Self::new(name, compression, format, (raw_bytes, raw_bytes_total), Content::Lines(lines), reader, position);
@@ -167,7 +167,7 @@ impl ImportSource {
             released_producer: None,
             records: 0,
             room: 0,
-            summary: Summary::default(),
+            summary: SourceSummary::default(),
             position,
             ends: VecDeque::new(),
             head: Vec::new(),
@@ -228,7 +228,7 @@ impl ImportSource {
 
     /// Returns the statistics so far.
     #[must_use]
-    pub const fn summary(&self) -> &Summary {
+    pub const fn summary(&self) -> &SourceSummary {
         &self.summary
     }
 
@@ -243,7 +243,7 @@ impl ImportSource {
         // Lines of two streams may be interleaved. A batch can end only where everything before has been returned, and nothing after.
         let (mut can_end, mut reached) = (true, (0, 0));
         let mut is_cut = false;
-        let mut alike = Alike::default();
+        let mut alike = LineKindRun::default();
         while !self.is_done {
             let is_full = batch.entries.len() >= BATCH_ENTRIES_MAX || batch.bytes_read >= BATCH_BYTES_MAX || entry_bytes >= BATCH_BYTES_MAX;
             if is_full && can_end && self.ends.is_empty() {
@@ -252,7 +252,7 @@ impl ImportSource {
             match self.next() {
                 Ok(Next::Step) => {}
                 Ok(Next::Pause) if batch.lines > 0 && can_end && self.ends.is_empty() => {
-                    batch.behind = Behind::Pause;
+                    batch.behind = AfterBatch::Pause;
                     break;
                 }
                 Ok(Next::Pause) => continue,
@@ -261,7 +261,7 @@ impl ImportSource {
                     match self.end_content()? {
                         // The batch uses its sequence number even if it is empty.
                         End::Cut => is_cut = true,
-                        End::Last => batch.behind = Behind::End,
+                        End::Last => batch.behind = AfterBatch::End,
                         End::BeforeCut => return Ok(None),
                     }
                     // Trailing blank lines belong to no entry, but count as read.
@@ -276,14 +276,14 @@ impl ImportSource {
                     break;
                 }
             }
-            let Some(Step { outcome, place }) = first_step(&mut self.row, &mut self.reader) else { continue };
+            let Some(ReadItem { outcome, place }) = first_step(&mut self.row, &mut self.reader) else { continue };
             let place = *place;
             batch.last_refused = None;
             match outcome {
                 None => self.summary.lines_blank += place.lines,
-                Some(Err(Refused { reason, detail })) => {
+                Some(Err(RecordRejection { reason, detail })) => {
                     batch.last_refused = Some(*reason);
-                    batch.refused.push(Refusal { line: place.number, offset: place.offset, reason: *reason, detail: std::mem::take(detail) });
+                    batch.refused.push(RejectedLine { line: place.number, offset: place.offset, reason: *reason, detail: std::mem::take(detail) });
                 }
                 Some(Ok(made)) => {
                     entry_bytes += made.bytes as u64;
@@ -325,8 +325,8 @@ impl ImportSource {
                 (end.lines, end.open_bytes) = (place.lines, place.open_bytes);
             }
             let tail_from = end.offset.saturating_sub(TAIL_BYTES as u64);
-            end.tail = lines.bytes(tail_from, end.offset).map_or_else(Fingerprint::default, Fingerprint::of);
-            end.head = Fingerprint::of(&self.head);
+            end.tail = lines.bytes(tail_from, end.offset).map_or_else(FileFingerprint::default, FileFingerprint::of);
+            end.head = FileFingerprint::of(&self.head);
             batch.has_grown_line = lines.grown() > self.summary.lines_grown;
             self.summary.lines_grown = lines.grown();
         }
@@ -391,7 +391,7 @@ impl ImportSource {
             Content::Lines(_) => self.next_of_lines()?,
             Content::Parquet(rows) => match rows.next(self.reader.maker())? {
                 Some((outcome, place)) => {
-                    self.row = Some(Step { outcome: Some(outcome), place });
+                    self.row = Some(ReadItem { outcome: Some(outcome), place });
                     Next::Step
                 }
                 None => Next::End,
@@ -441,11 +441,11 @@ impl ImportSource {
 }
 
 /// Returns the next item: the pending Parquet row, or the line reader's first item.
-fn first_step<'s>(row: &'s mut Option<Step>, reader: &'s mut LineReader) -> Option<&'s mut Step> {
+fn first_step<'s>(row: &'s mut Option<ReadItem>, reader: &'s mut LineReader) -> Option<&'s mut ReadItem> {
     row.as_mut().or_else(|| reader.first())
 }
 
-fn note(made: &Made, summary: &mut Summary) {
+fn note(made: &ParsedEntry, summary: &mut SourceSummary) {
     summary.body_bytes += made.entry.body.len() as u64;
     summary.timestamps_unreadable += u64::from(made.notes.timestamp_unreadable);
     summary.zones_unknown += u64::from(made.notes.zone_unknown);

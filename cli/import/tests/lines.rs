@@ -2,13 +2,13 @@
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use siltstone_import::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, Format, ImportOptions, ImportSource, Input, Summary};
+use siltstone_import::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, Format, ImportOptions, ImportSource, Input, SourceSummary};
 use siltstone_testkit::{Line, own_lines, real_lines, write_ndjson};
 use std::io::Write;
 use std::path::Path;
 
 /// Returns the producer, the summary and a digest of all batches.
-fn import(path: &Path) -> (String, Summary, blake3::Hash) {
+fn import(path: &Path) -> (String, SourceSummary, blake3::Hash) {
     let mut source = ImportSource::open(Input::File(path.to_owned()), &ImportOptions::default(), &mut |_| {}).unwrap();
     assert_eq!(source.format(), Format::Ndjson);
     let mut hasher = blake3::Hasher::new();

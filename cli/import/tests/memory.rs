@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
-use siltstone_import::{ImportOptions, ImportSource, Input, RefusalReason, SourceId};
+use siltstone_import::{ImportOptions, ImportSource, Input, LineRejectionReason, SourceId};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::io::{self, Read};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -38,7 +38,7 @@ fn import(stream: impl Read + Send + 'static) -> (u64, u64, usize) {
     let input = Input::Stream { name: "stream.jsonl".into(), id: SourceId::Given("x".into()), stream: Box::new(stream) };
     let mut source = ImportSource::open(input, &ImportOptions::default(), &mut |_| {}).unwrap();
     while source.next_batch().unwrap().is_some() {}
-    let too_long = source.summary().refused.counts().get(&RefusalReason::LineTooLong).copied().unwrap_or(0);
+    let too_long = source.summary().refused.counts().get(&LineRejectionReason::LineTooLong).copied().unwrap_or(0);
     (source.summary().entries, too_long, PEAK_BYTES.load(Ordering::Relaxed) - before)
 }
 

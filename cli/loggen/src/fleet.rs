@@ -1,9 +1,9 @@
 //! Pod lifetimes, and the lines written when pods start and stop.
 
-use crate::catalog::{Kind, ScriptLines, Section, ServiceId, ServiceSpec, service_id, services};
+use crate::catalog::{WorkloadKind, ScriptLines, Section, ServiceId, ServiceSpec, service_id, services};
 use crate::incident::PlacedIncident;
 use crate::rng::Rng;
-use crate::template::{Place, push_base32};
+use crate::template::{PodInfo, push_base32};
 
 /// The delay between two pods in a rollout, if the run is long enough.
 const ROLLOUT_STEP_US: i64 = 25 * 1_000_000;
@@ -22,7 +22,7 @@ pub(crate) struct Lifecycle {
 /// All pods of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Fleet {
-    pub(crate) places: Vec<Place>,
+    pub(crate) places: Vec<PodInfo>,
     /// The currently running pods of each workload.
     pub(crate) running: Vec<Vec<usize>>,
     changes: Vec<Change>,
@@ -46,7 +46,7 @@ impl Fleet {
         let mut builder = Builder::new(seed);
         let step_us = ROLLOUT_STEP_US.min(span_us / 2_000).max(1);
         for (service, spec) in services().iter().enumerate() {
-            if spec.kind == Kind::Deployment && spec.is_instrumented && builder.rng.permille(450) {
+            if spec.kind == WorkloadKind::Deployment && spec.is_instrumented && builder.rng.permille(450) {
                 let time_us = start_us + builder.rng.below(span_us.unsigned_abs() * 9 / 10) as i64;
                 builder.rollout(service, time_us, step_us, 1);
             }
@@ -77,7 +77,7 @@ impl Fleet {
 
 struct Builder {
     rng: Rng,
-    places: Vec<Place>,
+    places: Vec<PodInfo>,
     running: Vec<Vec<usize>>,
     /// The patch version of each workload's newest pods.
     patches: Vec<u32>,
@@ -106,7 +106,7 @@ impl Builder {
 
     fn replica_set(&mut self, spec: &ServiceSpec) -> String {
         let mut name = spec.name.to_owned();
-        if spec.kind == Kind::Deployment {
+        if spec.kind == WorkloadKind::Deployment {
             name.push('-');
             let length = self.rng.between(8, 10) as usize;
             push_base32(&mut name, &mut self.rng, length);
@@ -118,11 +118,11 @@ impl Builder {
         let spec = &services()[service];
         let mut pod = format!("{replica_set}-");
         match spec.kind {
-            Kind::StatefulSet => pod.push_str(&slot.to_string()),
-            Kind::Deployment | Kind::DaemonSet => push_base32(&mut pod, &mut self.rng, 5),
+            WorkloadKind::StatefulSet => pod.push_str(&slot.to_string()),
+            WorkloadKind::Deployment | WorkloadKind::DaemonSet => push_base32(&mut pod, &mut self.rng, 5),
         }
-        let node = if spec.kind == Kind::DaemonSet { node(slot) } else { node(self.rng.below(crate::catalog::NODES as u64) as usize) };
-        self.places.push(Place {
+        let node = if spec.kind == WorkloadKind::DaemonSet { node(slot) } else { node(self.rng.below(crate::catalog::NODES as u64) as usize) };
+        self.places.push(PodInfo {
             pod,
             replica_set: replica_set.to_owned(),
             node,
@@ -156,7 +156,7 @@ impl Builder {
     fn evict(&mut self, time_us: i64, step_us: i64) {
         let on_node = |builder: &Self, pod: usize| builder.places[pod].node == builder.bad_node;
         let mut evicted: Vec<(ServiceId, usize)> = Vec::new();
-        for (service, spec) in services().iter().enumerate().filter(|(_, spec)| spec.kind == Kind::Deployment && spec.is_instrumented) {
+        for (service, spec) in services().iter().enumerate().filter(|(_, spec)| spec.kind == WorkloadKind::Deployment && spec.is_instrumented) {
             evicted.extend((0..spec.replicas).filter(|slot| on_node(self, self.running_at(service, *slot, time_us))).map(|slot| (service, slot)));
         }
         for (at, (service, slot)) in evicted.into_iter().take(3).enumerate() {

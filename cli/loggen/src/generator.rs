@@ -3,7 +3,7 @@
 //! A spawn is a housekeeping line, a line of a wave, or a request with all its lines. Later lines wait in a heap until they are due. The load
 //! model schedules the next spawn by line count, so a request that writes five lines advances it by five.
 
-use crate::catalog::{Kind, RequestSpec, ScriptLines, Section, Sections, ServiceId, requests, services};
+use crate::catalog::{WorkloadKind, RequestSpec, ScriptLines, Section, WorkloadMessages, ServiceId, requests, services};
 use crate::config::Config;
 use crate::entry::{AttributeValue, LogEntry};
 use crate::event::{Event, RequestEvent};
@@ -11,8 +11,8 @@ use crate::fleet::{Fleet, Lifecycle};
 use crate::incident::{Incident, PlacedIncident};
 use crate::load::Load;
 use crate::rng::{Rng, mix};
-use crate::stamp::Stamper;
-use crate::template::{Facts, Request, Scene, push_trace};
+use crate::stamp::TimestampFormatter;
+use crate::template::{RunConstants, Request, RenderContext, push_trace};
 use std::collections::BinaryHeap;
 
 /// The baseline request failure rate, per mille.
@@ -41,15 +41,15 @@ pub struct Generator {
     load: Load,
     fleet: Fleet,
     incidents: Vec<PlacedIncident>,
-    messages: Vec<Sections>,
+    messages: Vec<WorkloadMessages>,
     requests: Vec<RequestSpec>,
     /// Cumulative weights of the workloads, followed by the request kinds.
     weights: Vec<u64>,
     waiting: BinaryHeap<Event>,
     /// Rollout and incident lines with fixed times, the earliest last.
     scripted: Vec<Event>,
-    facts: Facts,
-    stamper: Stamper,
+    facts: RunConstants,
+    stamper: TimestampFormatter,
     scratch: String,
 }
 
@@ -63,7 +63,7 @@ impl Generator {
         let incidents = PlacedIncident::place_all(config.seed, start_us, span_us);
         let (fleet, lifecycles) = Fleet::new(config.seed, start_us, span_us, &incidents);
         let load = Load::new(config.seed, start_us, span_us, &incidents);
-        let messages = services().iter().map(|service| Sections::read(service.messages).expect("a test parses all messages")).collect();
+        let messages = services().iter().map(|service| WorkloadMessages::read(service.messages).expect("a test parses all messages")).collect();
         let requests = requests();
         let mut sum = 0;
         let all_weights = services().iter().map(|service| service.weight).chain(requests.iter().map(|request| request.weight * REQUEST_SCALE));
@@ -75,7 +75,7 @@ impl Generator {
             .collect();
         let certificate = incidents.iter().find(|incident| incident.spec.name == "payment-certificate-expired");
         let certificate_end_us = certificate.map_or(start_us, |incident| incident.start_us);
-        let facts = Facts { bad_node: fleet.bad_node.clone(), certificate_end_us, certificate_new_us: certificate_end_us + 90 * 86_400 * 1_000_000 };
+        let facts = RunConstants { bad_node: fleet.bad_node.clone(), certificate_end_us, certificate_new_us: certificate_end_us + 90 * 86_400 * 1_000_000 };
         let mut generator = Self {
             rng: Rng::fork(config.seed, 4),
             end_us,
@@ -93,7 +93,7 @@ impl Generator {
             waiting: BinaryHeap::new(),
             scripted: Vec::new(),
             facts,
-            stamper: Stamper::new(),
+            stamper: TimestampFormatter::new(),
             scratch: String::new(),
         };
         generator.script(&lifecycles, config.lines);
@@ -198,7 +198,7 @@ impl Generator {
                 let pod = self.fleet.running[service][[0, 2][self.rng.below(2) as usize]];
                 (pod, pod)
             }
-            Section::Disk if services()[service].kind == Kind::DaemonSet => {
+            Section::Disk if services()[service].kind == WorkloadKind::DaemonSet => {
                 let on_node = |pod: &usize| self.fleet.places[*pod].node == self.fleet.bad_node;
                 let pod = self.fleet.running[service].iter().copied().find(on_node);
                 (pod.unwrap_or(self.fleet.running[service][0]), self.any_pod())
@@ -313,7 +313,7 @@ impl Generator {
         });
         let noise = Rng::new(mix(event.seed ^ mix(event.order)));
         let subject = &self.fleet.places[event.subject];
-        let mut scene = Scene { time_us: event.time_us, seed: event.seed, noise, place, subject, request, facts: &self.facts };
+        let mut scene = RenderContext { time_us: event.time_us, seed: event.seed, noise, place, subject, request, facts: &self.facts };
 
         entry.timestamp_ms = event.time_us.div_euclid(1_000);
         entry.severity = message.severity;

@@ -77,7 +77,7 @@ impl TimeFormat {
 
 /// Formats timestamps. Caches the last formatted second, because lines arrive nearly in order.
 #[derive(Clone, Debug)]
-pub(crate) struct Stamper {
+pub(crate) struct TimestampFormatter {
     second: i64,
     /// `2026-01-02`
     date: String,
@@ -86,7 +86,7 @@ pub(crate) struct Stamper {
     month: &'static str,
 }
 
-impl Stamper {
+impl TimestampFormatter {
     pub(crate) fn new() -> Self {
         let mut stamper = Self { second: i64::MIN, date: String::new(), clock: String::new(), month: MONTHS[0] };
         stamper.take_apart(0);
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn every_format_is_written_as_its_comment_says() {
-        let mut stamper = Stamper::new();
+        let mut stamper = TimestampFormatter::new();
         for (name, expected) in [
             ("iso", "2026-01-02T03:04:05.123Z"),
             ("isosec", "2026-01-02T03:04:05Z"),

@@ -13,7 +13,7 @@ use std::ffi::{OsStr, OsString};
 const QUERY: &str = "query";
 
 /// Rewrites the command line so that clap parses the query correctly.
-pub(crate) fn with_query_behind(command: &Command, args: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
+pub(crate) fn move_query_to_end(command: &Command, args: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     let mut command = command.clone();
     // Propagates global options to the subcommands.
     command.build();
@@ -98,7 +98,7 @@ mod tests {
 
     fn parsed(line: &[&str]) -> Result<Cli, clap::Error> {
         let args = ["siltstone"].iter().chain(line).map(OsString::from);
-        Cli::try_parse_from(with_query_behind(&Cli::command(), args))
+        Cli::try_parse_from(move_query_to_end(&Cli::command(), args))
     }
 
     fn query(line: &[&str]) -> String {
@@ -187,7 +187,7 @@ mod tests {
     fn other_commands_are_read_as_they_are() {
         for line in [&["import", "-", "--format", "text", "-n", "x"][..], &["model", "use", "x"], &["status", "-o", "json"], &["search", "-h"]] {
             let args: Vec<OsString> = ["siltstone"].iter().chain(line).map(OsString::from).collect();
-            assert_eq!(with_query_behind(&Cli::command(), args.clone()), args);
+            assert_eq!(move_query_to_end(&Cli::command(), args.clone()), args);
         }
     }
 }

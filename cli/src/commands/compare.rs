@@ -15,14 +15,14 @@ const QUERY_WIDTH: usize = 48;
 /// A query with relevance grades for patterns: 2 is relevant, 1 is related, 0 is irrelevant.
 #[derive(Clone, PartialEq, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Judged {
+struct JudgedQuery {
     query: String,
     #[serde(default)]
     judged: BTreeMap<String, u32>,
 }
 
 /// The comparison of two models' results for one query.
-struct Compared {
+struct QueryComparison {
     query: String,
     /// The fraction of patterns that appear in both results.
     overlap: f64,
@@ -46,7 +46,7 @@ pub(super) async fn compare(args: &ModelCompareArgs, screen: &mut Screen) -> Res
         }
         let is_judged = query.judged.values().any(|grade| *grade > 0);
         let quality = is_judged.then(|| answers.each_ref().map(|answer| ndcg(answer, &query.judged, args.limit as usize)));
-        compared.push(Compared { overlap: overlap(&answers), quality, query: query.query });
+        compared.push(QueryComparison { overlap: overlap(&answers), quality, query: query.query });
     }
     print(args, &compared, screen)
 }
@@ -67,12 +67,12 @@ fn overlap(answers: &[Vec<String>; 2]) -> f64 {
     if most == 0 { 1.0 } else { left.intersection(&right).count() as f64 / most as f64 }
 }
 
-fn parse(text: &str) -> Result<Vec<Judged>, (usize, String)> {
+fn parse(text: &str) -> Result<Vec<JudgedQuery>, (usize, String)> {
     let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty());
     lines
         .map(|(number, line)| match line.trim_start().starts_with('{') {
             true => serde_json::from_str(line).map_err(|error| (number, error.to_string())),
-            false => Ok(Judged { query: line.trim().to_owned(), judged: BTreeMap::new() }),
+            false => Ok(JudgedQuery { query: line.trim().to_owned(), judged: BTreeMap::new() }),
         })
         .collect()
 }
@@ -89,7 +89,7 @@ fn ndcg(answer: &[String], judged: &BTreeMap<String, u32>, limit: usize) -> f64 
     if ideal == 0.0 { 0.0 } else { found / ideal }
 }
 
-fn print(args: &ModelCompareArgs, compared: &[Compared], screen: &mut Screen) -> Result<(), Failure> {
+fn print(args: &ModelCompareArgs, compared: &[QueryComparison], screen: &mut Screen) -> Result<(), Failure> {
     let overlap = compared.iter().map(|query| query.overlap).sum::<f64>() / compared.len() as f64;
     let judged: Vec<[f64; 2]> = compared.iter().filter_map(|query| query.quality).collect();
     let mean = |at: usize| judged.iter().map(|quality| quality[at]).sum::<f64>() / judged.len().max(1) as f64;

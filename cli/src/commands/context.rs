@@ -2,7 +2,7 @@
 
 use crate::client::Client;
 use crate::failure::Failure;
-use crate::output::table::Item;
+use crate::output::table::TableItem;
 use siltstone_client::neighbours;
 use siltstone_proto::v1::{Order, Row};
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,12 +11,12 @@ use std::collections::{BTreeMap, BTreeSet};
 type Block = BTreeMap<(i64, u64), Row>;
 
 /// Matches with their context, grouped into blocks. Each entry appears once: matches with overlapping context share a block.
-pub(super) struct Surrounded {
+pub(super) struct MatchContext {
     matches: BTreeSet<u64>,
     blocks: Vec<Block>,
 }
 
-impl Surrounded {
+impl MatchContext {
     /// Fetches the context of each match. Blocks are ordered by their first match.
     pub(super) async fn ask(client: &Client, matches: &[Row], count: u32, min_commit: &str) -> Result<Self, Failure> {
         let mut surrounded = Self { matches: matches.iter().map(|row| row.address).collect(), blocks: Vec::new() };
@@ -47,13 +47,13 @@ impl Surrounded {
     }
 
     /// Returns all blocks in order, separated by gaps.
-    pub(super) fn items(&self) -> Vec<Item<'_>> {
+    pub(super) fn items(&self) -> Vec<TableItem<'_>> {
         let mut items = Vec::new();
         for block in &self.blocks {
             if !items.is_empty() {
-                items.push(Item::Gap);
+                items.push(TableItem::Gap);
             }
-            items.extend(block.values().map(|row| if self.matches.contains(&row.address) { Item::Match(row) } else { Item::Near(row) }));
+            items.extend(block.values().map(|row| if self.matches.contains(&row.address) { TableItem::Match(row) } else { TableItem::Near(row) }));
         }
         items
     }
@@ -67,18 +67,18 @@ mod tests {
         Row { address, timestamp_ns: 100 - address as i64 % 2, ..Row::default() }
     }
 
-    fn shown(surrounded: &Surrounded) -> String {
+    fn shown(surrounded: &MatchContext) -> String {
         let shown = surrounded.items().into_iter().map(|item| match item {
-            Item::Match(row) => format!("{}!", row.address),
-            Item::Near(row) | Item::Row(row) => row.address.to_string(),
-            Item::Gap => "--".to_owned(),
+            TableItem::Match(row) => format!("{}!", row.address),
+            TableItem::Near(row) | TableItem::Row(row) => row.address.to_string(),
+            TableItem::Gap => "--".to_owned(),
         });
         shown.collect::<Vec<_>>().join(" ")
     }
 
     #[test]
     fn matches_that_share_entries_share_a_block_and_no_entry_is_there_twice() {
-        let mut surrounded = Surrounded { matches: [40, 20, 24].into(), blocks: Vec::new() };
+        let mut surrounded = MatchContext { matches: [40, 20, 24].into(), blocks: Vec::new() };
         for block in [[38, 40, 42], [18, 20, 22], [22, 24, 26]] {
             surrounded.add(block.map(row).into());
         }

@@ -1,7 +1,7 @@
 //! `siltstone demo`: generates and imports sample logs, runs example queries of each kind, and keeps serving.
 
 use super::dev;
-use super::import::{Ended, Patience, Progress, SERVER_PATIENCE, Sent, Stop, Way, connect_patiently, send_source};
+use super::import::{SourceResult, ImportRetryPolicy, ImportProgress, SERVER_WAIT_TIMEOUT, WriteTotals, StopSignal, SendOptions, connect_with_retries, send_source};
 use super::query;
 use crate::args::{
     CollapseArg, CountArgs, DemoArgs, DevArgs, HistogramArgs, OrderArg, Output, PatternsArgs, QueryArgs, RowArgs, SearchArgs, ServerArgs, StatusArgs,
@@ -35,7 +35,7 @@ pub(crate) async fn demo(args: &DemoArgs, clock: &dyn Clock, screen: &mut Screen
     let running = dev::start(&DevArgs::new(args.data.clone(), args.listen)).await?;
     let (outcome, is_stopped) = tokio::select! {
         outcome = show(args, &config, &running, clock, screen) => (outcome, false),
-        _ = siltstone_node::told_to_stop() => (Ok(()), true),
+        _ = siltstone_node::wait_for_stop_signal() => (Ok(()), true),
     };
     if outcome.is_err() || args.once || is_stopped {
         running.shutdown().await;
@@ -48,7 +48,7 @@ pub(crate) async fn demo(args: &DemoArgs, clock: &dyn Clock, screen: &mut Screen
 async fn show(args: &DemoArgs, config: &Config, running: &Process, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
     let server = ServerArgs { server: running.grpc.to_string(), ca: None, caller: TokenArgs::default(), certificate: None };
     let shell = Shell::new(running);
-    let client = connect_patiently(&server).await?;
+    let client = connect_with_retries(&server).await?;
     let incidents = Generator::new(config).incidents();
     let Some(incident) = incidents.iter().find(|incident| incident.name.contains("postgres")).or(incidents.first()) else {
         return Err(Failure::failed("cannot run the examples: the sample logs contain no incident"));
@@ -106,16 +106,16 @@ async fn fill(args: &DemoArgs, config: &Config, client: &Client, screen: &mut Sc
     written.map_err(|error| Failure::failed(format!("failed to write the sample logs: {error}")))??;
     let name = path.display().to_string();
     let source = tokio::task::spawn_blocking(move || {
-        let mut progress = Progress::new(&name);
+        let mut progress = ImportProgress::new(&name);
         let opened = ImportSource::open(Input::File(path), &ImportOptions::default(), &mut |hashed| progress.hashed(&hashed));
         opened.map(|source| (source, progress))
     });
     let opened = source.await.map_err(|error| Failure::failed(format!("failed to read the sample logs: {error}")))?;
     let (source, progress) = opened.map_err(|error| Failure::failed(error.to_string()))?;
     let started = std::time::Instant::now();
-    let mut sent = Sent::default();
-    let way = Way { client: client.clone(), in_flight: 32, patience: Patience(SERVER_PATIENCE), stop: Stop::default() };
-    let Ended { read: summary, failure, .. } = send_source(&way, source, None, progress, &mut sent).await;
+    let mut sent = WriteTotals::default();
+    let way = SendOptions { client: client.clone(), in_flight: 32, patience: ImportRetryPolicy(SERVER_WAIT_TIMEOUT), stop: StopSignal::default() };
+    let SourceResult { read: summary, failure, .. } = send_source(&way, source, None, progress, &mut sent).await;
     if let Some(failure) = failure {
         return Err(failure);
     }

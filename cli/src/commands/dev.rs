@@ -64,7 +64,7 @@ pub(super) fn fitted(mut node: NodeConfig, ports: &PortArgs) -> NodeConfig {
 
 /// Parses an object store location.
 pub(super) fn store(text: &str) -> Result<ObjectStoreConfig, Failure> {
-    text.parse().map_err(|error: siltstone_store::ConfigError| Failure::usage(error.to_string()))
+    text.parse().map_err(|error: siltstone_store::StoreConfigError| Failure::usage(error.to_string()))
 }
 
 /// Builds the client configuration for the metadata group at the given addresses.

@@ -10,7 +10,7 @@ use crate::output::{Screen, printable};
 use clap::builder::Resettable;
 use clap::{Arg, Args, Parser, Subcommand};
 use siltstone_core::{Clock, ErrorKind};
-use siltstone_operator::kubectl::{Forward, KubectlError, Kubernetes, KubernetesArgs, Opened};
+use siltstone_operator::kubectl::{Forward, KubectlError, Kubernetes, KubernetesArgs, ForwardedCluster};
 use siltstone_tls::{Authorities, ClientFiles};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
@@ -124,15 +124,15 @@ pub(crate) async fn kubectl(args: KubectlArgs, clock: &dyn Clock, screen: &mut S
             tail::tail(&args, clock, screen).await
         }
         KubectlCommand::Cost(mut args) => {
-            let _open = lead_calls(&kubernetes, &mut args.server).await?;
+            let _open = forward_requests(&kubernetes, &mut args.server).await?;
             cost::cost(&args, clock, screen).await
         }
         KubectlCommand::Web(mut args) => {
-            let _open = lead_calls(&kubernetes, &mut args.server).await?;
+            let _open = forward_requests(&kubernetes, &mut args.server).await?;
             web(&args, screen).await
         }
         KubectlCommand::Mcp(mut server) => {
-            let _open = lead_calls(&kubernetes, &mut server).await?;
+            let _open = forward_requests(&kubernetes, &mut server).await?;
             mcp::mcp(&server).await
         }
         KubectlCommand::Explain(mut args) => {
@@ -156,11 +156,11 @@ async fn lead(kubernetes: &Kubernetes, query: &mut QueryArgs) -> Result<Forward,
     if query.namespace.is_empty() {
         query.namespace.push(kubernetes.namespace().to_owned());
     }
-    lead_calls(kubernetes, &mut query.server).await
+    forward_requests(kubernetes, &mut query.server).await
 }
 
 /// Like `lead`, for any request.
-async fn lead_calls(kubernetes: &Kubernetes, server: &mut ServerArgs) -> Result<Forward, Failure> {
+async fn forward_requests(kubernetes: &Kubernetes, server: &mut ServerArgs) -> Result<Forward, Failure> {
     if !server.server.is_empty() || server.ca.is_some() {
         return Err(Failure::usage(
             "the kubectl plugin connects through the API server; to use --server or --ca, run: siltstone search --server ADDR",
@@ -169,7 +169,7 @@ async fn lead_calls(kubernetes: &Kubernetes, server: &mut ServerArgs) -> Result<
     if server.caller.token.is_none() && server.caller.token_file.is_none() {
         server.caller.token = Some(kubernetes.token().await?);
     }
-    let Opened { forward, authorities, tls_name } = kubernetes.open().await?;
+    let ForwardedCluster { forward, authorities, tls_name } = kubernetes.open().await?;
     server.server = format!("https://{}", forward.address);
     server.certificate = Some(ClientFiles { authorities: Authorities::Pem(authorities.into_bytes()), identity: None, server_name: Some(tls_name) });
     Ok(forward)

@@ -12,7 +12,7 @@ pub(crate) mod kubectl;
 pub(crate) mod load;
 pub(crate) mod mcp;
 pub(crate) mod model;
-mod place;
+mod location;
 pub(crate) mod query;
 pub(crate) mod retention;
 pub(crate) mod shard;

@@ -1,11 +1,11 @@
 //! search, count, patterns, histogram, explain.
 
-use super::context::Surrounded;
+use super::context::MatchContext;
 use super::{spec_of, spec_with_vectors, time_of};
 use crate::args::{CountArgs, CountByArgs, HistogramArgs, OrderArg, Output, PatternsArgs, SearchArgs};
 use crate::client::{Client, connect};
 use crate::failure::Failure;
-use crate::output::table::{Item, Table};
+use crate::output::table::{TableItem, Table};
 use crate::output::{self, Screen};
 use crate::similar::similar;
 use siltstone_core::Clock;
@@ -20,7 +20,7 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
     let spec = spec_with_vectors(&args.query, &args.vectors, clock)?;
     let order = match args.order {
         // Interactive users usually want the latest entries. The default order for scripts stays as it was released.
-        None if output == Output::Table && is_words_alone(&spec, clock) => Order::Newest,
+        None if output == Output::Table && is_keyword_query(&spec, clock) => Order::Newest,
         None => Order::Unspecified,
         Some(OrderArg::Best) => Order::Best,
         Some(OrderArg::Newest) => Order::Newest,
@@ -35,12 +35,12 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
     };
     let client = connect(&args.query.server).await?;
     let mut answer = client.search().search(request).await?.into_inner();
-    name_similar(&client, output, answer.info.as_mut()).await;
+    suggest_namespaces(&client, output, answer.info.as_mut()).await;
     let surrounded = match args.around {
         0 => None,
-        count => Some(Surrounded::ask(&client, &answer.rows, count, &spec.min_commit).await?),
+        count => Some(MatchContext::ask(&client, &answer.rows, count, &spec.min_commit).await?),
     };
-    let items = surrounded.as_ref().map_or_else(|| answer.rows.iter().map(Item::Row).collect(), Surrounded::items);
+    let items = surrounded.as_ref().map_or_else(|| answer.rows.iter().map(TableItem::Row).collect(), MatchContext::items);
     let mut table = Table::new(screen.look, args.query.namespace_count(), args.rows.fields.clone());
     // Leave room for the summary and the next prompt.
     let height = screen.look.height.saturating_sub(2);
@@ -58,15 +58,15 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
 }
 
 /// Whether a query has no ranking of its own: it is not a question, a `near:` query or a vector search.
-fn is_words_alone(spec: &QuerySpec, clock: &dyn Clock) -> bool {
-    spec.vector.is_none() && !siltstone_query::is_by_meaning(&spec.query, clock.now_ns())
+fn is_keyword_query(spec: &QuerySpec, clock: &dyn Clock) -> bool {
+    spec.vector.is_none() && !siltstone_query::is_semantic_query(&spec.query, clock.now_ns())
 }
 
 pub(crate) async fn count(args: &CountArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
     let request = CountRequest { spec: Some(spec_with_vectors(&args.query, &args.vectors, clock)?) };
     let client = connect(&args.query.server).await?;
     let mut answer = client.search().count(request).await?.into_inner();
-    name_similar(&client, args.query.output, answer.info.as_mut()).await;
+    suggest_namespaces(&client, args.query.output, answer.info.as_mut()).await;
     output::count::print(screen, args.query.output, &answer)
 }
 
@@ -75,7 +75,7 @@ pub(crate) async fn count_by(args: &CountByArgs, clock: &dyn Clock, screen: &mut
     let request = CountByRequest { spec: Some(spec_with_vectors(query, vectors, clock)?), field: field.clone(), limit: args.limit, step_ns: None };
     let client = connect(&query.server).await?;
     let mut answer = client.search().count_by(request).await?.into_inner();
-    name_similar(&client, query.output, answer.info.as_mut()).await;
+    suggest_namespaces(&client, query.output, answer.info.as_mut()).await;
     output::count::print_values(screen, query.output, field, &answer)?;
     output::remarks_for_scripts(screen, query.output, answer.info.as_ref())
 }
@@ -85,7 +85,7 @@ async fn changes(args: &PatternsArgs, clock: &dyn Clock, screen: &mut Screen) ->
     let request = ChangesRequest { spec: Some(spec_of(&args.query, clock)?), new_since_ns, limit: args.limit, all_patterns: false };
     let client = connect(&args.query.server).await?;
     let mut answer = client.search().changes(request).await?.into_inner();
-    name_similar(&client, args.query.output, answer.info.as_mut()).await;
+    suggest_namespaces(&client, args.query.output, answer.info.as_mut()).await;
     output::changes::print(screen, args.query.output, &answer)?;
     output::remarks_for_scripts(screen, args.query.output, answer.info.as_ref())
 }
@@ -101,7 +101,7 @@ pub(crate) async fn patterns(args: &PatternsArgs, clock: &dyn Clock, screen: &mu
     let request = PatternsRequest { spec: Some(spec), limit: args.limit };
     let client = connect(&args.query.server).await?;
     let mut answer = client.search().patterns(request).await?.into_inner();
-    name_similar(&client, args.query.output, answer.info.as_mut()).await;
+    suggest_namespaces(&client, args.query.output, answer.info.as_mut()).await;
     output::patterns::print(screen, args.query.output, &answer)
 }
 
@@ -121,7 +121,7 @@ pub(crate) async fn histogram(args: &HistogramArgs, clock: &dyn Clock, screen: &
     let request = HistogramRequest { spec: Some(spec_of(&args.query, clock)?), step_ns };
     let client = connect(&args.query.server).await?;
     let mut answer = client.search().histogram(request).await?.into_inner();
-    name_similar(&client, args.query.output, answer.info.as_mut()).await;
+    suggest_namespaces(&client, args.query.output, answer.info.as_mut()).await;
     output::histogram::print(screen, args.query.output, &answer)
 }
 
@@ -129,7 +129,7 @@ pub(crate) async fn explain(args: &CountArgs, clock: &dyn Clock, screen: &mut Sc
     let request = ExplainRequest { spec: Some(spec_with_vectors(&args.query, &args.vectors, clock)?) };
     let client = connect(&args.query.server).await?;
     let mut answer = client.search().explain(request).await?.into_inner();
-    name_similar(&client, args.query.output, answer.info.as_mut()).await;
+    suggest_namespaces(&client, args.query.output, answer.info.as_mut()).await;
     if args.query.output == Output::Json {
         return screen.json(&siltstone_render::explain_json(&answer));
     }
@@ -144,7 +144,7 @@ pub(crate) async fn explain(args: &CountArgs, clock: &dyn Clock, screen: &mut Sc
 }
 
 /// Adds "did you mean" hints for unknown namespaces, except to JSON output. This takes an extra request, so it is done only if a name is unknown.
-pub(super) async fn name_similar(client: &Client, output: Output, info: Option<&mut AnswerInfo>) {
+pub(super) async fn suggest_namespaces(client: &Client, output: Output, info: Option<&mut AnswerInfo>) {
     let Some(info) = info.filter(|_| output != Output::Json) else { return };
     // Newer servers add this hint themselves.
     info.unknown_namespaces.retain(|name| !info.hints.iter().any(|hint| hint.starts_with(&format!("there is no namespace {name:?}:"))));

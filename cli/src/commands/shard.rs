@@ -3,7 +3,7 @@
 //! An entry may only refer to a bucket, so that no log line can make this command read a local file. Local files are read only when the user
 //! names them.
 
-use super::place::{BucketArgs, Place};
+use super::location::{BucketArgs, InputLocation};
 use crate::args::ServerArgs;
 use crate::client::connect;
 use crate::failure::Failure;
@@ -11,7 +11,7 @@ use clap::{Args, Subcommand};
 use siltstone_import::decompressed;
 use siltstone_proto::v1::value::Kind;
 use siltstone_proto::v1::{Order, QuerySpec, Row, SearchRequest, VectorQuery};
-use siltstone_store::{ForeignUri, Pieces};
+use siltstone_store::{ForeignUri, ForeignObjectReader};
 use std::fs::File;
 use std::io::{self, BufWriter, Cursor, Read, Write};
 use std::os::fd::AsFd;
@@ -55,12 +55,12 @@ pub(crate) async fn shard(command: &ShardCommand) -> Result<(), Failure> {
 
 async fn get(args: &ShardGetArgs) -> Result<(), Failure> {
     let place = match address_of(&args.shard) {
-        Some(address) => Place::Bucket(uri_at(args, address).await?),
-        None => Place::of_typed(&args.shard)?,
+        Some(address) => InputLocation::Bucket(uri_at(args, address).await?),
+        None => InputLocation::of_typed(&args.shard)?,
     };
     let uri = match place {
-        Place::Bucket(uri) => uri,
-        Place::Local(path) => {
+        InputLocation::Bucket(uri) => uri,
+        InputLocation::Local(path) => {
             let file = File::open(&path).map_err(|error| Failure::failed(format!("failed to open {}: {error}", path.display())))?;
             return write(&args.shard, Box::new(file), args.raw).await;
         }
@@ -69,7 +69,7 @@ async fn get(args: &ShardGetArgs) -> Result<(), Failure> {
     let size = bucket.size(&uri.key).await?;
     let (sender, pieces) = mpsc::channel(PIECES_WAITING);
     let fetching = tokio::spawn(send_pieces(bucket.read(&uri.key, size), sender));
-    let written = write(&uri.to_string(), Box::new(Arriving { pieces, piece: Cursor::default() }), args.raw).await;
+    let written = write(&uri.to_string(), Box::new(PieceReader { pieces, piece: Cursor::default() }), args.raw).await;
     // An interrupted download looks like corruption to the decompressor, so report the download error first.
     fetching.await.map_err(|error| Failure::failed(format!("failed to read {uri}: {error}")))??;
     written
@@ -118,7 +118,7 @@ fn uri_of(row: &Row) -> Result<ForeignUri, Failure> {
     })
 }
 
-async fn send_pieces(mut pieces: Pieces, sender: mpsc::Sender<Vec<u8>>) -> Result<(), Failure> {
+async fn send_pieces(mut pieces: ForeignObjectReader, sender: mpsc::Sender<Vec<u8>>) -> Result<(), Failure> {
     while let Some(piece) = pieces.next().await? {
         // The output task has stopped and reports its own error.
         if sender.send(piece.into()).await.is_err() {
@@ -129,12 +129,12 @@ async fn send_pieces(mut pieces: Pieces, sender: mpsc::Sender<Vec<u8>>) -> Resul
 }
 
 /// Adapts a stream of pieces to a blocking reader.
-struct Arriving {
+struct PieceReader {
     pieces: mpsc::Receiver<Vec<u8>>,
     piece: Cursor<Vec<u8>>,
 }
 
-impl Read for Arriving {
+impl Read for PieceReader {
     fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
         loop {
             let read = self.piece.read(to)?;
@@ -202,7 +202,7 @@ mod tests {
         }
         drop(sender);
         let mut text = String::new();
-        Arriving { pieces, piece: Cursor::default() }.read_to_string(&mut text).unwrap();
+        PieceReader { pieces, piece: Cursor::default() }.read_to_string(&mut text).unwrap();
         assert_eq!(text, "abc");
     }
 }

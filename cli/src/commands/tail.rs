@@ -1,11 +1,11 @@
 //! `siltstone tail`: streams entries as they arrive, and resumes after a server restart.
 
-use super::query::name_similar;
+use super::query::suggest_namespaces;
 use super::spec_of;
 use crate::args::{Output, TailArgs};
 use crate::client::{Client, connect, try_connect};
 use crate::failure::Failure;
-use crate::output::table::{Item, Table};
+use crate::output::table::{TableItem, Table};
 use crate::output::{self, Screen};
 use siltstone_core::{Clock, ErrorKind};
 use siltstone_proto::v1::{ExplainRequest, Order, QuerySpec, Row, SearchRequest, TailRequest, TailResponse};
@@ -32,10 +32,10 @@ pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen
     if output == Output::Table {
         // Tail responses carry no hints about the query, so get them from an explain request.
         let mut explained = client.search().explain(ExplainRequest { spec: Some(spec.clone()) }).await?.into_inner();
-        name_similar(&client, output, explained.info.as_mut()).await;
+        suggest_namespaces(&client, output, explained.info.as_mut()).await;
         explained.info.iter().for_each(|info| output::remarks(screen, info));
     }
-    let mut shower = Shower { screen, output, table, shown: Shown::new(clock.now_ns()) };
+    let mut shower = TailPrinter { screen, output, table, shown: ShownRows::new(clock.now_ns()) };
     let mut has_begun = args.backlog == 0;
     // Use one listener for the whole loop: a new one would miss a Ctrl-C that arrived while entries were being printed.
     let mut interrupted = std::pin::pin!(tokio::signal::ctrl_c());
@@ -68,7 +68,7 @@ pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen
 }
 
 /// Reconnects as soon as the server is available, and shows the entries that arrived in the meantime.
-async fn resume(args: &TailArgs, spec: &QuerySpec, shower: &mut Shower<'_>) -> Result<Streaming<TailResponse>, Failure> {
+async fn resume(args: &TailArgs, spec: &QuerySpec, shower: &mut TailPrinter<'_>) -> Result<Streaming<TailResponse>, Failure> {
     loop {
         match missed(args, spec, &shower.shown).await? {
             Some((stream, mut rows)) => {
@@ -86,7 +86,7 @@ async fn resume(args: &TailArgs, spec: &QuerySpec, shower: &mut Shower<'_>) -> R
 
 /// Opens a new tail and fetches the newest entries since the last one shown. The tail is opened first so that there is no gap between the two.
 /// Returns `None` while the server is unavailable.
-async fn missed(args: &TailArgs, spec: &QuerySpec, shown: &Shown) -> Result<Option<(Streaming<TailResponse>, Vec<Row>)>, Failure> {
+async fn missed(args: &TailArgs, spec: &QuerySpec, shown: &ShownRows) -> Result<Option<(Streaming<TailResponse>, Vec<Row>)>, Failure> {
     let client: Client = match try_connect(&args.query.server).await {
         Ok(client) => client,
         Err(error) if matches!(error.kind(), ErrorKind::Unavailable) => return Ok(None),
@@ -112,16 +112,16 @@ fn is_away(status: &Status) -> bool {
 }
 
 /// Prints rows, skipping duplicates.
-struct Shower<'s> {
+struct TailPrinter<'s> {
     screen: &'s mut Screen,
     output: Output,
     table: Table,
-    shown: Shown,
+    shown: ShownRows,
 }
 
-impl Shower<'_> {
+impl TailPrinter<'_> {
     fn show(&mut self, rows: &[Row], dropped: u64) -> Result<(), Failure> {
-        let new: Vec<Item<'_>> = rows.iter().filter(|row| self.shown.is_new(row)).map(Item::Row).collect();
+        let new: Vec<TableItem<'_>> = rows.iter().filter(|row| self.shown.is_new(row)).map(TableItem::Row).collect();
         // A single entry must not push all others off the screen.
         let height = self.screen.look.height / 4;
         output::rows::print(self.screen, self.output, &mut self.table, &new, height)?;
@@ -133,14 +133,14 @@ impl Shower<'_> {
 }
 
 /// The rows already shown that could be received again.
-struct Shown {
+struct ShownRows {
     /// Entries that predate the tail were shown if their timestamp is at least this.
     first_ns: i64,
     /// Timestamps of the most recent rows, by address.
     rows: BTreeMap<u64, i64>,
 }
 
-impl Shown {
+impl ShownRows {
     /// Creates the state for a tail that starts now.
     const fn new(now_ns: i64) -> Self {
         Self { first_ns: now_ns, rows: BTreeMap::new() }
@@ -173,13 +173,13 @@ impl Shown {
 mod tests {
     use super::*;
 
-    fn rows(times: impl IntoIterator<Item = i64>) -> Vec<Row> {
+    fn rows(times: impl IntoIterator<TableItem = i64>) -> Vec<Row> {
         times.into_iter().map(|time| Row { address: time as u64, timestamp_ns: time * LATE_NS, ..Row::default() }).collect()
     }
 
     #[test]
     fn behind_a_break_a_tail_looks_for_what_it_has_not_shown() {
-        let mut shown = Shown::new(70 * LATE_NS);
+        let mut shown = ShownRows::new(70 * LATE_NS);
         assert_eq!(shown.since_ns(), 70 * LATE_NS, "without a backlog nothing older is wanted");
         let backlog = rows([10, 11, 12]);
         shown.begin(&backlog, 3);
@@ -189,12 +189,12 @@ mod tests {
         shown.begin(&backlog, 4);
         assert_eq!(shown.since_ns(), 9 * LATE_NS, "all that was there was shown: others may come late");
         shown.begin(&[], 4);
-        assert_eq!(Shown { rows: BTreeMap::new(), ..shown }.since_ns(), i64::MIN, "nothing matched so far");
+        assert_eq!(ShownRows { rows: BTreeMap::new(), ..shown }.since_ns(), i64::MIN, "nothing matched so far");
     }
 
     #[test]
     fn only_the_last_rows_are_remembered() {
-        let mut shown = Shown::new(0);
+        let mut shown = ShownRows::new(0);
         rows(0..20_000).iter().for_each(|row| assert!(shown.is_new(row)));
         assert_eq!((shown.rows.len(), shown.since_ns()), (10_000, 9_999 * LATE_NS));
     }

@@ -1,6 +1,6 @@
 //! Converts the vector search flags into a request.
 
-use crate::args::{MetricArg, VectorArgs, WayArg};
+use crate::args::{MetricArg, VectorArgs, VectorSearchArg};
 use crate::failure::Failure;
 use siltstone_import::read_vector;
 use siltstone_proto::v1::{Metric, SearchWay, VectorQuery};
@@ -36,8 +36,8 @@ pub(super) fn vector_query(args: &VectorArgs) -> Result<Option<VectorQuery>, Fai
     };
     let way = match args.vector_search {
         None => SearchWay::Unspecified,
-        Some(WayArg::Exact) => SearchWay::Exact,
-        Some(WayArg::Graph) => SearchWay::Graph,
+        Some(VectorSearchArg::Exact) => SearchWay::Exact,
+        Some(VectorSearchArg::Graph) => SearchWay::Graph,
     };
     let field = args.vector_field.clone().unwrap_or_default();
     Ok(Some(VectorQuery { field, values, like, metric: metric.into(), within: args.within, way: way.into() }))

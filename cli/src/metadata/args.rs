@@ -150,12 +150,12 @@ pub struct ServeArgs {
     #[command(flatten)]
     pub tls: TlsArgs,
     #[command(flatten)]
-    pub times: TimesArgs,
+    pub times: TimingArgs,
 }
 
 /// Timeouts and intervals. The defaults are suitable for a single region.
 #[derive(Args, Debug)]
-pub struct TimesArgs {
+pub struct TimingArgs {
     /// Interval between leader heartbeats.
     #[arg(long, default_value_t = 100, value_name = "MS")]
     pub heartbeat_ms: u64,
@@ -312,7 +312,7 @@ pub struct FirstMemberArgs {
 
 /// Confirmation of a restore or recovery.
 #[derive(Args, Debug)]
-pub struct AgreementArgs {
+pub struct ConfirmationArgs {
     /// Proceed. Without this flag, only report what would be done and what may be lost.
     #[arg(long)]
     pub yes: bool,
@@ -344,7 +344,7 @@ pub struct RestoreArgs {
     #[arg(long, value_name = "DIR")]
     pub data: PathBuf,
     #[command(flatten)]
-    pub agreement: AgreementArgs,
+    pub agreement: ConfirmationArgs,
 }
 
 /// Options for recovering a group from one member.
@@ -366,5 +366,5 @@ pub struct RecoverArgs {
     #[arg(long)]
     pub no_store: bool,
     #[command(flatten)]
-    pub agreement: AgreementArgs,
+    pub agreement: ConfirmationArgs,
 }

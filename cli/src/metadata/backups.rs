@@ -3,7 +3,7 @@
 use crate::metadata::args::{BackupArgs, BackupsArgs, RemoveBackupArgs};
 use crate::metadata::client::{administer, leader};
 use crate::metadata::error::CommandError;
-use crate::metadata::first::open_store;
+use crate::metadata::first_member::open_store;
 use jiff::Timestamp;
 use siltstone_core::{Clock, Incarnation, SystemClock};
 use siltstone_metadata_publish::{OwnerError, check_owner, list_backups};

@@ -1,14 +1,14 @@
 //! Calls to the group using a command's connection options: member status, and requests to the leader.
 
 use crate::metadata::args::GroupArgs;
-use crate::metadata::error::{Away, CommandError};
-use siltstone_metadata_client::admin::{AdminError, Client, Group};
+use crate::metadata::error::{MemberConnectFailure, CommandError};
+use siltstone_metadata_client::admin::{AdminError, Client, GroupAdmin};
 use siltstone_proto::metadata::v1 as pb;
 use siltstone_raft::serve::{TlsFiles, tls_hint, without_preface};
 use tonic::{Response, Status};
 
-fn group(members: Vec<String>, tls: Option<&TlsFiles>) -> Result<Group, CommandError> {
-    Ok(Group::new(members, tls.map(TlsFiles::client).transpose()?))
+fn group(members: Vec<String>, tls: Option<&TlsFiles>) -> Result<GroupAdmin, CommandError> {
+    Ok(GroupAdmin::new(members, tls.map(TlsFiles::client).transpose()?))
 }
 
 /// Returns a client for a member, and the member's status.
@@ -19,7 +19,7 @@ pub(crate) async fn ask(address: &str, tls: Option<&TlsFiles>) -> Result<(Client
 /// Runs an operation on the group's admin client.
 pub(crate) async fn administer<T, F, Fut>(args: &GroupArgs, call: F) -> Result<T, CommandError>
 where
-    F: FnOnce(Group) -> Fut,
+    F: FnOnce(GroupAdmin) -> Fut,
     Fut: Future<Output = Result<T, AdminError>>,
 {
     let tls = args.tls.files();
@@ -41,9 +41,9 @@ fn told(error: AdminError, speaks_tls: bool) -> CommandError {
         AdminError::Unreachable(members) => {
             let away = members.into_iter().map(|member| {
                 let reason = without_preface(&member.reason);
-                Away { address: member.address, hint: tls_hint(&reason, speaks_tls), reason }
+                MemberConnectFailure { address: member.address, hint: tls_hint(&reason, speaks_tls), reason }
             });
-            none_answers(away.collect())
+            unreachable_error(away.collect())
         }
         AdminError::Refused(status) => CommandError::Refused(*status),
         error @ AdminError::Form { .. } => CommandError::Usage(error.to_string()),
@@ -51,7 +51,7 @@ fn told(error: AdminError, speaks_tls: bool) -> CommandError {
 }
 
 /// Builds the error for when no member was reachable, with the reason for each.
-pub(crate) fn none_answers(away: Vec<Away>) -> CommandError {
+pub(crate) fn unreachable_error(away: Vec<MemberConnectFailure>) -> CommandError {
     if away.is_empty() { CommandError::Usage("specify the group's addresses with --group".to_owned()) } else { CommandError::Unreachable(away) }
 }
 

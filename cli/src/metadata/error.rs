@@ -3,10 +3,10 @@
 use siltstone_core::{Incarnation, text_with_causes, with_causes};
 use siltstone_disk::LockError;
 use siltstone_metadata_publish::{LoadError, OwnerError};
-use siltstone_raft::LifeError;
+use siltstone_raft::IncarnationError;
 use siltstone_raft::serve::{ServeError, TlsError};
 use siltstone_raft::{DirectoryError, StartError};
-use siltstone_store::{ConfigError, StoreError};
+use siltstone_store::{StoreConfigError, StoreError};
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
@@ -48,7 +48,7 @@ pub enum CommandError {
     Owner(#[from] OwnerError),
     /// The new incarnation could not be started.
     #[error(transparent)]
-    Life(#[from] LifeError),
+    Life(#[from] IncarnationError),
     /// The new member's data directory could not be created.
     #[error("{}", with_causes(.0))]
     Directory(#[from] DirectoryError),
@@ -96,7 +96,7 @@ pub enum CommandError {
     },
     /// The object store URL is invalid.
     #[error("{0}")]
-    StoreName(#[from] ConfigError),
+    StoreName(#[from] StoreConfigError),
     /// The object store could not be opened.
     #[error("failed to open the object store: {0}")]
     Store(#[from] StoreError),
@@ -119,7 +119,7 @@ pub enum CommandError {
     },
     /// No member was reachable.
     #[error("failed to reach the metadata group {}", away(.0))]
-    Unreachable(Vec<Away>),
+    Unreachable(Vec<MemberConnectFailure>),
     /// The group rejected the request.
     #[error("{}", text_with_causes(.0.message().to_owned(), std::error::Error::source(.0)))]
     Refused(#[from] Status),
@@ -130,7 +130,7 @@ pub enum CommandError {
 
 /// A member that could not be reached.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Away {
+pub struct MemberConnectFailure {
     /// The address that was tried.
     pub address: String,
     /// The cause, as far as it is known.
@@ -139,7 +139,7 @@ pub struct Away {
     pub hint: Option<&'static str>,
 }
 
-impl fmt::Display for Away {
+impl fmt::Display for MemberConnectFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.hint {
             Some(hint) => write!(f, "{} ({hint})", self.reason),
@@ -149,7 +149,7 @@ impl fmt::Display for Away {
 }
 
 /// Formats the addresses that were tried, why each failed, and a hint.
-fn away(members: &[Away]) -> String {
+fn away(members: &[MemberConnectFailure]) -> String {
     let mut reasons = Vec::<(&str, Vec<&str>)>::new();
     for member in members {
         match reasons.iter_mut().find(|(reason, _)| *reason == member.reason) {
@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn members_that_are_away_are_named_with_their_reasons() {
-        let away = |address: &str, reason: &str, hint| Away { address: address.to_owned(), reason: reason.to_owned(), hint };
+        let away = |address: &str, reason: &str, hint| MemberConnectFailure { address: address.to_owned(), reason: reason.to_owned(), hint };
         let members = vec![away("a:1", "refused", None), away("b:1", "timed out", None), away("c:1", "refused", None)];
         let text = CommandError::Unreachable(members.clone()).to_string();
         assert!(text.starts_with("failed to reach the metadata group at a:1, c:1: refused; at b:1: timed out\n  help: start its members"), "{text}");

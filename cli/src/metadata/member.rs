@@ -1,14 +1,14 @@
 //! `serve`: runs a member.
 
 use crate::metadata::address::member_list;
-use crate::metadata::args::{ServeArgs, TimesArgs};
+use crate::metadata::args::{ServeArgs, TimingArgs};
 use crate::metadata::error::CommandError;
-use crate::metadata::first::random;
+use crate::metadata::first_member::random;
 use crate::metadata::metrics::MemberReport;
 use crate::metadata::publishing::publish;
 use siltstone_core::{SystemClock, with_causes};
 use siltstone_disk::{DelayedDisk, Disk, RealDisk, create_dir_durable, lock_dir};
-use siltstone_metadata_publish::{PublishConfig, PublishInsight, fresh_incarnation};
+use siltstone_metadata_publish::{PublishConfig, PublishMonitor, fresh_incarnation};
 use siltstone_raft::serve::{GrpcTransport, ServeConfig, serve as serve_node};
 use siltstone_raft::{Blocking, FatalError, check_empty};
 use siltstone_raft::{MetadataNode, NodeConfig, NodeParts};
@@ -69,11 +69,11 @@ pub(crate) async fn serve(args: &ServeArgs, out: &mut (dyn Write + Send)) -> Res
         incarnation: fresh_incarnation(random),
         seed: random,
         blocking: Blocking::Threads,
-        on_fatal: Arc::new(end_at_once),
+        on_fatal: Arc::new(exit_on_fatal_error),
     };
     let node = MetadataNode::start(config(args.id, members, &args.times), parts).await?;
     let (stop, stopped) = watch::channel(false);
-    let publishing = store.as_ref().map(|_| Arc::new(PublishInsight::default()));
+    let publishing = store.as_ref().map(|_| Arc::new(PublishMonitor::default()));
     let publisher = store.zip(publishing.clone()).map(|(store, insight)| {
         let every = Duration::from_secs(args.times.publish_every_s);
         let config = PublishConfig { positions_max: args.times.publish_entries, every, ..PublishConfig::default() };
@@ -110,12 +110,12 @@ pub(crate) async fn serve(args: &ServeArgs, out: &mut (dyn Write + Send)) -> Res
     // Stalls are no longer fatal during shutdown, so a hung disk would otherwise block the process forever.
     let limit = Duration::from_millis(args.times.stall_ms_fatal);
     if tokio::time::timeout(limit, node.shutdown()).await.is_err() {
-        end_at_once(&FatalError::Stalled { stall: limit });
+        exit_on_fatal_error(&FatalError::Stalled { stall: limit });
     }
     Ok(served.await.map_err(std::io::Error::other)??)
 }
 
-fn config(id: u64, members: BTreeMap<u64, String>, times: &TimesArgs) -> NodeConfig {
+fn config(id: u64, members: BTreeMap<u64, String>, times: &TimingArgs) -> NodeConfig {
     let mut config = NodeConfig::member(id, members);
     config.heartbeat_ms = times.heartbeat_ms;
     config.election_ms_min = times.election_ms_min;
@@ -134,7 +134,7 @@ fn config(id: u64, members: BTreeMap<u64, String>, times: &TimesArgs) -> NodeCon
 }
 
 /// Exits immediately. The state of the disk is unknown, so the member must not send any more messages.
-fn end_at_once(error: &FatalError) {
+fn exit_on_fatal_error(error: &FatalError) {
     let help = if error.may_start_again() { "\n  help: acknowledged writes are safe; fix the cause and restart" } else { "" };
     // Stderr may be a file on the full disk.
     let _ = writeln!(std::io::stderr(), "error: {}{help}", with_causes(error));

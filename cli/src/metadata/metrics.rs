@@ -1,19 +1,19 @@
 //! A member's metrics and health endpoints.
 
 use async_trait::async_trait;
-use siltstone_metadata_publish::PublishInsight;
-use siltstone_metrics::{MetricFamily, Report};
+use siltstone_metadata_publish::PublishMonitor;
+use siltstone_metrics::{MetricFamily, MetricsSource};
 use siltstone_raft::MetadataNode;
 use siltstone_raft::serve::member_metrics;
 use std::sync::Arc;
 
 pub(crate) struct MemberReport {
     pub(crate) node: MetadataNode,
-    pub(crate) publishing: Option<Arc<PublishInsight>>,
+    pub(crate) publishing: Option<Arc<PublishMonitor>>,
 }
 
 #[async_trait]
-impl Report for MemberReport {
+impl MetricsSource for MemberReport {
     async fn metrics(&self) -> Vec<MetricFamily> {
         member_metrics(&self.node, self.publishing.as_deref()).await
     }

@@ -1,7 +1,7 @@
 //! A member's publisher. It starts when the member first becomes leader, and retries while the object store is unavailable.
 
-use siltstone_core::{SystemClock, Troubles};
-use siltstone_metadata_publish::{Lead, PublishConfig, PublishInsight, Publisher};
+use siltstone_core::{SystemClock, FailureLogLimiter};
+use siltstone_metadata_publish::{PublisherLeadership, PublishConfig, PublishMonitor, Publisher};
 use siltstone_raft::MetadataNode;
 use siltstone_store::{ObjectStore, ObjectStoreConfig, StoreOptions};
 use std::sync::Arc;
@@ -15,13 +15,13 @@ const OPEN_PAUSE: Duration = Duration::from_secs(5);
 
 struct NodeLead(MetadataNode);
 
-impl Lead for NodeLead {
+impl PublisherLeadership for NodeLead {
     fn leads(&self) -> bool {
         self.0.is_leader()
     }
 
     fn refuse(&self, reason: &str) {
-        self.0.refuse_proposals(reason);
+        self.0.reject_proposals(reason);
     }
 
     fn supersede(&self, reason: &str) {
@@ -30,14 +30,14 @@ impl Lead for NodeLead {
 }
 
 /// Publishes until the task is dropped.
-pub(crate) async fn publish(node: MetadataNode, store: ObjectStoreConfig, config: PublishConfig, seed: u64, insight: Arc<PublishInsight>) {
+pub(crate) async fn publish(node: MetadataNode, store: ObjectStoreConfig, config: PublishConfig, seed: u64, insight: Arc<PublishMonitor>) {
     let store = open(&node, &store, seed, &insight).await;
     let (client, lead) = (Arc::new(node.clone()), Arc::new(NodeLead(node)));
     Publisher::new(config, store, client, Arc::new(SystemClock), lead).noting_in(insight).run().await;
 }
 
-async fn open(node: &MetadataNode, config: &ObjectStoreConfig, seed: u64, insight: &PublishInsight) -> Arc<dyn ObjectStore> {
-    let mut troubles = Troubles::default();
+async fn open(node: &MetadataNode, config: &ObjectStoreConfig, seed: u64, insight: &PublishMonitor) -> Arc<dyn ObjectStore> {
+    let mut troubles = FailureLogLimiter::default();
     loop {
         while !node.is_leader() {
             insight.clear_failure();

@@ -2,12 +2,12 @@
 
 use crate::metadata::args::RecoverArgs;
 use crate::metadata::error::CommandError;
-use crate::metadata::first::{ago, begin, describe, open_store};
-use crate::metadata::former::{Former, tell_end};
+use crate::metadata::first_member::{ago, begin, describe, open_store};
+use crate::metadata::previous_owner::{PreviousOwner, print_fencing_deadline};
 use siltstone_core::{Clock, Incarnation, SystemClock};
 use siltstone_disk::{RealDisk, lock_dir_to_read};
 use siltstone_format::manifest::Manifest;
-use siltstone_metadata_publish::{Claim, check_claimed, claim_after};
+use siltstone_metadata_publish::{StoreClaim, check_claimed, claim_after};
 use siltstone_raft::{SurvivingMember, earlier_attempt, read_surviving_member};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ pub(crate) async fn recover(args: &RecoverArgs, out: &mut (dyn Write + Send)) ->
         Some(store) => {
             let store = open_store(store).await?;
             check_claimed(store.as_ref(), incarnation).await?;
-            let former = Former::look(store.as_ref(), earlier).await?;
+            let former = PreviousOwner::look(store.as_ref(), earlier).await?;
             // A group that was restored elsewhere in the meantime has moved on without this directory's data.
             former.check_known(Some(args.agreement.owner.unwrap_or(incarnation)), now_ms)?;
             former.tell(survivor.machine.manifest(), now_ms, out)?;
@@ -34,7 +34,7 @@ pub(crate) async fn recover(args: &RecoverArgs, out: &mut (dyn Write + Send)) ->
     };
     let next = match &former {
         Some((store, former)) => former.next(store.as_ref())?,
-        None => next_life(survivor.machine.manifest()),
+        None => next_incarnation(survivor.machine.manifest()),
     };
     if !args.agreement.yes {
         return Err(CommandError::Unconfirmed { add: former.map_or_else(|| "--yes".to_owned(), |(_, former)| former.agreement()) });
@@ -47,13 +47,13 @@ pub(crate) async fn recover(args: &RecoverArgs, out: &mut (dyn Write + Send)) ->
         Ok::<_, CommandError>(())
     };
     begin(survivor.machine, &args.member, (next, term), &args.into, claim, out).await?;
-    if former.is_some() { tell_end(SystemClock.now_ms(), out) } else { Ok(()) }
+    if former.is_some() { print_fencing_deadline(SystemClock.now_ms(), out) } else { Ok(()) }
 }
 
 /// Returns the next incarnation according to the group's own state.
-const fn next_life(manifest: &Manifest) -> Claim {
+const fn next_incarnation(manifest: &Manifest) -> StoreClaim {
     // If the number saturates, the new incarnation is rejected for not being later.
-    Claim { incarnation: Incarnation(manifest.incarnation.0.saturating_add(1)), life: manifest.lives.number().saturating_add(1) }
+    StoreClaim { incarnation: Incarnation(manifest.incarnation.0.saturating_add(1)), life: manifest.lives.number().saturating_add(1) }
 }
 
 /// Checks that the new directory is not inside the old one, which must not be modified.

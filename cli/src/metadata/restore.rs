@@ -2,8 +2,8 @@
 
 use crate::metadata::args::RestoreArgs;
 use crate::metadata::error::CommandError;
-use crate::metadata::first::{begin, describe, open_store};
-use crate::metadata::former::{Former, tell_end};
+use crate::metadata::first_member::{begin, describe, open_store};
+use crate::metadata::previous_owner::{PreviousOwner, print_fencing_deadline};
 use siltstone_core::{Clock, SystemClock};
 use siltstone_disk::RealDisk;
 use siltstone_metadata_publish::{claim_after, load_backup};
@@ -23,7 +23,7 @@ pub(crate) async fn restore(args: &RestoreArgs, out: &mut (dyn Write + Send)) ->
     let now_ms = SystemClock.now_ms();
     let what = args.backup.as_ref().map_or_else(|| "the latest published state".to_owned(), |name| format!("backup {name}"));
     writeln!(out, "loaded {what} from {}: {}", store.place(), describe(&manifest, now_ms))?;
-    let former = Former::look(store.as_ref(), earlier).await?;
+    let former = PreviousOwner::look(store.as_ref(), earlier).await?;
     former.check_known(args.agreement.owner, now_ms)?;
     former.tell(&manifest, now_ms, out)?;
     let next = former.next(store.as_ref())?;
@@ -35,5 +35,5 @@ pub(crate) async fn restore(args: &RestoreArgs, out: &mut (dyn Write + Send)) ->
         Ok::<_, CommandError>(())
     };
     begin(Machine::of(manifest), &args.member, (next, FIRST_TERM), &args.data, claim, out).await?;
-    tell_end(SystemClock.now_ms(), out)
+    print_fencing_deadline(SystemClock.now_ms(), out)
 }

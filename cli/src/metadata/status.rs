@@ -1,7 +1,7 @@
 //! `status`: the group as each of its members sees it.
 
 use crate::metadata::args::StatusArgs;
-use crate::metadata::client::{ask, none_answers};
+use crate::metadata::client::{ask, unreachable_error};
 use crate::metadata::error::CommandError;
 use siltstone_proto::metadata::v1 as pb;
 use std::io::Write;
@@ -19,7 +19,7 @@ pub(crate) async fn status(args: &StatusArgs, out: &mut (dyn Write + Send)) -> R
     }
     // A member that was removed, or is waiting to join, has less information than the others.
     let newest = answers.iter().max_by_key(|answer| (!answer.members.is_empty(), answer.term, answer.last_index)).cloned();
-    let Some(first) = newest else { return Err(last.unwrap_or_else(|| none_answers(away))) };
+    let Some(first) = newest else { return Err(last.unwrap_or_else(|| unreachable_error(away))) };
     let mut rows = Vec::new();
     for member in &first.members {
         let known =

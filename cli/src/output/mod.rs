@@ -23,7 +23,7 @@ const SIZE_DEFAULT: (usize, usize) = (120, 40);
 
 /// The size and colour support of the output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Look {
+pub(crate) struct TerminalStyle {
     /// The width in columns, if the output is a terminal.
     pub width: Option<usize>,
     /// The height in lines.
@@ -32,7 +32,7 @@ pub(crate) struct Look {
     pub is_coloured: bool,
 }
 
-impl Look {
+impl TerminalStyle {
     /// Colours the text if colours are enabled.
     pub(crate) fn paint(self, code: &str, text: &str) -> String {
         if self.is_coloured && !text.is_empty() { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
@@ -43,7 +43,7 @@ impl Look {
 pub(crate) struct Screen {
     out: Box<dyn Write + Send>,
     /// Its size and colour support.
-    pub look: Look,
+    pub look: TerminalStyle,
 }
 
 impl Screen {
@@ -52,7 +52,7 @@ impl Screen {
         let is_terminal = io::stdout().is_terminal();
         let of_shell = |name| std::env::var(name).ok().and_then(|text| text.parse().ok()).filter(|size| *size > 0);
         let (columns, lines) = terminal_size().unwrap_or(SIZE_DEFAULT);
-        let look = Look {
+        let look = TerminalStyle {
             width: is_terminal.then(|| of_shell("COLUMNS").unwrap_or(columns)),
             height: of_shell("LINES").unwrap_or(lines),
             is_coloured: is_terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()),
@@ -84,7 +84,7 @@ impl Screen {
         eprintln!("{text}");
     }
 
-    /// See [`Look::paint`].
+    /// See [`TerminalStyle::paint`].
     pub(crate) fn paint(&self, code: &str, text: &str) -> String {
         self.look.paint(code, text)
     }

@@ -1,14 +1,14 @@
 //! Prints entries in the requested output format.
 
 use super::Screen;
-use super::table::{Item, Table};
+use super::table::{TableItem, Table};
 use crate::args::Output;
 use crate::failure::Failure;
 use serde_json::json;
 use siltstone_render::row_json;
 
 /// Prints entries. A table may use `height` terminal lines.
-pub(crate) fn print(screen: &mut Screen, output: Output, table: &mut Table, items: &[Item<'_>], height: usize) -> Result<(), Failure> {
+pub(crate) fn print(screen: &mut Screen, output: Output, table: &mut Table, items: &[TableItem<'_>], height: usize) -> Result<(), Failure> {
     if output == Output::Table {
         return table.lines(items, height).iter().try_for_each(|line| screen.line(line));
     }
@@ -20,8 +20,8 @@ pub(crate) fn print(screen: &mut Screen, output: Output, table: &mut Table, item
             continue;
         }
         let mut object = row_json(row);
-        if let Item::Match(_) | Item::Near(_) = item {
-            object["match"] = json!(matches!(item, Item::Match(_)));
+        if let TableItem::Match(_) | TableItem::Near(_) = item {
+            object["match"] = json!(matches!(item, TableItem::Match(_)));
         }
         screen.json(&object)?;
     }

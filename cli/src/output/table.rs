@@ -4,7 +4,7 @@
 
 use super::entry::{fields_of, workload};
 use super::text::{broken, cut, cut_within, harmless, padded, width_of};
-use super::{Look, grouped, time_text};
+use super::{TerminalStyle, grouped, time_text};
 use siltstone_core::Severity;
 use siltstone_proto::v1::Row;
 use siltstone_render::{message_of, severity_of, without_head};
@@ -21,7 +21,7 @@ pub(super) const INDENT: usize = 4;
 
 /// One item of a table.
 #[derive(Clone, Copy)]
-pub(crate) enum Item<'r> {
+pub(crate) enum TableItem<'r> {
     /// An entry.
     Row(&'r Row),
     /// A matching entry, shown among context entries.
@@ -32,7 +32,7 @@ pub(crate) enum Item<'r> {
     Gap,
 }
 
-impl<'r> Item<'r> {
+impl<'r> TableItem<'r> {
     pub(super) const fn row(self) -> Option<&'r Row> {
         match self {
             Self::Row(row) | Self::Match(row) | Self::Near(row) => Some(row),
@@ -43,7 +43,7 @@ impl<'r> Item<'r> {
 
 /// The layout of entries. It remembers earlier rows so that the columns stay aligned.
 pub(crate) struct Table {
-    look: Look,
+    look: TerminalStyle,
     has_namespaces: bool,
     fields: Vec<String>,
     source_width: usize,
@@ -52,7 +52,7 @@ pub(crate) struct Table {
 }
 
 /// The prefix and text of an entry.
-struct Shown {
+struct FormattedEntry {
     /// The parts of the prefix, each with its colour code.
     head: Vec<(&'static str, String)>,
     paragraphs: Vec<String>,
@@ -61,12 +61,12 @@ struct Shown {
 
 impl Table {
     /// Creates a table for entries from `namespaces` namespaces, with `fields` shown next to each message.
-    pub(crate) fn new(look: Look, namespaces: usize, fields: Vec<String>) -> Self {
+    pub(crate) fn new(look: TerminalStyle, namespaces: usize, fields: Vec<String>) -> Self {
         Self { look, has_namespaces: namespaces > 1, fields, source_width: 0, containers: BTreeMap::new() }
     }
 
     /// Lays out the items in about `height` terminal lines.
-    pub(crate) fn lines(&mut self, items: &[Item<'_>], height: usize) -> Vec<String> {
+    pub(crate) fn lines(&mut self, items: &[TableItem<'_>], height: usize) -> Vec<String> {
         let rows: Vec<&Row> = items.iter().filter_map(|item| item.row()).collect();
         for row in &rows {
             let key = (row.namespace.clone(), workload(row).to_owned());
@@ -74,7 +74,7 @@ impl Table {
         }
         let widest = rows.iter().map(|row| width_of(&self.source_of(row))).max().unwrap_or(0).max(self.source_width);
         self.source_width = self.look.width.map_or(widest, |width| widest.min((width / 4).max(8)));
-        let shown: Vec<Option<Shown>> = items.iter().map(|item| self.shown(*item)).collect();
+        let shown: Vec<Option<FormattedEntry>> = items.iter().map(|item| self.shown(*item)).collect();
         let Some(width) = self.look.width else {
             return shown.iter().map(|shown| shown.as_ref().map_or_else(gap, |shown| self.whole(shown))).collect();
         };
@@ -92,7 +92,7 @@ impl Table {
         if parts.is_empty() { "-".to_owned() } else { harmless(&parts).into_owned() }
     }
 
-    fn shown(&self, item: Item<'_>) -> Option<Shown> {
+    fn shown(&self, item: TableItem<'_>) -> Option<FormattedEntry> {
         let row = item.row()?;
         let severity = severity_of(row);
         let name = if severity == Severity::UNSPECIFIED { "-" } else { severity.name() };
@@ -104,8 +104,8 @@ impl Table {
         let time = time_text(row.timestamp_ns, 3);
         let time = if self.look.width.is_some_and(|width| width < WIDE) { short_time(&time, "21:00:31") } else { time };
         let mark = match item {
-            Item::Match(_) => "> ",
-            Item::Near(_) => "  ",
+            TableItem::Match(_) => "> ",
+            TableItem::Near(_) => "  ",
             _ => "",
         };
         let rank = match (&row.ranks, row.distance) {
@@ -115,7 +115,7 @@ impl Table {
         };
         let source = padded(&cut_within(&self.source_of(row), self.source_width), self.source_width);
         let head = vec![("1", mark.to_owned()), ("35", rank), ("2", format!("{time} ")), (colour, format!("{name:<5} ")), ("36", source + "  ")];
-        Some(Shown { head, paragraphs: self.paragraphs(row), is_near: matches!(item, Item::Near(_)) })
+        Some(FormattedEntry { head, paragraphs: self.paragraphs(row), is_near: matches!(item, TableItem::Near(_)) })
     }
 
     fn paragraphs(&self, row: &Row) -> Vec<String> {
@@ -133,16 +133,16 @@ impl Table {
         lines
     }
 
-    fn whole(&self, shown: &Shown) -> String {
+    fn whole(&self, shown: &FormattedEntry) -> String {
         self.painted(shown) + &shown.paragraphs.concat()
     }
 
-    fn painted(&self, shown: &Shown) -> String {
+    fn painted(&self, shown: &FormattedEntry) -> String {
         shown.head.iter().map(|(colour, text)| self.look.paint(if shown.is_near { "2" } else { colour }, text)).collect()
     }
 
     /// Wraps an entry to `width` columns and at most `most` lines.
-    fn fitted(&self, shown: &Shown, width: usize, most: usize) -> Vec<String> {
+    fn fitted(&self, shown: &FormattedEntry, width: usize, most: usize) -> Vec<String> {
         let head: usize = shown.head.iter().map(|(_, text)| width_of(text)).sum();
         let beside = width.saturating_sub(head);
         let is_below = beside < BESIDE_MIN;

@@ -34,8 +34,8 @@ fn rows() -> Vec<Row> {
 
 /// Returns the lines between two bars that mark the edges of the terminal.
 fn screen(width: usize, height: usize, rows: &[Row]) -> String {
-    let look = Look { width: Some(width), height, is_coloured: false };
-    let items: Vec<Item<'_>> = rows.iter().map(Item::Row).collect();
+    let look = TerminalStyle { width: Some(width), height, is_coloured: false };
+    let items: Vec<TableItem<'_>> = rows.iter().map(TableItem::Row).collect();
     let lines = Table::new(look, 1, Vec::new()).lines(&items, height);
     let framed = lines.iter().map(|line| format!("\n|{}|", padded(line, width)));
     framed.collect()
@@ -101,9 +101,9 @@ fn on_a_narrow_screen_texts_stand_below() {
 
 #[test]
 fn what_is_no_screen_gets_each_entry_whole_on_one_line() {
-    let look = Look { width: None, height: 24, is_coloured: false };
+    let look = TerminalStyle { width: None, height: 24, is_coloured: false };
     let (rows, mut table) = (rows(), Table::new(look, 1, Vec::new()));
-    let lines = table.lines(&rows.iter().map(Item::Row).collect::<Vec<_>>(), 1);
+    let lines = table.lines(&rows.iter().map(TableItem::Row).collect::<Vec<_>>(), 1);
     let expected = r#"
 2026-01-09T21:00:31.847Z error checkout       acquire connection: timeout: no free connection after 5s (pool max_conns=20 in_use=20 waiting=173)
 2026-01-09T21:00:32.847Z error orders         java.lang.IllegalStateException: pool is closed\n\tat com.acme.Pool.take(Pool.java:93)\n\tat com.acme.Orders.place(Orders.java:17)\n\tat java.base/java.lang.Thread.run(Thread.java:1583)
@@ -115,9 +115,9 @@ fn what_is_no_screen_gets_each_entry_whole_on_one_line() {
 
 #[test]
 fn colours_are_those_of_severities_and_none_of_the_lines_own() {
-    let look = Look { width: Some(80), height: 24, is_coloured: true };
+    let look = TerminalStyle { width: Some(80), height: 24, is_coloured: true };
     let rows = rows();
-    let lines = Table::new(look, 1, Vec::new()).lines(&[Item::Match(&rows[2]), Item::Near(&rows[3]), Item::Gap, Item::Match(&rows[1])], 4);
+    let lines = Table::new(look, 1, Vec::new()).lines(&[TableItem::Match(&rows[2]), TableItem::Near(&rows[3]), TableItem::Gap, TableItem::Match(&rows[1])], 4);
     let expected = r#"
 ^[1m> ^[0m^[2m01-09 21:00:33Z ^[0m^[33mwarn  ^[0m^[36mweb     ^[0mWARN 日本語のログ: cache is nearly full
 ^[2m  ^[0m^[2m01-09 21:00:34Z ^[0m^[2minfo  ^[0m^[2mcart    ^[0m^[2mcart opened^[0m
@@ -132,10 +132,10 @@ fn where_an_entry_comes_from_is_said_as_far_as_it_tells_entries_apart() {
     rows[1] = Row { deployment: String::new(), ..row(1, 17, "job", "done") };
     rows[2] = Row { container: "istio-proxy".to_owned(), ..row(2, 9, "checkout", "closed") };
     rows[3] = Row { deployment: String::new(), pod: String::new(), container: String::new(), ..row(3, 9, "", "from a file") };
-    let look = Look { width: None, height: 24, is_coloured: false };
+    let look = TerminalStyle { width: None, height: 24, is_coloured: false };
     let sources = |namespaces| {
         let mut table = Table::new(look, namespaces, Vec::new());
-        table.lines(&rows.iter().map(Item::Row).collect::<Vec<_>>(), 1);
+        table.lines(&rows.iter().map(TableItem::Row).collect::<Vec<_>>(), 1);
         rows.iter().map(|row| table.source_of(row)).collect::<Vec<_>>()
     };
     assert_eq!(sources(1), ["checkout/server", "job-7d9f8b6c5-x2x4z", "checkout/istio-proxy", "-", "ingress-nginx"]);
@@ -163,8 +163,8 @@ fn fields_stand_before_the_message() {
     let latency = Value { kind: Some(Kind::IntValue(21_270)) };
     rows[0].attributes = vec![Attribute { name: "latency_ms".to_owned(), value: Some(latency) }];
     let names = ["latency_ms", "order", "took", "pod"].map(str::to_owned);
-    let look = Look { width: None, height: 24, is_coloured: false };
-    let lines = Table::new(look, 1, names.to_vec()).lines(&[Item::Row(&rows[0]), Item::Row(&rows[3])], 1);
+    let look = TerminalStyle { width: None, height: 24, is_coloured: false };
+    let lines = Table::new(look, 1, names.to_vec()).lines(&[TableItem::Row(&rows[0]), TableItem::Row(&rows[3])], 1);
     let texts: Vec<&str> = lines.iter().map(|line| &line[line.find("latency_ms").unwrap()..]).collect();
     assert_eq!(
         texts,
@@ -183,7 +183,7 @@ fn fields_stand_before_the_message() {
 
 #[test]
 fn the_error_stands_behind_the_message_also_where_it_is_an_attribute() {
-    let look = Look { width: None, height: 24, is_coloured: false };
+    let look = TerminalStyle { width: None, height: 24, is_coloured: false };
     for (body, error, shown) in [
         ("payment failed", Kind::StringValue("dial tcp: refused".to_owned()), "payment failed: dial tcp: refused"),
         ("payment failed: dial tcp: refused", Kind::StringValue("refused".to_owned()), "payment failed: dial tcp: refused"),
@@ -191,7 +191,7 @@ fn the_error_stands_behind_the_message_also_where_it_is_an_attribute() {
     ] {
         let error = Attribute { name: "error".to_owned(), value: Some(Value { kind: Some(error) }) };
         let row = Row { attributes: vec![error], ..row(0, 17, "web", body) };
-        assert_eq!(Table::new(look, 1, Vec::new()).lines(&[Item::Row(&row)], 1), [format!("2026-01-09T21:00:31.847Z error web  {shown}")]);
+        assert_eq!(Table::new(look, 1, Vec::new()).lines(&[TableItem::Row(&row)], 1), [format!("2026-01-09T21:00:31.847Z error web  {shown}")]);
     }
 }
 
@@ -200,16 +200,16 @@ fn ranks_and_distances_stand_first() {
     let ranks = Ranks { pattern_count: 1_227, similarity: Some(0.41), ..Ranks::default() };
     let (mut ranked, mut near) = (row(0, 9, "web", "ready"), row(0, 9, "web", "ready"));
     (ranked.ranks, ranked.score, near.distance) = (Some(ranks), 0.409, Some(0.25));
-    let look = Look { width: None, height: 24, is_coloured: false };
-    let lines = Table::new(look, 1, Vec::new()).lines(&[Item::Row(&ranked), Item::Row(&near)], 1);
+    let look = TerminalStyle { width: None, height: 24, is_coloured: false };
+    let lines = Table::new(look, 1, Vec::new()).lines(&[TableItem::Row(&ranked), TableItem::Row(&near)], 1);
     assert_eq!(lines, ["0.41 ×1,227  2026-01-09T21:00:31.847Z info  web  ready", "0.2500  2026-01-09T21:00:31.847Z info  web  ready",]);
 }
 
 #[test]
 fn columns_stay_where_they_are_while_more_arrives() {
-    let mut table = Table::new(Look { width: Some(120), height: 24, is_coloured: false }, 1, Vec::new());
+    let mut table = Table::new(TerminalStyle { width: Some(120), height: 24, is_coloured: false }, 1, Vec::new());
     let rows = rows();
-    let mut place = |row| table.lines(&[Item::Row(row)], 1)[0].find("c").is_some() && table.source_width == 13;
+    let mut place = |row| table.lines(&[TableItem::Row(row)], 1)[0].find("c").is_some() && table.source_width == 13;
     assert!(place(&rows[4]) && place(&rows[3]));
 }
 
@@ -227,8 +227,8 @@ fn any_line_fits_any_screen() {
         let body: String = (0..next(30)).map(|_| pieces[next(pieces.len())]).collect();
         let (width, height) = (40 + next(100), 2 + next(20));
         let rows = vec![row(0, 17, "checkout", &body); 1 + next(3)];
-        let look = Look { width: Some(width), height, is_coloured: false };
-        let lines = Table::new(look, 1, Vec::new()).lines(&rows.iter().map(Item::Row).collect::<Vec<_>>(), height);
+        let look = TerminalStyle { width: Some(width), height, is_coloured: false };
+        let lines = Table::new(look, 1, Vec::new()).lines(&rows.iter().map(TableItem::Row).collect::<Vec<_>>(), height);
         assert!(lines.len() <= height.max(2 * rows.len()), "{body:?} {width} {height}: {lines:#?}");
         assert!(lines.iter().all(|line| width_of(line) <= width && !line.contains(char::is_control)), "{body:?} {width}: {lines:#?}");
     }

@@ -5,7 +5,7 @@ use siltstone::metadata::{CommandError, MetadataCommand, run};
 use siltstone_core::{Incarnation, SystemClock};
 use siltstone_disk::{Disk, RealDisk};
 use siltstone_metadata_client::local::LocalMetadata;
-use siltstone_metadata_publish::{Lead, PublishConfig, Publisher, claim_first, claim_next, find_owner};
+use siltstone_metadata_publish::{PublisherLeadership, PublishConfig, Publisher, claim_first, claim_next, find_owner};
 use siltstone_raft::{Blocking, DirectoryBuilder, FatalError, NoPeers};
 use siltstone_raft::{MetadataNode, NodeConfig, NodeParts};
 use siltstone_store::{DirectoryStore, ObjectStore};
@@ -35,7 +35,7 @@ async fn cli(args: &[&str]) -> (u8, String) {
 
 struct Leads;
 
-impl Lead for Leads {
+impl PublisherLeadership for Leads {
     fn leads(&self) -> bool {
         true
     }

@@ -12,11 +12,11 @@ mod entry_vector;
 pub mod error;
 pub mod ids;
 pub mod model;
-mod parts;
+mod features;
 pub mod pattern;
 pub mod scope;
 mod severity;
-mod troubles;
+mod failure_log;
 pub mod varint;
 
 pub use address::{CHUNK_ROWS_MAX, RowAddress};
@@ -28,7 +28,7 @@ pub use ids::{
     BatchId, ChunkId, CommitIndex, CommitToken, Epoch, Incarnation, NamespaceId, ObjectId, PackId, SegmentId, VectorIndexId, VectorSetId, WriterId,
 };
 pub use model::{ModelId, ModelIdError};
-pub use parts::left_out;
+pub use features::left_out;
 pub use scope::{CallerScope, NamespaceSet, Principal, ScopeError};
 pub use severity::Severity;
-pub use troubles::Troubles;
+pub use failure_log::FailureLogLimiter;

@@ -13,9 +13,9 @@ mod report;
 mod settings;
 
 pub use day_file::{DayFile, DayFileError};
-pub use meter::{Meter, Terms};
+pub use meter::{Meter, MeterSettings};
 pub use money::{Micros, ParseMicrosError};
-pub use record::{Kind, Used};
+pub use record::{Kind, WorkUsage};
 pub use report::{Amount, Period, Report, Resource, RowKey, SUMMARY_METHOD, Summary};
 pub use settings::{CostSettings, GPU_POOL, METADATA_POOL, PODS_KEY, PRICES_KEY, PodGroup, Prices, SETTINGS_PREFIX, TEAM_KEY_PREFIX};
 

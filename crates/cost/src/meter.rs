@@ -1,12 +1,12 @@
 //! Records the usage of one process. A record ends on the hour, and whenever prices or pods change.
 
 use crate::record::{ClusterUsage, Record};
-use crate::{DAY_MS, DayFile, HOUR_MS, Kind, PodGroup, Prices, Used, floor};
+use crate::{DAY_MS, DayFile, HOUR_MS, Kind, PodGroup, Prices, WorkUsage, floor};
 use std::collections::BTreeMap;
 
 /// The metering settings that apply to a process until they are updated.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Terms {
+pub struct MeterSettings {
     /// The price list.
     pub prices: Prices,
     /// The declared pods of the cluster.
@@ -19,7 +19,7 @@ pub struct Terms {
 #[derive(Clone, Debug)]
 pub struct Meter {
     process: PodGroup,
-    terms: Terms,
+    terms: MeterSettings,
     open: Record,
     days: BTreeMap<i64, DayFile>,
     /// Clock jumps to before this time are ignored, because a new file for a forgotten day would overwrite the stored one.
@@ -29,13 +29,13 @@ pub struct Meter {
 impl Meter {
     /// Starts metering. `process` specifies the pool, and the resources to charge if no pods of that pool are declared.
     #[must_use]
-    pub fn new(process: PodGroup, terms: Terms, now_ms: i64) -> Self {
+    pub fn new(process: PodGroup, terms: MeterSettings, now_ms: i64) -> Self {
         Self { open: begin(&process, &terms, now_ms), process, terms, days: BTreeMap::new(), forgotten_until_ms: i64::MIN }
     }
 
     /// Adds completed work. An empty name means no namespace.
-    pub fn add(&mut self, namespace: String, kind: Kind, used: Used) {
-        if used != Used::default() {
+    pub fn add(&mut self, namespace: String, kind: Kind, used: WorkUsage) {
+        if used != WorkUsage::default() {
             *self.open.work.entry(namespace).or_default().entry(kind).or_default() += used;
         }
     }
@@ -44,7 +44,7 @@ impl Meter {
     ///
     /// After a small backward clock step, waits for the clock to catch up. A jump of more than an hour, as after a suspend, is followed but not
     /// charged.
-    pub fn advance(&mut self, now_ms: i64, stored_bytes: &[(&str, u64)], terms: Terms) {
+    pub fn advance(&mut self, now_ms: i64, stored_bytes: &[(&str, u64)], terms: MeterSettings) {
         if now_ms.abs_diff(self.open.end_ms) > HOUR_MS.unsigned_abs() && now_ms >= self.forgotten_until_ms {
             self.cut(now_ms);
         }
@@ -96,7 +96,7 @@ fn file(days: &mut BTreeMap<i64, DayFile>, record: &Record) {
     }
 }
 
-fn begin(process: &PodGroup, terms: &Terms, start_ms: i64) -> Record {
+fn begin(process: &PodGroup, terms: &MeterSettings, start_ms: i64) -> Record {
     Record {
         start_ms,
         end_ms: start_ms,

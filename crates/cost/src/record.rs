@@ -44,7 +44,7 @@ impl Kind {
 /// The resources consumed by some work.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Used {
+pub struct WorkUsage {
     /// Busy time of a core or, for [`Kind::Gpu`], of a worker.
     pub busy_ns: u64,
     /// GET and HEAD requests.
@@ -53,7 +53,7 @@ pub struct Used {
     pub puts: u64,
 }
 
-impl AddAssign for Used {
+impl AddAssign for WorkUsage {
     fn add_assign(&mut self, more: Self) {
         self.busy_ns = self.busy_ns.saturating_add(more.busy_ns);
         self.gets = self.gets.saturating_add(more.gets);
@@ -71,7 +71,7 @@ pub(crate) struct Record {
     pub(crate) pool: String,
     /// The process itself, if the cluster's declared pods do not include it.
     pub(crate) own_pod: Option<PodGroup>,
-    pub(crate) work: BTreeMap<String, BTreeMap<Kind, Used>>,
+    pub(crate) work: BTreeMap<String, BTreeMap<Kind, WorkUsage>>,
     pub(crate) cluster: Option<ClusterUsage>,
 }
 

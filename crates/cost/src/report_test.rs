@@ -1,5 +1,5 @@
 use super::*;
-use crate::{DayFileError, GIB, Meter, PodGroup, Terms, Used};
+use crate::{DayFileError, GIB, Meter, PodGroup, MeterSettings, WorkUsage};
 use proptest::prelude::*;
 
 const ALWAYS: Period = Period { start_ms: i64::MIN, end_ms: i64::MAX };
@@ -24,11 +24,11 @@ fn an_hour_costs_what_one_works_out_by_hand() {
     let indexers = PodGroup { memory_bytes: 2 * GIB, ..pods("indexer", 2, 1) };
     let members = PodGroup { volume_bytes: 73 * GIB, ..pods("metadata", 3, 0) };
     let workers = PodGroup { node_hour: Some(Micros(1_000_000)), ..pods("gpu", 1, 4) };
-    let terms = Terms { pods: vec![indexers, members, workers], records_cluster: true, ..Terms::default() };
+    let terms = MeterSettings { pods: vec![indexers, members, workers], records_cluster: true, ..MeterSettings::default() };
     let mut meter = Meter::new(pods("indexer", 1, 64), terms.clone(), 0);
-    meter.add("shop".to_owned(), Kind::Queries, Used { busy_ns: 1_800_000_000_000, gets: 1_000, puts: 0 });
-    meter.add("bank".to_owned(), Kind::Gpu, Used { busy_ns: 360_000_000_000, ..Used::default() });
-    meter.add("bank".to_owned(), Kind::Ingest, Used { puts: 3, ..Used::default() });
+    meter.add("shop".to_owned(), Kind::Queries, WorkUsage { busy_ns: 1_800_000_000_000, gets: 1_000, puts: 0 });
+    meter.add("bank".to_owned(), Kind::Gpu, WorkUsage { busy_ns: 360_000_000_000, ..WorkUsage::default() });
+    meter.add("bank".to_owned(), Kind::Ingest, WorkUsage { puts: 3, ..WorkUsage::default() });
     meter.advance(HOUR_MS, &[("shop", 730 * GIB)], terms);
     let summary = report(&[meter], ALWAYS).summary(&[("shop".to_owned(), "retail".to_owned())].into());
     assert_eq!(lines(&summary.pools), [("gpu", 1_000_000), ("indexer", 80_415), ("metadata", 24_000), ("object-store", 23_000)]);
@@ -40,7 +40,7 @@ fn an_hour_costs_what_one_works_out_by_hand() {
 
 #[test]
 fn a_clock_that_jumps_counts_nothing_twice_and_a_gap_is_told() {
-    let terms = Terms { records_cluster: true, ..Terms::default() };
+    let terms = MeterSettings { records_cluster: true, ..MeterSettings::default() };
     let mut meter = Meter::new(pods("dev", 1, 1), terms.clone(), 0);
     [30, 10, 60, 300, 330].into_iter().for_each(|minute| meter.advance(minute * 60_000, &[], terms.clone()));
     let report = report(&[meter], ALWAYS);
@@ -49,8 +49,8 @@ fn a_clock_that_jumps_counts_nothing_twice_and_a_gap_is_told() {
 
 #[test]
 fn a_summary_of_many_namespaces_is_short_and_adds_up() {
-    let mut meter = Meter::new(pods("dev", 1, 1), Terms::default(), 0);
-    (1..=300).for_each(|puts| meter.add(format!("n{puts}"), Kind::Ingest, Used { puts, ..Used::default() }));
+    let mut meter = Meter::new(pods("dev", 1, 1), MeterSettings::default(), 0);
+    (1..=300).for_each(|puts| meter.add(format!("n{puts}"), Kind::Ingest, WorkUsage { puts, ..WorkUsage::default() }));
     let namespaces = report(&[meter], ALWAYS).summary(&BTreeMap::new()).namespaces;
     assert_eq!((namespaces.len(), namespaces.iter().map(|(_, cost)| cost.0).sum::<u64>()), (100, 5 * 150 * 301));
 }
@@ -96,12 +96,12 @@ struct Event {
     indexers: u32,
     /// One bit for each of three processes.
     recorders: u8,
-    used: Used,
+    used: WorkUsage,
 }
 
 prop_compose! {
     fn event()(seconds in 0..3_600i64, price in 1..4u64, indexers in 0..3u32, recorders in 1..8u8, busy_ns in 0..1u64 << 43, gets in 0..999u64) -> Event {
-        Event { seconds, price: price * 10_007, indexers, recorders, used: Used { busy_ns, gets, puts: 0 } }
+        Event { seconds, price: price * 10_007, indexers, recorders, used: WorkUsage { busy_ns, gets, puts: 0 } }
     }
 }
 
@@ -112,12 +112,12 @@ proptest! {
     #[test]
     fn every_period_costs_what_a_count_from_the_events_says(events in prop::collection::vec(event(), 1..16)) {
         let (stored, mut now_ms) = ([("bank", 7 * GIB), ("shop", 4 * GIB)], DAY_MS - HOUR_MS - 17_000);
-        let mut meters = vec![Meter::new(pods("indexer", 1, 64), Terms::default(), now_ms); 3];
+        let mut meters = vec![Meter::new(pods("indexer", 1, 64), MeterSettings::default(), now_ms); 3];
         let mut counted = BTreeMap::<i64, [u64; 3]>::new();
         for (number, Event { seconds, price, indexers, recorders, used }) in events.into_iter().enumerate() {
             let prices = Prices { cpu_core_hour: Micros(price), storage_gib_month: Micros(price), thousand_gets: Micros(price), ..Prices::default() };
             for (process, meter) in meters.iter_mut().enumerate() {
-                let terms = Terms { prices: prices.clone(), pods: vec![pods("indexer", indexers, 2)], records_cluster: (recorders >> process) & 1 == 1 };
+                let terms = MeterSettings { prices: prices.clone(), pods: vec![pods("indexer", indexers, 2)], records_cluster: (recorders >> process) & 1 == 1 };
                 meter.advance(now_ms, &stored, terms.clone());
                 meter.add(stored[(number + process) % 2].0.to_owned(), Kind::Queries, used);
                 meter.advance(now_ms + seconds * 1_000, &stored, terms);

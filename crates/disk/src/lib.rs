@@ -11,7 +11,7 @@ mod rng;
 
 pub use delayed::{DelaySwitch, DelayedDisk, SyncDelay};
 pub use lock::{DirLock, LockError, lock_dir, lock_dir_to_read};
-pub use lossy::{DiskCounts, Fault, FaultKind, LossyDisk};
+pub use lossy::{DiskCounts, DiskFault, DiskFaultKind, LossyDisk};
 pub use real::RealDisk;
 
 use rustix::io::Errno;

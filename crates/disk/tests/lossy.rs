@@ -1,7 +1,7 @@
 //! Tests the simulator: it keeps synced data, loses the rest deterministically by seed, and injects faults as configured.
 
 use proptest::prelude::*;
-use siltstone_disk::{Disk, DiskFile, Fault, FaultKind, LossyDisk, create_dir_durable};
+use siltstone_disk::{Disk, DiskFile, DiskFault, DiskFaultKind, LossyDisk, create_dir_durable};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -262,11 +262,11 @@ fn power_loss_ends_held_syncs() {
 
 #[test]
 fn the_named_operation_fails_once_with_or_without_effect() {
-    for (kind, expected) in [(FaultKind::Io, "Input/output error"), (FaultKind::NoSpace, "No space left on device")] {
+    for (kind, expected) in [(DiskFaultKind::Io, "Input/output error"), (DiskFaultKind::NoSpace, "No space left on device")] {
         for takes_effect in [false, true] {
             let disk = new_disk();
             let file = file_of(&disk);
-            disk.fail_operation(2, Fault { kind, takes_effect });
+            disk.fail_operation(2, DiskFault { kind, takes_effect });
             file.write_all_at(b"a", 0).unwrap();
             let error = file.write_all_at(b"b", 1).unwrap_err();
             assert!(error.to_string().starts_with(expected), "{error}");
@@ -282,7 +282,7 @@ fn the_named_operation_fails_once_with_or_without_effect() {
 fn reads_lists_and_names_fail_as_told() {
     let disk = new_disk();
     let file = file_of(&disk);
-    let fault = Fault { kind: FaultKind::Io, takes_effect: false };
+    let fault = DiskFault { kind: DiskFaultKind::Io, takes_effect: false };
     let fails = |operation: &dyn Fn() -> std::io::Result<()>| {
         disk.fail_operation(1, fault);
         assert!(operation().is_err());
@@ -306,7 +306,7 @@ fn what_a_fault_kept_from_being_synced_is_lost_even_after_a_later_sync() {
         let disk = new_disk();
         let file = file_of(&disk);
         file.write_all_at(b"x", 0).unwrap();
-        disk.fail_operation(1, Fault { kind: FaultKind::Io, takes_effect });
+        disk.fail_operation(1, DiskFault { kind: DiskFaultKind::Io, takes_effect });
         assert!(file.sync_data().is_err());
         file.sync_data().unwrap();
         assert!((0..50).any(|seed| contents(&disk.crash_image(seed))["f0"] != b"x"));

@@ -5,7 +5,7 @@ use siltstone_core::pattern::{Split, split};
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, EntryFlags, NamespaceId, Severity};
 use siltstone_format::batch::{BatchWriter, decode_slice};
 use siltstone_format::manifest::ByteRange;
-use siltstone_format::pack::{Column, PackReader, PackWriter};
+use siltstone_format::pack::{PackColumn, PackReader, PackWriter};
 use siltstone_format::{EntryRef, Rows, RowsBuilder};
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -100,9 +100,9 @@ fn measure_packs(chunks: &[Rows], body_bytes: usize) {
     let raw = readers.iter().flat_map(|(_, reader, _)| reader.chunks()).map(|entry| entry.raw_bytes).sum::<u64>();
     println!(
         "bodies {}, meta {}, attributes {}, shared patterns {shared}, footers {footers}, raw {raw}",
-        of(Column::Body),
-        of(Column::Meta),
-        of(Column::Attributes)
+        of(PackColumn::Body),
+        of(PackColumn::Meta),
+        of(PackColumn::Attributes)
     );
     best("decode packs", body_bytes, || {
         for (bytes, reader, patterns) in &readers {
@@ -116,7 +116,7 @@ fn measure_packs(chunks: &[Rows], body_bytes: usize) {
     let mut rebuilt = 0;
     for (bytes, reader, patterns) in &readers {
         for entry in reader.chunks() {
-            let range = entry.range(Column::Body);
+            let range = entry.range(PackColumn::Body);
             let wanted = [entry.rows as usize / 2];
             let bodies = reader
                 .decode_bodies(entry, patterns, &bytes[range.offset as usize..][..range.len as usize], Some(&wanted))

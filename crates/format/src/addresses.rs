@@ -1,7 +1,7 @@
 //! The row addresses of a vector index, in row order: `count varint`, the first address, then the deltas, all LEB128.
 
 use crate::manifest::CheckedRange;
-use crate::wire::{DecodeError, Reader, check_range, put_varint};
+use crate::wire::{DecodeError, WireReader, check_range, put_varint};
 use siltstone_core::RowAddress;
 
 const BLOCK: &str = "a vector index's addresses";
@@ -26,7 +26,7 @@ pub fn encode_addresses(addresses: &[RowAddress]) -> Vec<u8> {
 /// Verifies and decodes addresses from the bytes of their range.
 pub fn decode_addresses(bytes: &[u8], range: &CheckedRange) -> Result<Vec<RowAddress>, DecodeError> {
     check_range(BLOCK, bytes, range)?;
-    let mut reader = Reader::new(BLOCK, bytes);
+    let mut reader = WireReader::new(BLOCK, bytes);
     let count = reader.count(1)?;
     let mut addresses = Vec::with_capacity(count);
     let mut before = 0_u64;

@@ -3,7 +3,7 @@
 //! Not handled here: checksums. Each format defines where its block checksums are stored.
 
 use crate::rows::ROWS_BYTES_MAX;
-use crate::wire::{DecodeError, Reader, put_varint};
+use crate::wire::{DecodeError, WireReader, put_varint};
 use std::cell::RefCell;
 use zstd::bulk::{Compressor, Decompressor};
 
@@ -55,7 +55,7 @@ thread_local! {
 
 /// Decompresses the block that spans all of `bytes`.
 pub(crate) fn decompress(block: &'static str, bytes: &[u8]) -> Result<Vec<u8>, DecodeError> {
-    let mut reader = Reader::new(block, bytes);
+    let mut reader = WireReader::new(block, bytes);
     let codec = reader.u8()?;
     let length = reader.varint_max(RAW_BYTES_MAX)?;
     let frame = reader.bytes(reader.remaining())?;

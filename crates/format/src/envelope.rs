@@ -95,7 +95,7 @@ impl EnvelopeError {
 
 /// A kind of record: its name for messages, its magic number and the newest version.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Kind {
+pub struct EnvelopeKind {
     /// The name used in error messages.
     pub what: &'static str,
     /// The first four bytes.
@@ -104,7 +104,7 @@ pub struct Kind {
     pub version: u16,
 }
 
-impl Kind {
+impl EnvelopeKind {
     /// Encodes a value as a record.
     ///
     /// # Errors
@@ -157,7 +157,7 @@ impl Kind {
     /// Verifies the record at the start of `bytes`, and returns its bytes and the remaining bytes.
     ///
     /// # Errors
-    /// The same as [`Kind::decode`], except that the payload is not decoded.
+    /// The same as [`EnvelopeKind::decode`], except that the payload is not decoded.
     pub fn split<'a>(&self, bytes: &'a [u8]) -> Result<(&'a [u8], &'a [u8]), EnvelopeError> {
         let what = self.what;
         let Some(header) = bytes.first_chunk::<HEADER_LEN>() else {

@@ -3,12 +3,12 @@
 //! Vectors are quantized to 8-bit integers with a scale. This takes a quarter of the space and changes the cosine of unit vectors by about 0.003.
 //! Not handled here: entry vectors (`siltstone-vector`), models, and similarity search over patterns.
 
-use crate::envelope::{EnvelopeError, Kind};
+use crate::envelope::{EnvelopeError, EnvelopeKind};
 use serde::{Deserialize, Serialize};
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{ErrorKind, ModelId};
 
-const VECTORS: Kind = Kind { what: "pattern vectors", magic: *b"SLpv", version: 1 };
+const VECTORS: EnvelopeKind = EnvelopeKind { what: "pattern vectors", magic: *b"SLpv", version: 1 };
 
 /// The largest quantized component.
 const NUMBER_MAX: f32 = 127.0;
@@ -19,11 +19,11 @@ pub const DIMENSION_MAX: usize = 4_096;
 /// Pattern vectors, in ascending hash order.
 #[derive(Clone, PartialEq, Debug)]
 pub struct PatternVectors {
-    stored: Stored,
+    stored: StoredPatternVectors,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-struct Stored {
+struct StoredPatternVectors {
     model: ModelId,
     dimension: u16,
     hashes: Vec<PatternHash>,
@@ -86,7 +86,7 @@ impl PatternVectors {
     /// [`PatternVectorsError::Dimension`], [`PatternVectorsError::NotFinite`]; [`PatternVectorsError::Inconsistent`] for a dimension of 0 or above
     /// [`DIMENSION_MAX`].
     pub fn new(model: &ModelId, dimension: usize, vectors: &[(PatternHash, &[f32])]) -> Result<Self, PatternVectorsError> {
-        let mut stored = Stored::empty(model, dimension)?;
+        let mut stored = StoredPatternVectors::empty(model, dimension)?;
         let mut order: Vec<usize> = (0..vectors.len()).collect();
         order.sort_by_key(|at| vectors[*at].0);
         order.dedup_by_key(|at| vectors[*at].0);
@@ -117,7 +117,7 @@ impl PatternVectors {
         if sets.iter().any(|set| set.model() != first.model() || set.dimension() != first.dimension()) {
             return Err(PatternVectorsError::Inconsistent { detail: "cannot merge vectors from different models" });
         }
-        let mut stored = Stored::empty(first.model(), first.dimension())?;
+        let mut stored = StoredPatternVectors::empty(first.model(), first.dimension())?;
         let mut rows: Vec<(PatternHash, usize, usize)> =
             sets.iter().enumerate().flat_map(|(at, set)| set.hashes().iter().enumerate().map(move |(row, hash)| (*hash, at, row))).collect();
         rows.sort_unstable();
@@ -140,7 +140,7 @@ impl PatternVectors {
 
     /// Decodes and validates a set that spans all of `bytes`.
     pub fn decode(bytes: &[u8]) -> Result<Self, PatternVectorsError> {
-        let stored: Stored = VECTORS.decode(bytes)?;
+        let stored: StoredPatternVectors = VECTORS.decode(bytes)?;
         let inconsistent = |detail| PatternVectorsError::Inconsistent { detail };
         let (rows, dimension) = (stored.hashes.len(), usize::from(stored.dimension));
         if dimension == 0 || dimension > DIMENSION_MAX || stored.scales.len() != rows || Some(stored.numbers.len()) != rows.checked_mul(dimension) {
@@ -197,7 +197,7 @@ impl PatternVectors {
     }
 }
 
-impl Stored {
+impl StoredPatternVectors {
     fn empty(model: &ModelId, dimension: usize) -> Result<Self, PatternVectorsError> {
         match u16::try_from(dimension) {
             Ok(stored @ 1..) if dimension <= DIMENSION_MAX => {

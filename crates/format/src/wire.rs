@@ -77,12 +77,12 @@ pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
 
 /// A bounds-checked sequential reader for one block.
 #[derive(Clone, Debug)]
-pub(crate) struct Reader<'a> {
+pub(crate) struct WireReader<'a> {
     rest: &'a [u8],
     block: &'static str,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> WireReader<'a> {
     pub(crate) fn new(block: &'static str, bytes: &'a [u8]) -> Self {
         Self { rest: bytes, block }
     }
@@ -168,7 +168,7 @@ mod tests {
             let mut bytes = Vec::new();
             put_varint(&mut bytes, unsigned);
             put_varint(&mut bytes, zigzag(signed));
-            let mut reader = Reader::new("test", &bytes);
+            let mut reader = WireReader::new("test", &bytes);
             prop_assert_eq!(reader.varint(), Ok(unsigned));
             prop_assert_eq!(reader.varint().map(unzigzag), Ok(signed));
             prop_assert_eq!(reader.end(), Ok(()));
@@ -179,11 +179,11 @@ mod tests {
     fn numbers_too_large_are_refused() {
         let mut eleven = vec![0x80; 10];
         eleven.push(1);
-        assert!(Reader::new("test", &eleven).varint().is_err());
+        assert!(WireReader::new("test", &eleven).varint().is_err());
         let mut beyond = vec![0xff; 9];
         beyond.push(2);
-        assert!(Reader::new("test", &beyond).varint().is_err());
-        assert!(Reader::new("test", &[0xff, 0xff, 3]).count(1).is_err());
-        assert!(Reader::new("test", &[0x80]).varint().is_err());
+        assert!(WireReader::new("test", &beyond).varint().is_err());
+        assert!(WireReader::new("test", &[0xff, 0xff, 3]).count(1).is_err());
+        assert!(WireReader::new("test", &[0x80]).varint().is_err());
     }
 }

@@ -13,7 +13,7 @@ pub(crate) const NAMES: [&str; 8] = ["remote_addr", "remote_user", "method", "pa
 pub(crate) const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
 /// The text between the time and the request.
-pub(crate) const BEHIND_TIME: &[u8] = b"] \"";
+pub(crate) const AFTER_TIME: &[u8] = b"] \"";
 
 /// Returns the fields of a line and the ranges of their values. A dash means no value.
 pub(crate) fn places(line: &[u8]) -> impl Iterator<Item = (&'static str, Range<usize>)> {
@@ -26,15 +26,15 @@ pub(crate) fn place(line: &[u8], name: &str) -> Option<Range<usize>> {
 }
 
 fn all_places(line: &[u8]) -> Option<[Range<usize>; NAMES.len()]> {
-    let time_end = memchr::memmem::find(line, BEHIND_TIME)?;
+    let time_end = memchr::memmem::find(line, AFTER_TIME)?;
     let bracket = memchr::memrchr(b'[', &line[..time_end]).filter(|bracket| is_time(&line[bracket + 1..time_end]))?;
     let user = word_before(line, bracket)?;
     let address = word_before(line, word_before(line, user.start)?.start)?;
-    let request = text_behind(line, time_end + 1)?;
-    let status = word_behind(line, request.end + 1).filter(|status| is_number(&line[status.clone()]))?;
-    let bytes = word_behind(line, status.end)?;
-    let referer = text_behind(line, bytes.end);
-    let agent = referer.as_ref().and_then(|referer| text_behind(line, referer.end + 1));
+    let request = quoted_after_space(line, time_end + 1)?;
+    let status = word_after_space(line, request.end + 1).filter(|status| is_number(&line[status.clone()]))?;
+    let bytes = word_after_space(line, status.end)?;
+    let referer = quoted_after_space(line, bytes.end);
+    let agent = referer.as_ref().and_then(|referer| quoted_after_space(line, referer.end + 1));
     let (method, path) = method_and_path(&line[..request.end], request.start).unwrap_or_default();
     Some([address, user, method, path, status, bytes, referer.unwrap_or_default(), agent.unwrap_or_default()])
 }
@@ -42,7 +42,7 @@ fn all_places(line: &[u8]) -> Option<[Range<usize>; NAMES.len()]> {
 /// Parses the request at the end of `text`. Returns `None` if it is not an HTTP request line.
 fn method_and_path(text: &[u8], start: usize) -> Option<(Range<usize>, Range<usize>)> {
     let method = start..start + text[start..].iter().take_while(|byte| byte.is_ascii_uppercase()).count();
-    let target = word_behind(text, method.end)?;
+    let target = word_after_space(text, method.end)?;
     let end = memchr::memchr(b'?', &text[target.clone()]).map_or(target.end, |length| target.start + length);
     Some((method, target.start..end))
 }
@@ -65,13 +65,13 @@ fn word_before(line: &[u8], at: usize) -> Option<Range<usize>> {
 }
 
 /// The word that follows the space at `at`.
-fn word_behind(line: &[u8], at: usize) -> Option<Range<usize>> {
+fn word_after_space(line: &[u8], at: usize) -> Option<Range<usize>> {
     let length = line[at..].strip_prefix(b" ")?.iter().take_while(|byte| !byte.is_ascii_whitespace()).count();
     Some(at + 1..at + 1 + length)
 }
 
 /// The quoted text that follows the space at `at`.
-fn text_behind(line: &[u8], at: usize) -> Option<Range<usize>> {
+fn quoted_after_space(line: &[u8], at: usize) -> Option<Range<usize>> {
     let end = text_end(line, at + 1).filter(|_| line[at] == b' ')?;
     Some(at + 2..end - 1)
 }

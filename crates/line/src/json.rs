@@ -1,6 +1,6 @@
 //! Finds and parses the JSON object in a line.
 
-use crate::written::Form;
+use crate::value_syntax::ValueSyntax;
 use siltstone_core::Value;
 use std::ops::Range;
 
@@ -8,7 +8,7 @@ use std::ops::Range;
 const FLATTENED_LEVELS_MAX: usize = 16;
 
 /// A callback for each field: the ranges of its keys (outermost first), the range of its value, and the value's syntax.
-pub(crate) type Each<'e> = dyn FnMut(&[Range<usize>], Range<usize>, Form) + 'e;
+pub(crate) type FieldCallback<'e> = dyn FnMut(&[Range<usize>], Range<usize>, ValueSyntax) + 'e;
 
 /// Returns the JSON object that makes up a line, or that ends it after other text such as a time and a level. A stack trace may follow on later
 /// lines. Parse it with [`json_fields`], which is more lenient than JSON; for example, it accepts `NaN`.
@@ -50,19 +50,19 @@ fn object_range(line: &[u8]) -> Option<Range<usize>> {
 }
 
 /// Calls `each` with every field of the object at `place`. Returns whether it is valid; if not, `each` may already have been called.
-pub(crate) fn for_each_place(line: &[u8], place: Range<usize>, each: &mut Each<'_>) -> bool {
+pub(crate) fn for_each_place(line: &[u8], place: Range<usize>, each: &mut FieldCallback<'_>) -> bool {
     let text = &line[..place.end];
-    text.get(place.start) == Some(&b'{') && Walker { text, keys: Vec::new(), each }.object(place.start) == Some(place.end)
+    text.get(place.start) == Some(&b'{') && JsonWalker { text, keys: Vec::new(), each }.object(place.start) == Some(place.end)
 }
 
 /// A parser that navigates only by quotes, brackets, colons, commas and spaces, never by letters or digits.
-struct Walker<'t, 'e, 'f> {
+struct JsonWalker<'t, 'e, 'f> {
     text: &'t [u8],
     keys: Vec<Range<usize>>,
-    each: &'e mut Each<'f>,
+    each: &'e mut FieldCallback<'f>,
 }
 
-impl Walker<'_, '_, '_> {
+impl JsonWalker<'_, '_, '_> {
     /// Parses the object that starts at `at` and returns its end, or `None` if it is invalid.
     fn object(&mut self, at: usize) -> Option<usize> {
         let mut at = self.skip_space(at + 1);
@@ -91,20 +91,20 @@ impl Walker<'_, '_, '_> {
         let (end, value, form) = match self.text.get(at)? {
             b'"' => {
                 let end = text_end(self.text, at)?;
-                (end, at + 1..end - 1, Form::JsonText)
+                (end, at + 1..end - 1, ValueSyntax::JsonText)
             }
             b'{' if self.keys.len() <= FLATTENED_LEVELS_MAX => return self.object(at),
             b'{' | b'[' => {
                 let end = nested_end(self.text, at)?;
-                (end, at..end, Form::JsonNested)
+                (end, at..end, ValueSyntax::JsonNested)
             }
             _ => {
                 let is_bare = |byte: &u8| is_run(*byte) || matches!(byte, b'+' | b'-' | b'.');
                 let end = at + self.text[at..].iter().position(|byte| !is_bare(byte))?;
-                (end, at..end, Form::JsonBare)
+                (end, at..end, ValueSyntax::JsonBare)
             }
         };
-        if value.is_empty() && form == Form::JsonBare {
+        if value.is_empty() && form == ValueSyntax::JsonBare {
             return None;
         }
         (self.each)(&self.keys, value, form);

@@ -14,13 +14,13 @@ mod pattern;
 pub mod plain;
 pub mod severity;
 pub mod timestamp;
-mod written;
+mod value_syntax;
 
 pub use json::{json_fields, object_in};
-pub use logfmt::{Pair, Pairs, is_logfmt, logfmt};
-pub use message::{ERROR_KEYS, MESSAGE_KEYS, Message, message};
+pub use logfmt::{LogfmtPair, LogfmtPairs, is_logfmt, logfmt};
+pub use message::{ERROR_KEYS, MESSAGE_KEYS, LineMessage, message};
 pub use pattern::{FieldName, FieldPlace, FieldTemplate, NameTemplate, PatternField, PatternNames, TextTemplate, names_of_pattern};
-pub use written::Form;
+pub use value_syntax::ValueSyntax;
 
 use siltstone_core::Value;
 use std::ops::Range;
@@ -36,7 +36,7 @@ pub fn fields(line: &[u8]) -> Vec<(String, Value)> {
         let is_named = form.name_of(keys.iter().map(|key| &line[key.clone()]), &mut name);
         if is_named { Some((name.clone(), form.value(&line[value])?)) } else { None }
     });
-    access::places(line).filter_map(|(name, place)| Some((name.to_owned(), Form::Positional.value(&line[place])?))).chain(named).collect()
+    access::places(line).filter_map(|(name, place)| Some((name.to_owned(), ValueSyntax::Positional.value(&line[place])?))).chain(named).collect()
 }
 
 /// Returns the value of one field of a line, consistent with [`fields`].
@@ -47,13 +47,13 @@ pub fn field(line: &[u8], name: &str) -> Option<Value> {
         let is_named = form.name_of(keys.iter().map(|key| &line[key.clone()]), &mut found);
         if is_named && found == name { form.value(&line[value]) } else { None }
     });
-    all.pop().or_else(|| Form::Positional.value(&line[access::place(line, name)?]))
+    all.pop().or_else(|| ValueSyntax::Positional.value(&line[access::place(line, name)?]))
 }
 
 /// Calls `each` with the key and value ranges of every field in order, and collects the results.
 fn collect<T, F>(line: &[u8], mut each: F) -> Vec<T>
 where
-    F: FnMut(&[Range<usize>], Range<usize>, Form) -> Option<T>,
+    F: FnMut(&[Range<usize>], Range<usize>, ValueSyntax) -> Option<T>,
 {
     let mut found = Vec::new();
     for object in json::object_ranges(line) {

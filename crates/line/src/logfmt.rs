@@ -1,14 +1,14 @@
 //! Parses logfmt `key=value` pairs: `level=error msg="connection refused" took=12ms`.
 
 use crate::json::{is_run, text_end};
-use crate::written::Form;
+use crate::value_syntax::ValueSyntax;
 use siltstone_core::Value;
 use std::borrow::Cow;
 use std::ops::Range;
 
 /// A `key=value` pair.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Pair<'a> {
+pub struct LogfmtPair<'a> {
     /// The name before the `=`.
     pub key: &'a str,
     /// The value, unquoted and unescaped. Invalid UTF-8 is replaced.
@@ -17,7 +17,7 @@ pub struct Pair<'a> {
 
 /// Iterates over the pairs of a line, skipping words that are not part of a pair.
 #[derive(Clone, Debug)]
-pub struct Pairs<'a> {
+pub struct LogfmtPairs<'a> {
     line: &'a [u8],
     at: usize,
 }
@@ -25,8 +25,8 @@ pub struct Pairs<'a> {
 /// Returns the pairs of a line. A pair starts the line or follows a space. Its key consists of letters, digits and `_ . - / @`, and does not
 /// start with a digit.
 #[must_use]
-pub const fn logfmt(line: &[u8]) -> Pairs<'_> {
-    Pairs { line, at: 0 }
+pub const fn logfmt(line: &[u8]) -> LogfmtPairs<'_> {
+    LogfmtPairs { line, at: 0 }
 }
 
 /// Whether a whole line is logfmt: it starts with a pair and has at least two.
@@ -37,8 +37,8 @@ pub fn is_logfmt(line: &[u8]) -> bool {
     begins_with_pair && logfmt(line).nth(1).is_some()
 }
 
-impl<'a> Iterator for Pairs<'a> {
-    type Item = Pair<'a>;
+impl<'a> Iterator for LogfmtPairs<'a> {
+    type Item = LogfmtPair<'a>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
@@ -57,14 +57,14 @@ impl<'a> Iterator for Pairs<'a> {
                     _ => continue,
                 },
             };
-            return Some(Pair { key, value });
+            return Some(LogfmtPair { key, value });
         }
     }
 }
 
-impl Pairs<'_> {
+impl LogfmtPairs<'_> {
     /// Returns the key and value ranges of the next pair. Letters and digits are not distinguished, so here a key may start with a digit.
-    pub(crate) fn next_place(&mut self) -> Option<(Range<usize>, Range<usize>, Form)> {
+    pub(crate) fn next_place(&mut self) -> Option<(Range<usize>, Range<usize>, ValueSyntax)> {
         loop {
             self.at += self.line[self.at..].iter().take_while(|byte| byte.is_ascii_whitespace()).count();
             let rest = &self.line[self.at..];
@@ -84,11 +84,11 @@ impl Pairs<'_> {
             let (value, form) = match text_end(self.line, start) {
                 Some(end) => {
                     self.at = end;
-                    (start + 1..end - 1, Form::PairText)
+                    (start + 1..end - 1, ValueSyntax::PairText)
                 }
                 None => {
                     self.at = self.word_end(start);
-                    (start..self.at, Form::Pair)
+                    (start..self.at, ValueSyntax::Pair)
                 }
             };
             return Some((key, value, form));

@@ -13,7 +13,7 @@ pub const ERROR_KEYS: [&str; 8] = ["error", "err", "error.message", "exception.m
 
 /// The message of a line that has fields.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Message {
+pub struct LineMessage {
     /// The message itself.
     pub text: String,
     /// The error, if the line has one in addition to the message.
@@ -23,8 +23,8 @@ pub struct Message {
 /// Returns the message of a JSON or logfmt line. Returns `None` if the whole line is the message, as when an object without a message follows
 /// other text.
 #[must_use]
-pub fn message(line: &[u8]) -> Option<Message> {
-    let mut found = Found::default();
+pub fn message(line: &[u8]) -> Option<LineMessage> {
+    let mut found = MessageCandidates::default();
     match object_in(line) {
         Some(object) => {
             json_fields(object, &mut |name, value| {
@@ -41,20 +41,20 @@ pub fn message(line: &[u8]) -> Option<Message> {
     }
     let error = found.error.map(|(_, text)| text);
     match (found.message, error) {
-        (Some((_, text)), error) => Some(Message { text, error }),
-        (None, Some(text)) => Some(Message { text, error: None }),
+        (Some((_, text)), error) => Some(LineMessage { text, error }),
+        (None, Some(text)) => Some(LineMessage { text, error: None }),
         (None, None) => None,
     }
 }
 
 /// The best candidates so far, each with the rank of its key.
 #[derive(Default)]
-struct Found {
+struct MessageCandidates {
     message: Option<(usize, String)>,
     error: Option<(usize, String)>,
 }
 
-impl Found {
+impl MessageCandidates {
     fn offer(&mut self, name: &str, text: String) {
         if text.trim().is_empty() {
             return;

@@ -3,10 +3,10 @@
 //! A pattern (`siltstone_core::pattern`) retains all field delimiters; only varying letters and digits go into its slots. A field's value is
 //! therefore either the same text in every line or in the same slots in every line.
 
-use crate::written::{Form, is_plain};
+use crate::value_syntax::{ValueSyntax, is_plain};
 use crate::{access, collect};
 use siltstone_core::Value;
-use siltstone_core::pattern::{Piece, Split, pieces, split};
+use siltstone_core::pattern::{PatternPiece, Split, pieces, split};
 use std::borrow::Cow;
 use std::ops::Range;
 
@@ -45,7 +45,7 @@ pub struct FieldTemplate {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct FieldPlace {
     /// The value's syntax.
-    pub form: Form,
+    pub form: ValueSyntax,
     /// The text, without quotes.
     pub text: TextTemplate,
 }
@@ -62,7 +62,7 @@ pub struct TextTemplate {
 /// A field name that includes variables, and so matches the requested name only in some lines.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct NameTemplate {
-    form: Form,
+    form: ValueSyntax,
     keys: Box<[TextTemplate]>,
     name: Box<str>,
 }
@@ -112,16 +112,16 @@ impl FieldName {
     #[must_use]
     pub fn in_pattern(&self, pattern: &[u8]) -> PatternField {
         let lacks = |text: &[u8]| memchr::memmem::find(pattern, text).is_none();
-        if self.word.as_ref().is_some_and(|word| lacks(word.as_bytes())) && (self.words_of_unnamed().is_empty() || lacks(access::BEHIND_TIME)) {
+        if self.word.as_ref().is_some_and(|word| lacks(word.as_bytes())) && (self.words_of_unnamed().is_empty() || lacks(access::AFTER_TIME)) {
             return PatternField::Absent;
         }
         // Bytes that the splitter could not have produced have no fields.
         let Some(shape) = shape_of(pattern) else { return PatternField::Absent };
         let mut found = collect(&shape, |keys, value, form| {
             let name = match self.is_named(&shape, keys, form) {
-                Named::No => return None,
-                Named::Always => None,
-                Named::Perhaps => {
+                NameMatch::No => return None,
+                NameMatch::Always => None,
+                NameMatch::Perhaps => {
                     let keys = keys.iter().map(|key| TextTemplate::of(&shape, key.clone())).collect();
                     Some(NameTemplate { form, keys, name: self.name.as_str().into() })
                 }
@@ -131,7 +131,7 @@ impl FieldName {
             (!place.text.is_constant() || form.value(&place.text.shape).is_some()).then_some((name, place))
         });
         if let Some(place) = access::place(&shape, &self.name) {
-            found.insert(0, (None, FieldPlace { form: Form::Positional, text: TextTemplate::of(&shape, place) }));
+            found.insert(0, (None, FieldPlace { form: ValueSyntax::Positional, text: TextTemplate::of(&shape, place) }));
         }
         let always = found.iter().rposition(|(name, _)| name.is_none()).unwrap_or(0);
         let places = found.into_iter().skip(always).rev().collect::<Box<[_]>>();
@@ -144,23 +144,23 @@ impl FieldName {
         }
     }
 
-    fn is_named(&self, shape: &[u8], keys: &[Range<usize>], form: Form) -> Named {
+    fn is_named(&self, shape: &[u8], keys: &[Range<usize>], form: ValueSyntax) -> NameMatch {
         let mut texts = keys.iter().map(|key| &shape[key.clone()]);
         if !texts.clone().any(|key| key.contains(&b'\\')) {
             return match (self.has_shape(texts), self.shape.contains(&SLOT)) {
-                (false, _) => Named::No,
-                (true, false) => Named::Always,
-                (true, true) => Named::Perhaps,
+                (false, _) => NameMatch::No,
+                (true, false) => NameMatch::Always,
+                (true, true) => NameMatch::Perhaps,
             };
         }
         if texts.clone().any(|key| key.contains(&SLOT)) {
             // An escape may extend into a variable. Only the text before the first escape or variable is literal.
             let first = texts.next().unwrap_or_default();
             let end = first.iter().position(|byte| matches!(*byte, SLOT | b'\\')).unwrap_or(first.len());
-            return if self.name.as_bytes().starts_with(&first[..end]) { Named::Perhaps } else { Named::No };
+            return if self.name.as_bytes().starts_with(&first[..end]) { NameMatch::Perhaps } else { NameMatch::No };
         }
         let mut name = String::new();
-        if form.name_of(texts, &mut name) && name == self.name { Named::Always } else { Named::No }
+        if form.name_of(texts, &mut name) && name == self.name { NameMatch::Always } else { NameMatch::No }
     }
 
     /// Whether the keys, joined by dots, have the shape of the name.
@@ -177,7 +177,7 @@ impl FieldName {
 }
 
 /// Whether a field of a pattern has the requested name.
-enum Named {
+enum NameMatch {
     No,
     Always,
     Perhaps,
@@ -196,14 +196,14 @@ impl FieldTemplate {
         if let [(None, place)] = &*self.places { Some(place) } else { None }
     }
 
-    /// The slots that [`written`](Self::written) may read, possibly with repeats.
+    /// The slots that [`value_syntax`](Self::written) may read, possibly with repeats.
     pub fn slots(&self) -> impl Iterator<Item = u32> + '_ {
         let names = self.places.iter().filter_map(|(name, _)| name.as_ref()).flat_map(|name| &name.keys);
         names.chain(self.places.iter().map(|(_, place)| &place.text)).flat_map(TextTemplate::slots)
     }
 
     /// Returns the syntax and raw text of the field in the line whose variables `slot` supplies.
-    pub fn written<'v>(&self, slot: &dyn Fn(u32) -> &'v [u8]) -> Option<(Form, Cow<'v, [u8]>)> {
+    pub fn written<'v>(&self, slot: &dyn Fn(u32) -> &'v [u8]) -> Option<(ValueSyntax, Cow<'v, [u8]>)> {
         let (_, place) = self.places.iter().find(|(name, _)| name.as_ref().is_none_or(|name| name.is_in(slot)))?;
         Some((place.form, place.text.in_line(slot)))
     }
@@ -288,8 +288,8 @@ fn shape_of(pattern: &[u8]) -> Option<Vec<u8>> {
     let mut slots = 0;
     for piece in pieces(pattern) {
         match piece {
-            Piece::Literal(bytes) => shape.extend_from_slice(bytes),
-            Piece::Slot => {
+            PatternPiece::Literal(bytes) => shape.extend_from_slice(bytes),
+            PatternPiece::Slot => {
                 shape.push(SLOT);
                 slots += 1;
             }

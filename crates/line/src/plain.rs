@@ -6,14 +6,14 @@ const ESCAPE: u8 = 0x1b;
 pub const START_BYTES_MAX: usize = 256;
 
 /// The start of a line without its color codes.
-pub struct Plain {
+pub struct UncoloredPrefix {
     bytes: [u8; START_BYTES_MAX],
     /// For each stripped byte, the offset just past it in the original line.
     ends: [u16; START_BYTES_MAX],
     len: usize,
 }
 
-impl Plain {
+impl UncoloredPrefix {
     /// Returns `None` if the line has no color code near its start.
     pub fn of(line: &[u8]) -> Option<Self> {
         let start = &line[..line.len().min(START_BYTES_MAX)];
@@ -60,12 +60,12 @@ mod tests {
     #[test]
     fn colour_codes_are_left_out_and_places_are_kept() {
         let line = b"\x1b[2m2026\x1b[0;39m \x1b[31mERROR\x1b(B\x1b[m x";
-        let plain = Plain::of(line).unwrap();
+        let plain = UncoloredPrefix::of(line).unwrap();
         assert_eq!(plain.bytes(), b"2026 ERROR x");
         assert_eq!(&line[..plain.bytes_of_line(4)], b"\x1b[2m2026");
         assert_eq!(plain.bytes_of_line(0), 0);
-        assert!(Plain::of(b"2026 ERROR x").is_none());
-        assert_eq!(Plain::of(b"a\x1b[31").unwrap().bytes(), b"a");
-        assert_eq!(Plain::of(b"a\x1b").unwrap().bytes(), b"a");
+        assert!(UncoloredPrefix::of(b"2026 ERROR x").is_none());
+        assert_eq!(UncoloredPrefix::of(b"a\x1b[31").unwrap().bytes(), b"a");
+        assert_eq!(UncoloredPrefix::of(b"a\x1b").unwrap().bytes(), b"a");
     }
 }

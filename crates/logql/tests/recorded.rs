@@ -1,7 +1,7 @@
 //! Compares results with those recorded from a Loki server, if the test data is available.
 
 use serde_json::{Map, Value};
-use siltstone_logql::{Answer, Direction, Entry, Labels, Limits, Query, Steps, StreamForm, evaluate, parse, streams, write_number};
+use siltstone_logql::{MetricResult, Direction, Entry, Labels, MetricLimits, Query, Steps, StreamForm, evaluate, parse, streams, write_number};
 use siltstone_testkit::{shared_data, skip};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -79,8 +79,8 @@ fn answer(query: &str, entries: &[Entry], start_ns: i64) -> Result {
         }
         Query::Metric(metric) => {
             let steps = Steps::aligned(start_ns, start_ns + 300 * NS_PER_S, 15 * NS_PER_S).unwrap();
-            match evaluate(&metric, steps, Limits::default(), entries).unwrap_or_else(|error| panic!("{query}: {error}")) {
-                Answer::Matrix(series) => {
+            match evaluate(&metric, steps, MetricLimits::default(), entries).unwrap_or_else(|error| panic!("{query}: {error}")) {
+                MetricResult::Matrix(series) => {
                     let text = |(time_ns, value): (i64, f64)| (time_ns, write_number(value));
                     series.into_iter().map(|series| (Labels::clone(&series.labels), series.samples.into_iter().map(text).collect())).collect()
                 }

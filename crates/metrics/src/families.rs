@@ -4,12 +4,12 @@ use prometheus::proto::{Bucket, Counter, Gauge, Histogram, LabelPair, Metric, Me
 
 /// The metrics of one component, with a common name prefix.
 #[derive(Debug)]
-pub struct Families {
+pub struct MetricFamilies {
     prefix: &'static str,
     families: Vec<MetricFamily>,
 }
 
-impl Families {
+impl MetricFamilies {
     /// Creates an empty set. Every name starts with `prefix` and an underscore.
     #[must_use]
     pub const fn new(prefix: &'static str) -> Self {

@@ -1,13 +1,13 @@
 //! Prometheus metrics and health checks: `/metrics`, `/healthz` and `/readyz` over plain HTTP on a dedicated port.
 //!
-//! Metrics that are updated continuously use the `prometheus` crate. Values that are tracked anyway become [`Families`] at scrape time. Not
+//! Metrics that are updated continuously use the `prometheus` crate. Values that are tracked anyway become [`MetricFamilies`] at scrape time. Not
 //! handled here: the metric definitions, which belong to each service, and a global registry, which tests in one process would share.
 
 mod families;
 mod serve;
 mod text;
 
-pub use families::Families;
+pub use families::MetricFamilies;
 pub use prometheus::proto::MetricFamily;
-pub use serve::{Report, serve};
+pub use serve::{MetricsSource, serve};
 pub use text::{CONTENT_TYPE, encode};

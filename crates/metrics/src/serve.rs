@@ -8,7 +8,7 @@ use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use prometheus::proto::MetricFamily;
-use siltstone_core::Troubles;
+use siltstone_core::FailureLogLimiter;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,7 +16,7 @@ use tokio::net::TcpListener;
 
 /// The source of a process's metrics and health.
 #[async_trait]
-pub trait Report: Send + Sync + 'static {
+pub trait MetricsSource: Send + Sync + 'static {
     /// Returns the current metrics.
     async fn metrics(&self) -> Vec<MetricFamily>;
 
@@ -33,8 +33,8 @@ pub trait Report: Send + Sync + 'static {
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Serves until the task is dropped.
-pub async fn serve(listener: TcpListener, report: Arc<dyn Report>) {
-    let mut troubles = Troubles::default();
+pub async fn serve(listener: TcpListener, report: Arc<dyn MetricsSource>) {
+    let mut troubles = FailureLogLimiter::default();
     loop {
         let stream = match listener.accept().await {
             Ok((stream, _)) => {
@@ -63,7 +63,7 @@ pub async fn serve(listener: TcpListener, report: Arc<dyn Report>) {
     }
 }
 
-async fn answer(report: &dyn Report, request: &Request<Incoming>) -> Response<String> {
+async fn answer(report: &dyn MetricsSource, request: &Request<Incoming>) -> Response<String> {
     let text = "text/plain; charset=utf-8";
     let (status, kind, body) = match (request.method(), request.uri().path()) {
         (&Method::GET, "/metrics") => (StatusCode::OK, CONTENT_TYPE, encode(&report.metrics().await)),

@@ -77,11 +77,11 @@ fn escaped(text: &str) -> Cow<'_, str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Families;
+    use crate::MetricFamilies;
 
     #[test]
     fn the_text_is_open_metrics() {
-        let mut families = Families::new("app");
+        let mut families = MetricFamilies::new("app");
         families.gauge("is_well", "Whether it is.", 1.0);
         families.counters("calls_total", "Calls.", "by", [("a \"b\"\\\n", 2.0), ("c", 0.5)]);
         families.histogram("wait_seconds", "How long.", &[1, 1_000], &[1, 2, 3], 4_500_000);

@@ -7,7 +7,7 @@
 use crate::Needle;
 use crate::expr::{Expr, Field, Literal, Number, Predicate, Text, TimeRange};
 use crate::names::read_into;
-use crate::reserved::{Reserved, is_name_part, is_name_start};
+use crate::reserved::{ReservedField, is_name_part, is_name_start};
 use jiff::Timestamp;
 use siltstone_core::Severity;
 use siltstone_core::pattern::PatternHash;
@@ -99,7 +99,7 @@ fn is_bare_name(name: &str) -> bool {
     let mut characters = name.chars();
     let is_bare = characters.next().is_some_and(is_name_start) && characters.all(is_name_part);
     // A trailing `-` would turn `name>5` into an arrow. Unquoted, `level` would also match the severity.
-    is_bare && !name.ends_with('-') && Reserved::from_name(name).is_none() && read_into(name).is_none()
+    is_bare && !name.ends_with('-') && ReservedField::from_name(name).is_none() && read_into(name).is_none()
 }
 
 fn predicate_of(f: &mut fmt::Formatter<'_>, name: &str, predicate: &Predicate) -> fmt::Result {

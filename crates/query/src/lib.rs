@@ -9,7 +9,7 @@
 mod display;
 pub mod expr;
 mod fingerprint;
-mod meaning;
+mod semantic;
 pub mod names;
 mod needle;
 mod number;
@@ -22,9 +22,9 @@ pub mod time;
 mod words;
 
 pub use expr::{Expr, Field, Literal, Number, Predicate, Text, TimeRange};
-pub use meaning::{is_by_meaning, near_query};
-pub use names::{Missing, NameUse, Written, similar_name};
+pub use semantic::{is_semantic_query, near_query};
+pub use names::{MissingFields, NameUse, NameSyntax, similar_name};
 pub use needle::Needle;
-pub use parse::{Hint, ParseError, ParseOptions, Problem, Query, Span, parse};
+pub use parse::{Hint, ParseError, ParseOptions, ParseProblem, Query, Span, parse};
 pub use question::question_words;
 pub use time::{TimeError, parse_time, parse_time_span};

@@ -5,7 +5,7 @@
 
 use crate::expr::{Expr, Field, Literal, Predicate, Text};
 use crate::parse::{Query, Span};
-use crate::reserved::Reserved;
+use crate::reserved::ReservedField;
 use crate::words::text_of;
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ pub struct NameUse {
     /// The name.
     pub name: String,
     /// How it is written.
-    pub written: Written,
+    pub written: NameSyntax,
     /// The span of the name and its value.
     pub span: Span,
 }
@@ -30,7 +30,7 @@ impl NameUse {
 
 /// How a name is written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Written {
+pub enum NameSyntax {
     /// `status:500`: a field, or text if no entry has that field.
     Bare,
     /// `"status":500`: always a field.
@@ -41,7 +41,7 @@ pub enum Written {
 
 /// Fields that no entry has.
 #[derive(Clone, Copy, Debug)]
-pub enum Missing<'a> {
+pub enum MissingFields<'a> {
     /// The query covers existing entries, so these names are text.
     ForGood(&'a BTreeSet<String>),
     /// The query covers future entries, which may have these fields, so either interpretation matches.
@@ -77,20 +77,20 @@ const EXPLAINED_MAX: usize = 8;
 impl Query {
     /// Returns the names that must be looked up to interpret the query.
     pub fn fields(&self) -> impl Iterator<Item = &str> {
-        self.names.iter().filter(|used| used.written != Written::AsText).map(|used| used.name.as_str())
+        self.names.iter().filter(|used| used.written != NameSyntax::AsText).map(|used| used.name.as_str())
     }
 
     /// Returns the filter with `NAME:VALUE` interpreted as text for the missing fields. A name that is quoted anywhere in the query is a field
     /// everywhere.
     #[must_use]
-    pub fn where_missing(&self, missing: Missing<'_>) -> Expr {
-        let (Missing::ForGood(names) | Missing::SoFar(names)) = missing;
+    pub fn where_missing(&self, missing: MissingFields<'_>) -> Expr {
+        let (MissingFields::ForGood(names) | MissingFields::SoFar(names)) = missing;
         let quoted = self.quoted();
         let names: BTreeSet<&str> = names.iter().map(String::as_str).filter(|name| !quoted.contains(name)).collect();
         if names.is_empty() {
             return self.expr.clone();
         }
-        read_as_text(&self.expr, &names, matches!(missing, Missing::SoFar(_))).simplify()
+        read_as_text(&self.expr, &names, matches!(missing, MissingFields::SoFar(_))).simplify()
     }
 
     /// Returns the original query word for an analyzed text. Field values keep their case and punctuation.
@@ -101,7 +101,7 @@ impl Query {
     }
 
     fn quoted(&self) -> BTreeSet<&str> {
-        self.names.iter().filter(|used| used.written == Written::Quoted).map(|used| used.name.as_str()).collect()
+        self.names.iter().filter(|used| used.written == NameSyntax::Quoted).map(|used| used.name.as_str()).collect()
     }
 
     /// Returns hints for fields that no entry has. `known` lists the names that exist.
@@ -110,7 +110,7 @@ impl Query {
         let mut hints = Vec::new();
         let mut texts: Vec<&NameUse> = Vec::new();
         let (mut seen, quoted) = (BTreeSet::new(), self.quoted());
-        let unknown = self.names.iter().filter(|used| used.written != Written::AsText && missing.contains(&used.name));
+        let unknown = self.names.iter().filter(|used| used.written != NameSyntax::AsText && missing.contains(&used.name));
         for used in unknown.filter(|used| seen.insert(&used.name)).take(EXPLAINED_MAX) {
             let meant = meant_name(&used.name, known);
             let is_text = !quoted.contains(used.name.as_str()) && self.is_equality(used);
@@ -166,13 +166,13 @@ fn own_name(name: &str) -> Option<&'static str> {
 
 /// Returns the built-in field for a logger's severity or message key. A sender that parses lines moves the value there, and any other leaves it
 /// in place, so `level:error` matches either.
-pub(crate) fn read_into(name: &str) -> Option<Reserved> {
-    Reserved::from_name(own_name(name)?).filter(|field| matches!(field, Reserved::Severity | Reserved::Body))
+pub(crate) fn read_into(name: &str) -> Option<ReservedField> {
+    ReservedField::from_name(own_name(name)?).filter(|field| matches!(field, ReservedField::Severity | ReservedField::Body))
 }
 
 /// Suggests the field that an unknown name was probably meant to be.
 fn meant_name<'a>(name: &str, known: &'a BTreeSet<String>) -> Option<&'a str> {
-    own_name(name).or_else(|| similar_name(name, Reserved::NAMES.into_iter().chain(known.iter().map(String::as_str).filter(|known| *known != name))))
+    own_name(name).or_else(|| similar_name(name, ReservedField::NAMES.into_iter().chain(known.iter().map(String::as_str).filter(|known| *known != name))))
 }
 
 /// Suggests a similar known name: another spelling (`userId`, `user_id`), a longer name with this suffix (`server.port` for `port`), or one

@@ -13,7 +13,7 @@ fn set(names: &[&str]) -> BTreeSet<String> {
 fn as_text(text: &str) -> String {
     let query = query(text);
     let missing = query.fields().map(str::to_owned).collect();
-    query.where_missing(Missing::ForGood(&missing)).to_string()
+    query.where_missing(MissingFields::ForGood(&missing)).to_string()
 }
 
 #[test]
@@ -31,8 +31,8 @@ fn a_name_that_no_entry_has_is_text() {
 #[test]
 fn names_that_are_there_keep_their_meaning() {
     let query = query("status:500 db.go:77");
-    assert_eq!(query.where_missing(Missing::ForGood(&set(&["db.go"]))).to_string(), "status:500 AND \"db go 77\"");
-    assert_eq!(query.where_missing(Missing::ForGood(&set(&[]))), query.expr);
+    assert_eq!(query.where_missing(MissingFields::ForGood(&set(&["db.go"]))).to_string(), "status:500 AND \"db go 77\"");
+    assert_eq!(query.where_missing(MissingFields::ForGood(&set(&[]))), query.expr);
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn a_text_is_known_again_in_the_query() {
 #[test]
 fn entries_to_come_may_have_the_field() {
     let query = query("cause:quota");
-    assert_eq!(query.where_missing(Missing::SoFar(&set(&["cause"]))).to_string(), "cause:quota OR \"cause quota\"");
+    assert_eq!(query.where_missing(MissingFields::SoFar(&set(&["cause"]))).to_string(), "cause:quota OR \"cause quota\"");
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn pasted_lines_find_themselves() {
     ] {
         let query = query(line);
         let missing = query.fields().map(str::to_owned).collect();
-        let expr = query.where_missing(Missing::ForGood(&missing));
+        let expr = query.where_missing(MissingFields::ForGood(&missing));
         assert!(finds(&expr, &crate::words::tokens_of(line)), "{line}: {expr}");
     }
 }

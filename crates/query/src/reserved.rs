@@ -2,7 +2,7 @@
 
 /// A name that refers to a built-in field rather than an attribute, unless it is quoted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Reserved {
+pub(crate) enum ReservedField {
     Body,
     Container,
     Deployment,
@@ -14,7 +14,7 @@ pub(crate) enum Reserved {
     Timestamp,
 }
 
-impl Reserved {
+impl ReservedField {
     /// All reserved names.
     pub(crate) const NAMES: [&str; 9] = ["body", "container", "deployment", "namespace", "near", "pattern", "pod", "severity", "timestamp"];
 

@@ -2,13 +2,13 @@
 
 use crate::severity_of;
 use siltstone_core::Severity;
-use siltstone_line::timestamp::{Stamp, timestamp_at_start};
-use siltstone_line::{ERROR_KEYS, Message};
+use siltstone_line::timestamp::{ParsedTimestamp, timestamp_at_start};
+use siltstone_line::{ERROR_KEYS, LineMessage};
 use siltstone_proto::v1::{Row, value::Kind};
 use std::borrow::Cow;
 
 /// JSON keys for the timestamp and severity, which are displayed in their own columns.
-const SAID_ELSEWHERE: [&str; 8] = ["time", "ts", "timestamp", "@timestamp", "level", "severity", "lvl", "loglevel"];
+const COLUMN_KEYS: [&str; 8] = ["time", "ts", "timestamp", "@timestamp", "level", "severity", "lvl", "loglevel"];
 
 const NS_OF_SECOND: u64 = 1_000_000_000;
 
@@ -22,13 +22,13 @@ pub fn message_of(row: &Row) -> String {
             _ => None,
         }
     };
-    with_error(said_in(&row.body), ERROR_KEYS.iter().find_map(text_at))
+    with_error(line_message(&row.body), ERROR_KEYS.iter().find_map(text_at))
 }
 
 /// Returns the message of a line followed by its error, or the whole line if it has no message field.
-pub(crate) fn said_in(line: &[u8]) -> String {
+pub(crate) fn line_message(line: &[u8]) -> String {
     let whole = || String::from_utf8_lossy(line).into_owned();
-    let message = siltstone_line::message(line).map(|Message { text, error }| with_error(text, error));
+    let message = siltstone_line::message(line).map(|LineMessage { text, error }| with_error(text, error));
     without_colours(&message.or_else(|| pairs_of(line)).unwrap_or_else(whole)).trim_end().to_owned()
 }
 
@@ -42,7 +42,7 @@ fn with_error(text: String, error: Option<String>) -> String {
 /// Strips the leading timestamp and level from a text line if they match those of the entry, because they have their own columns.
 #[must_use]
 pub fn without_head<'t>(text: &'t str, row: &Row) -> &'t str {
-    let Some((Stamp::At(time_ns), length)) = timestamp_at_start(text.as_bytes(), Some(row.timestamp_ns)) else { return text };
+    let Some((ParsedTimestamp::At(time_ns), length)) = timestamp_at_start(text.as_bytes(), Some(row.timestamp_ns)) else { return text };
     let Some((head, rest)) = text.split_at_checked(length) else { return text };
     // Keep any other prefix before the timestamp, such as a process or an access log's client. klog's level is one letter: `E0302`.
     let is_time_alone = !head.trim_start().chars().skip(1).any(|letter| letter == '[')
@@ -65,7 +65,7 @@ fn pairs_of(line: &[u8]) -> Option<String> {
     let fields = siltstone_line::fields(line);
     let told: Vec<String> = fields
         .iter()
-        .filter(|(name, _)| !SAID_ELSEWHERE.contains(&name.as_str()))
+        .filter(|(name, _)| !COLUMN_KEYS.contains(&name.as_str()))
         .map(|(name, value)| format!("{name}={}", quoted(value.to_string())))
         .collect();
     (!told.is_empty()).then(|| told.join(" "))

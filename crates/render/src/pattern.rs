@@ -1,7 +1,7 @@
 //! Formats a pattern for display: the message of an example entry, with a placeholder for each variable.
 
-use crate::message::{said_in, without_head};
-use siltstone_core::pattern::{Piece, Split, pieces, split};
+use crate::message::{line_message, without_head};
+use siltstone_core::pattern::{PatternPiece, Split, pieces, split};
 use siltstone_proto::v1::{Change, Row};
 use std::collections::BTreeSet;
 
@@ -12,12 +12,12 @@ pub const VARIABLE: &str = "<*>";
 #[must_use]
 pub fn pattern_message(row: &Row) -> String {
     let mut parts = Split::default();
-    split(without_head(&said_in(&row.body), row).as_bytes(), &mut parts);
+    split(without_head(&line_message(&row.body), row).as_bytes(), &mut parts);
     let mut marked = Vec::new();
     for piece in pieces(parts.pattern()) {
         marked.extend_from_slice(match piece {
-            Piece::Slot => VARIABLE.as_bytes(),
-            Piece::Literal(text) => text,
+            PatternPiece::Slot => VARIABLE.as_bytes(),
+            PatternPiece::Literal(text) => text,
         });
     }
     joined(String::from_utf8_lossy(&marked).into_owned(), ".:-/")

@@ -34,7 +34,7 @@ pub enum ObjectStoreConfig {
 /// The error returned for an invalid object store location.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("invalid object store {text:?}: {reason}")]
-pub struct ConfigError {
+pub struct StoreConfigError {
     /// The invalid input.
     pub text: String,
     /// The reason it is invalid.
@@ -89,7 +89,7 @@ pub(crate) fn wrap(inner: Arc<dyn ObjectStore>, options: &StoreOptions) -> Retry
 }
 
 impl FromStr for ObjectStoreConfig {
-    type Err = ConfigError;
+    type Err = StoreConfigError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let parsed = match text.split_once("://") {
@@ -98,7 +98,7 @@ impl FromStr for ObjectStoreConfig {
             Some((scheme, _)) => Err(format!("scheme {scheme} is not supported; use a path, file:///path or s3://bucket/prefix")),
             None => directory(text.to_owned()),
         };
-        parsed.map_err(|reason| ConfigError { text: text.to_owned(), reason })
+        parsed.map_err(|reason| StoreConfigError { text: text.to_owned(), reason })
     }
 }
 

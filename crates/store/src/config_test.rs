@@ -1,5 +1,5 @@
 use super::*;
-use crate::error::Operation;
+use crate::error::StoreOperation;
 use bytes::Bytes;
 use proptest::prelude::*;
 use siltstone_core::ErrorKind;
@@ -78,7 +78,7 @@ async fn a_directory_opens_counts_and_keeps_its_objects() {
     let options = StoreOptions::new(1);
     let key = ObjectKey::parse("a/b").unwrap();
     config.open(&options).await.unwrap().put(&key, Bytes::from_static(b"kept")).await.unwrap();
-    assert_eq!(options.metrics.of(Operation::Put).bytes, 4);
+    assert_eq!(options.metrics.of(StoreOperation::Put).bytes, 4);
     assert_eq!(config.open(&options).await.unwrap().get(&key).await.unwrap(), &b"kept"[..]);
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Not covered here: backend-specific failures (a full disk, wrong credentials, a crash).
 
-use crate::error::Fault;
+use crate::error::StoreFault;
 use crate::key::ObjectKey;
 use crate::object_store::{ObjectStore, list_all};
 use bytes::Bytes;
@@ -72,7 +72,7 @@ async fn a_conditional_put_never_replaces(store: &dyn ObjectStore) {
     let key = key("owner/0001");
     store.put_if_absent(&key, Bytes::from_static(b"first")).await.expect("a conditional put of a free key succeeds");
     let error = store.put_if_absent(&key, Bytes::from_static(b"second")).await.expect_err("a conditional put of a taken key fails");
-    assert_eq!(error.fault, Fault::AlreadyExists, "an existing key is reported as such");
+    assert_eq!(error.fault, StoreFault::AlreadyExists, "an existing key is reported as such");
     assert_eq!(error.kind(), ErrorKind::Conflict);
     assert!(error.to_string().contains(key.as_str()), "an error names its key: {error}");
     assert_eq!(store.get(&key).await.expect("a get succeeds"), &b"first"[..], "a conditional put that lost changes nothing");
@@ -93,7 +93,7 @@ async fn one_of_many_conditional_puts_wins(store: &Arc<dyn ObjectStore>) {
     for (racer, task) in (0_u8..).zip(tasks) {
         match task.await.expect("the racer completes") {
             Ok(()) => winners.push(racer),
-            Err(error) => assert_eq!(error.fault, Fault::AlreadyExists, "a losing racer gets AlreadyExists"),
+            Err(error) => assert_eq!(error.fault, StoreFault::AlreadyExists, "a losing racer gets AlreadyExists"),
         }
     }
     assert_eq!(winners.len(), 1, "one racer wins");
@@ -110,7 +110,7 @@ async fn ranges_are_exact(store: &dyn ObjectStore) {
     }
     for range in [0..1_001, 999..1_001, 1_000..1_001, 5_000..6_000, 1_001..1_001, u64::MAX - 1..u64::MAX] {
         let error = store.get_range(&key, range.clone()).await.expect_err("a range beyond the end fails");
-        assert_eq!(error.fault, Fault::RangeBeyondEnd { range: range.clone(), size: 1_000 }, "a range beyond the end reports the object's size");
+        assert_eq!(error.fault, StoreFault::RangeBeyondEnd { range: range.clone(), size: 1_000 }, "a range beyond the end reports the object's size");
         assert_eq!(error.kind(), ErrorKind::Corrupt);
     }
     #[allow(clippy::reversed_empty_ranges, reason = "that is what is tested")]
@@ -118,7 +118,7 @@ async fn ranges_are_exact(store: &dyn ObjectStore) {
     assert_eq!(error.kind(), ErrorKind::InvalidInput, "a reversed range is the caller's fault");
     let empty = put(store, "ranged-empty", b"").await;
     assert!(store.get_range(&empty, 0..0).await.expect("an empty range of an empty object succeeds").is_empty());
-    assert_eq!(store.get_range(&empty, 0..1).await.expect_err("it has no byte").fault, Fault::RangeBeyondEnd { range: 0..1, size: 0 });
+    assert_eq!(store.get_range(&empty, 0..1).await.expect_err("it has no byte").fault, StoreFault::RangeBeyondEnd { range: 0..1, size: 0 });
     remove(store, &[key, empty]).await;
 }
 
@@ -126,10 +126,10 @@ async fn what_is_missing_is_not_found(store: &dyn ObjectStore) {
     put(store, "directory/object", b"x").await;
     for name in ["missing", "no/such/place", "directory", "directory/object/below"] {
         let key = key(name);
-        assert_eq!(store.get(&key).await.expect_err("nothing to get").fault, Fault::NotFound, "get {name}");
-        assert_eq!(store.head(&key).await.expect_err("nothing to head").fault, Fault::NotFound, "head {name}");
+        assert_eq!(store.get(&key).await.expect_err("nothing to get").fault, StoreFault::NotFound, "get {name}");
+        assert_eq!(store.head(&key).await.expect_err("nothing to head").fault, StoreFault::NotFound, "head {name}");
         for range in [0..1, 0..0] {
-            assert_eq!(store.get_range(&key, range).await.expect_err("nothing to read").fault, Fault::NotFound, "get_range {name}");
+            assert_eq!(store.get_range(&key, range).await.expect_err("nothing to read").fault, StoreFault::NotFound, "get_range {name}");
         }
         assert_eq!(store.delete(&key).await, Ok(()), "delete {name}");
     }

@@ -94,7 +94,7 @@ async fn a_full_disk_names_its_directory_leaves_nothing_and_recovers_when_space_
     disk.set_space_left(Some(1_000));
     let error = store.put(&key("a/large"), Bytes::from(vec![1; 5_000])).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Exhausted);
-    assert!(matches!(&error.fault, Fault::Full { place, .. } if place == ROOT), "{error}");
+    assert!(matches!(&error.fault, StoreFault::Full { place, .. } if place == ROOT), "{error}");
     assert!(error.to_string().contains(ROOT) && error.to_string().contains("free space"), "{error}");
     assert!(disk.list_dir(&Path::new(ROOT).join("a")).unwrap().is_empty(), "no part of it stays");
     disk.set_space_left(None);
@@ -202,14 +202,14 @@ async fn after_a_failed_sync_of_a_directory_no_more_writes_are_taken_but_reads_g
     store.put(&key("a/1"), Bytes::from_static(b"x")).await.unwrap();
     disk.sync_dir_fails.store(true, Ordering::SeqCst);
     let error = store.put(&key("a/2"), Bytes::from_static(b"y")).await.unwrap_err();
-    assert!(matches!(error.fault, Fault::Stopped { .. }), "{error}");
+    assert!(matches!(error.fault, StoreFault::Stopped { .. }), "{error}");
     disk.sync_dir_fails.store(false, Ordering::SeqCst);
     for error in [
         store.put(&key("a/3"), Bytes::from_static(b"z")).await.unwrap_err(),
         store.put_if_absent(&key("b/3"), Bytes::from_static(b"z")).await.unwrap_err(),
         store.delete(&key("a/1")).await.unwrap_err(),
     ] {
-        assert!(matches!(error.fault, Fault::Stopped { .. }), "{error}");
+        assert!(matches!(error.fault, StoreFault::Stopped { .. }), "{error}");
         assert!(!error.kind().is_retryable());
         assert!(error.to_string().contains("medium error"), "{error}");
     }

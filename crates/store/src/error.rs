@@ -1,6 +1,6 @@
 //! Object store errors.
 //!
-//! Callers must branch on [`StoreError::kind`] or [`Fault`], never on the message.
+//! Callers must branch on [`StoreError::kind`] or [`StoreFault`], never on the message.
 
 use siltstone_core::ErrorKind;
 use siltstone_disk::is_out_of_descriptors;
@@ -11,7 +11,7 @@ use std::time::Duration;
 
 /// An object store operation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum Operation {
+pub enum StoreOperation {
     /// Opening the store.
     Open,
     /// Writing an object.
@@ -30,7 +30,7 @@ pub enum Operation {
     Delete,
 }
 
-impl Operation {
+impl StoreOperation {
     /// All operations, in the order of their discriminants.
     pub const ALL: [Self; 8] = [Self::Open, Self::Put, Self::PutIfAbsent, Self::Get, Self::GetRange, Self::Head, Self::List, Self::Delete];
 
@@ -56,7 +56,7 @@ impl Operation {
     }
 }
 
-impl fmt::Display for Operation {
+impl fmt::Display for StoreOperation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
@@ -67,16 +67,16 @@ impl fmt::Display for Operation {
 #[error("{operation} {key} failed: {fault}")]
 pub struct StoreError {
     /// The operation.
-    pub operation: Operation,
+    pub operation: StoreOperation,
     /// The key, the prefix for a list, or the location for an open.
     pub key: String,
     /// Why it failed.
-    pub fault: Fault,
+    pub fault: StoreFault,
 }
 
 /// Why an operation failed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum Fault {
+pub enum StoreFault {
     /// No such object.
     #[error("no such object")]
     NotFound,
@@ -184,10 +184,10 @@ pub enum Fault {
     },
 }
 
-impl Fault {
+impl StoreFault {
     /// Wraps this fault in an error for the given operation and key.
     #[must_use]
-    pub fn at(self, operation: Operation, key: &dyn fmt::Display) -> StoreError {
+    pub fn at(self, operation: StoreOperation, key: &dyn fmt::Display) -> StoreError {
         StoreError { operation, key: key.to_string(), fault: self }
     }
 
@@ -217,17 +217,17 @@ impl StoreError {
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match &self.fault {
-            Fault::NotFound => ErrorKind::NotFound,
-            Fault::AlreadyExists => ErrorKind::Conflict,
-            Fault::AccessDenied { .. } => ErrorKind::PermissionDenied,
-            Fault::Unreachable { .. } | Fault::Unavailable { .. } => ErrorKind::Unavailable,
-            Fault::Full { .. } | Fault::Stopped { .. } | Fault::Archived { .. } => ErrorKind::Exhausted,
-            Fault::ShortRead { .. } | Fault::RangeBeyondEnd { .. } => ErrorKind::Corrupt,
-            Fault::Timeout { .. } if self.operation.is_write() => ErrorKind::Unknown,
-            Fault::Timeout { .. } => ErrorKind::Unavailable,
-            Fault::Throttled { .. } => ErrorKind::Throttled,
-            Fault::InvalidRange { .. } | Fault::Invalid { .. } => ErrorKind::InvalidInput,
-            Fault::Other { .. } => ErrorKind::Internal,
+            StoreFault::NotFound => ErrorKind::NotFound,
+            StoreFault::AlreadyExists => ErrorKind::Conflict,
+            StoreFault::AccessDenied { .. } => ErrorKind::PermissionDenied,
+            StoreFault::Unreachable { .. } | StoreFault::Unavailable { .. } => ErrorKind::Unavailable,
+            StoreFault::Full { .. } | StoreFault::Stopped { .. } | StoreFault::Archived { .. } => ErrorKind::Exhausted,
+            StoreFault::ShortRead { .. } | StoreFault::RangeBeyondEnd { .. } => ErrorKind::Corrupt,
+            StoreFault::Timeout { .. } if self.operation.is_write() => ErrorKind::Unknown,
+            StoreFault::Timeout { .. } => ErrorKind::Unavailable,
+            StoreFault::Throttled { .. } => ErrorKind::Throttled,
+            StoreFault::InvalidRange { .. } | StoreFault::Invalid { .. } => ErrorKind::InvalidInput,
+            StoreFault::Other { .. } => ErrorKind::Internal,
         }
     }
 
@@ -235,7 +235,7 @@ impl StoreError {
     #[must_use]
     pub const fn retry_after(&self) -> Option<Duration> {
         match self.fault {
-            Fault::Throttled { retry_after, .. } => retry_after,
+            StoreFault::Throttled { retry_after, .. } => retry_after,
             _ => None,
         }
     }
@@ -243,7 +243,7 @@ impl StoreError {
     /// Whether the object does not exist.
     #[must_use]
     pub const fn is_not_found(&self) -> bool {
-        matches!(self.fault, Fault::NotFound)
+        matches!(self.fault, StoreFault::NotFound)
     }
 }
 
@@ -253,20 +253,20 @@ mod tests {
 
     #[test]
     fn an_error_names_operation_key_and_what_to_do() {
-        let full = Fault::from_io(&io::ErrorKind::StorageFull.into(), "/data/objects").at(Operation::Put, &"v1/x");
+        let full = StoreFault::from_io(&io::ErrorKind::StorageFull.into(), "/data/objects").at(StoreOperation::Put, &"v1/x");
         assert_eq!(full.kind(), ErrorKind::Exhausted);
         let text = full.to_string();
         assert!(text.starts_with("put v1/x failed: no space left in /data/objects"), "{text}");
         assert!(text.contains("free space"), "{text}");
-        let denied = Fault::from_io(&io::ErrorKind::PermissionDenied.into(), "/data/objects").at(Operation::Get, &"v1/x");
+        let denied = StoreFault::from_io(&io::ErrorKind::PermissionDenied.into(), "/data/objects").at(StoreOperation::Get, &"v1/x");
         assert_eq!(denied.kind(), ErrorKind::PermissionDenied);
         assert!(denied.to_string().contains("/data/objects"));
     }
 
     #[test]
     fn the_outcome_of_a_write_that_timed_out_is_unknown() {
-        let fault = Fault::Timeout { place: "http://s3".to_owned(), after: Duration::from_secs(1) };
-        assert_eq!(fault.clone().at(Operation::Put, &"k").kind(), ErrorKind::Unknown);
-        assert_eq!(fault.at(Operation::Get, &"k").kind(), ErrorKind::Unavailable);
+        let fault = StoreFault::Timeout { place: "http://s3".to_owned(), after: Duration::from_secs(1) };
+        assert_eq!(fault.clone().at(StoreOperation::Put, &"k").kind(), ErrorKind::Unknown);
+        assert_eq!(fault.at(StoreOperation::Get, &"k").kind(), ErrorKind::Unavailable);
     }
 }

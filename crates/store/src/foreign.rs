@@ -3,8 +3,8 @@
 //! Not handled here: local files, which need no store, and writes.
 
 use crate::bucket::S3Config;
-use crate::config::{ConfigError, StoreOptions, check_bucket, checked_endpoint, checked_region};
-use crate::error::{Fault, Operation, StoreError};
+use crate::config::{StoreConfigError, StoreOptions, check_bucket, checked_endpoint, checked_region};
+use crate::error::{StoreFault, StoreOperation, StoreError};
 use crate::key::ObjectKey;
 use crate::object_store::ObjectStore;
 use bytes::Bytes;
@@ -33,10 +33,10 @@ pub struct ForeignUri {
 }
 
 impl FromStr for ForeignUri {
-    type Err = ConfigError;
+    type Err = StoreConfigError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let error = |reason: String| ConfigError { text: text.to_owned(), reason };
+        let error = |reason: String| StoreConfigError { text: text.to_owned(), reason };
         let place = SCHEMES.iter().find_map(|scheme| text.strip_prefix(*scheme));
         let place = place.ok_or_else(|| error("expected s3://bucket/key".to_owned()))?;
         let (bucket, key) = place.split_once('/').unwrap_or((place, ""));
@@ -80,7 +80,7 @@ impl ForeignBucket {
     /// # Errors
     /// `AccessDenied` if no credentials are found, or `Invalid` for an invalid endpoint or region.
     pub async fn open(bucket: &str, endpoint: Option<&str>, region: Option<&str>, options: &StoreOptions) -> Result<Self, StoreError> {
-        let invalid = |detail: String| Fault::Invalid { detail }.at(Operation::Open, &bucket);
+        let invalid = |detail: String| StoreFault::Invalid { detail }.at(StoreOperation::Open, &bucket);
         let mut config = S3Config::new(bucket);
         if let Some(endpoint) = endpoint {
             config.endpoint = Some(checked_endpoint(endpoint.to_owned()).map_err(invalid)?);
@@ -113,13 +113,13 @@ impl ForeignBucket {
 
     /// Reads a whole object of the given size sequentially.
     #[must_use]
-    pub fn read(&self, key: &str, size: u64) -> Pieces {
-        Pieces { store: Arc::clone(&self.store), key: ObjectKey::foreign(key), size, asked: 0, running: VecDeque::new() }
+    pub fn read(&self, key: &str, size: u64) -> ForeignObjectReader {
+        ForeignObjectReader { store: Arc::clone(&self.store), key: ObjectKey::foreign(key), size, asked: 0, running: VecDeque::new() }
     }
 }
 
 /// A sequential reader over an object that prefetches several pieces.
-pub struct Pieces {
+pub struct ForeignObjectReader {
     store: Arc<dyn ObjectStore>,
     key: ObjectKey,
     size: u64,
@@ -128,7 +128,7 @@ pub struct Pieces {
     running: VecDeque<JoinHandle<Result<Bytes, StoreError>>>,
 }
 
-impl Pieces {
+impl ForeignObjectReader {
     /// The next piece; `None` at the end.
     ///
     /// # Errors
@@ -143,12 +143,12 @@ impl Pieces {
         let Some(piece) = self.running.pop_front() else { return Ok(None) };
         match piece.await {
             Ok(piece) => piece.map(Some),
-            Err(error) => Err(Fault::Other { detail: format!("the read task failed: {error}") }.at(Operation::GetRange, &self.key)),
+            Err(error) => Err(StoreFault::Other { detail: format!("the read task failed: {error}") }.at(StoreOperation::GetRange, &self.key)),
         }
     }
 }
 
-impl Drop for Pieces {
+impl Drop for ForeignObjectReader {
     fn drop(&mut self) {
         self.running.iter().for_each(JoinHandle::abort);
     }

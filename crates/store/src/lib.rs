@@ -30,13 +30,13 @@ mod s3;
 mod s3;
 
 pub use bucket::{S3Config, S3Credentials, S3Timeouts};
-pub use config::{ConfigError, ObjectStoreConfig, StoreOptions};
+pub use config::{StoreConfigError, ObjectStoreConfig, StoreOptions};
 pub use decorate::{CountingStore, OperationCounts, PrefixStore, RetryPolicy, RetryStore, StoreMetrics};
 #[cfg(any(test, feature = "internals"))]
-pub use decorate::{Effect, FaultRule, FaultyStore};
+pub use decorate::{FaultEffect, FaultRule, FaultyStore};
 pub use directory::DirectoryStore;
-pub use error::{Fault, Operation, StoreError};
-pub use foreign::{ForeignBucket, ForeignObject, ForeignPage, ForeignUri, Pieces};
+pub use error::{StoreFault, StoreOperation, StoreError};
+pub use foreign::{ForeignBucket, ForeignObject, ForeignPage, ForeignUri, ForeignObjectReader};
 pub use key::{InvalidKey, ObjectKey};
 pub use memory::MemoryStore;
 pub use object_store::{ListPage, ObjectMeta, ObjectStore, list_all};

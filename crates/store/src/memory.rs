@@ -1,6 +1,6 @@
 //! Objects in memory, for tests. Nothing survives the process.
 
-use crate::error::{Fault, Operation, StoreError};
+use crate::error::{StoreFault, StoreOperation, StoreError};
 use crate::key::{ObjectKey, check_prefix};
 use crate::object_store::{ListPage, ObjectMeta, ObjectStore};
 use async_trait::async_trait;
@@ -25,22 +25,22 @@ impl MemoryStore {
         Self::default()
     }
 
-    fn read(&self, operation: Operation, key: &ObjectKey) -> Result<Bytes, StoreError> {
-        self.objects.read().get(key).cloned().ok_or_else(|| Fault::NotFound.at(operation, key))
+    fn read(&self, operation: StoreOperation, key: &ObjectKey) -> Result<Bytes, StoreError> {
+        self.objects.read().get(key).cloned().ok_or_else(|| StoreFault::NotFound.at(operation, key))
     }
 }
 
 /// Checks a range against an object's size and converts it to `usize`.
-pub(crate) fn check_range(range: &Range<u64>, size: u64) -> Result<Range<usize>, Fault> {
+pub(crate) fn check_range(range: &Range<u64>, size: u64) -> Result<Range<usize>, StoreFault> {
     if range.start > range.end {
-        return Err(Fault::InvalidRange { range: range.clone() });
+        return Err(StoreFault::InvalidRange { range: range.clone() });
     }
     if range.end > size {
-        return Err(Fault::RangeBeyondEnd { range: range.clone(), size });
+        return Err(StoreFault::RangeBeyondEnd { range: range.clone(), size });
     }
     match (usize::try_from(range.start), usize::try_from(range.end)) {
         (Ok(start), Ok(end)) => Ok(start..end),
-        _ => Err(Fault::InvalidRange { range: range.clone() }),
+        _ => Err(StoreFault::InvalidRange { range: range.clone() }),
     }
 }
 
@@ -54,28 +54,28 @@ impl ObjectStore for MemoryStore {
     async fn put_if_absent(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
         let mut objects = self.objects.write();
         if objects.contains_key(key) {
-            return Err(Fault::AlreadyExists.at(Operation::PutIfAbsent, key));
+            return Err(StoreFault::AlreadyExists.at(StoreOperation::PutIfAbsent, key));
         }
         objects.insert(key.clone(), bytes);
         Ok(())
     }
 
     async fn get(&self, key: &ObjectKey) -> Result<Bytes, StoreError> {
-        self.read(Operation::Get, key)
+        self.read(StoreOperation::Get, key)
     }
 
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
-        let bytes = self.read(Operation::GetRange, key)?;
-        let range = check_range(&range, bytes.len() as u64).map_err(|fault| fault.at(Operation::GetRange, key))?;
+        let bytes = self.read(StoreOperation::GetRange, key)?;
+        let range = check_range(&range, bytes.len() as u64).map_err(|fault| fault.at(StoreOperation::GetRange, key))?;
         Ok(bytes.slice(range))
     }
 
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
-        self.read(Operation::Head, key).map(|bytes| bytes.len() as u64)
+        self.read(StoreOperation::Head, key).map(|bytes| bytes.len() as u64)
     }
 
     async fn list(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, StoreError> {
-        check_prefix(prefix).map_err(|error| Fault::Invalid { detail: error.to_string() }.at(Operation::List, &prefix))?;
+        check_prefix(prefix).map_err(|error| StoreFault::Invalid { detail: error.to_string() }.at(StoreOperation::List, &prefix))?;
         let objects = self.objects.read();
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         let mut found = objects.range::<ObjectKey, _>((from, Bound::Unbounded)).filter(|(key, _)| key.as_str().starts_with(prefix));

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
 use siltstone_store::{
-    Fault, ObjectKey, ObjectStore, ObjectStoreConfig, PrefixStore, S3Config, S3Store, SeaweedServer, StoreOptions, conformance, list_all,
+    StoreFault, ObjectKey, ObjectStore, ObjectStoreConfig, PrefixStore, S3Config, S3Store, SeaweedServer, StoreOptions, conformance, list_all,
 };
 use std::net::TcpListener;
 use std::process::Command;
@@ -147,7 +147,7 @@ async fn a_closed_port_is_unreachable_by_name() {
         store.list("", None).await.unwrap_err(),
     ];
     for error in errors {
-        assert!(matches!(error.fault, Fault::Unreachable { .. }), "{error}");
+        assert!(matches!(error.fault, StoreFault::Unreachable { .. }), "{error}");
         assert!(error.to_string().contains(&endpoint), "{error}");
     }
 }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
-use siltstone_store::{Fault, ObjectKey, ObjectStore, ObjectStoreConfig, S3Config, S3Credentials, S3Store, StoreOptions};
+use siltstone_store::{StoreFault, ObjectKey, ObjectStore, ObjectStoreConfig, S3Config, S3Credentials, S3Store, StoreOptions};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
@@ -62,7 +62,7 @@ fn key() -> ObjectKey {
     ObjectKey::parse("a/b").unwrap()
 }
 
-async fn fault_of_put(answer: &str) -> (Fault, ErrorKind) {
+async fn fault_of_put(answer: &str) -> (StoreFault, ErrorKind) {
     let error = store_that_hears(answer).await.put(&key(), Bytes::from_static(b"x")).await.unwrap_err();
     (error.fault.clone(), error.kind())
 }
@@ -71,7 +71,7 @@ async fn fault_of_put(answer: &str) -> (Fault, ErrorKind) {
 async fn a_server_that_asks_to_slow_down_is_throttling_and_its_wait_is_known() {
     let (fault, kind) = fault_of_put(&refusal("503 Slow Down", "Retry-After: 7\r\n", "SlowDown")).await;
     assert_eq!(kind, ErrorKind::Throttled);
-    assert!(matches!(fault, Fault::Throttled { retry_after: Some(wait), .. } if wait == Duration::from_secs(7)), "{fault}");
+    assert!(matches!(fault, StoreFault::Throttled { retry_after: Some(wait), .. } if wait == Duration::from_secs(7)), "{fault}");
 }
 
 #[tokio::test]
@@ -102,7 +102,7 @@ async fn an_unconditional_put_never_hears_that_its_key_is_taken() {
     let answer = refusal("412 Precondition Failed", "", "PreconditionFailed");
     assert_eq!(fault_of_put(&answer).await.1, ErrorKind::Internal);
     let error = store_that_hears(&answer).await.put_if_absent(&key(), Bytes::new()).await.unwrap_err();
-    assert_eq!(error.fault, Fault::AlreadyExists);
+    assert_eq!(error.fault, StoreFault::AlreadyExists);
 }
 
 #[tokio::test]
@@ -113,7 +113,7 @@ async fn an_answer_that_breaks_off_is_tried_again_and_never_taken_for_the_object
     let store =
         store_that_hears("HTTP/1.1 206 Partial Content\r\nContent-Range: bytes 0-9/100\r\nContent-Length: 4\r\nConnection: close\r\n\r\nfour").await;
     let error = store.get_range(&key(), 0..10).await.unwrap_err();
-    assert_eq!(error.fault, Fault::ShortRead { want: 10, got: 4 });
+    assert_eq!(error.fault, StoreFault::ShortRead { want: 10, got: 4 });
 }
 
 #[tokio::test]

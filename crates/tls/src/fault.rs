@@ -5,7 +5,7 @@ pub(crate) const TOLD: &str = "this address speaks TLS";
 
 /// The reason why a TLS connection failed or closed immediately.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Fault {
+pub enum TlsFault {
     /// The peer requires TLS, but this side uses plaintext.
     WantsTls,
     /// The peer does not use TLS.
@@ -29,22 +29,22 @@ pub enum Fault {
 }
 
 /// The message fragments that identify each fault, most specific first.
-const TEXTS: [(Fault, &[&str]); 10] = [
-    (Fault::WantsTls, &[TOLD]),
-    (Fault::SpeaksPlainly, &["InvalidContentType"]),
-    (Fault::NoHttp2, &["NoApplicationProtocol", "TLS but not HTTP/2"]),
-    (Fault::OtherName, &["not valid for name"]),
-    (Fault::NotValidNow, &["certificate expired", "not valid yet"]),
-    (Fault::OtherAuthority, &["UnknownIssuer", "BadSignature", "invalid peer certificate"]),
-    (Fault::OwnExpired, &["CertificateExpired"]),
-    (Fault::OwnMissing, &["CertificateRequired"]),
-    (Fault::OwnRefused, &["UnknownCA", "DecryptError", "BadCertificate", "CertificateUnknown"]),
+const TEXTS: [(TlsFault, &[&str]); 10] = [
+    (TlsFault::WantsTls, &[TOLD]),
+    (TlsFault::SpeaksPlainly, &["InvalidContentType"]),
+    (TlsFault::NoHttp2, &["NoApplicationProtocol", "TLS but not HTTP/2"]),
+    (TlsFault::OtherName, &["not valid for name"]),
+    (TlsFault::NotValidNow, &["certificate expired", "not valid yet"]),
+    (TlsFault::OtherAuthority, &["UnknownIssuer", "BadSignature", "invalid peer certificate"]),
+    (TlsFault::OwnExpired, &["CertificateExpired"]),
+    (TlsFault::OwnMissing, &["CertificateRequired"]),
+    (TlsFault::OwnRefused, &["UnknownCA", "DecryptError", "BadCertificate", "CertificateUnknown"]),
     // A client's handshake completes before the server checks its certificate (RFC 8446, 4.4.2.4), so a rejected client may see only the closed
     // connection and not the reason.
-    (Fault::MereEnd, &["connection closed", "roken pipe", "onnection reset", "onnection was not ready"]),
+    (TlsFault::MereEnd, &["connection closed", "roken pipe", "onnection reset", "onnection was not ready"]),
 ];
 
-impl Fault {
+impl TlsFault {
     /// Classifies a failure by its message, including all causes. Returns `None` if it is unrelated to TLS.
     #[must_use]
     pub fn of(reason: &str) -> Option<Self> {

@@ -2,7 +2,7 @@
 //!
 //! A server ([`ServerTls`]) and a client ([`ClientTls`]) check their PEM files for each new connection ([`crate::reread`]). Renewed files
 //! apply from then on, existing connections stay open, and an invalid new file leaves the old one in use. Not handled here: flags, and advice on
-//! fixing a failure; [`Fault`] only classifies it.
+//! fixing a failure; [`TlsFault`] only classifies it.
 
 #![cfg_attr(not(feature = "rustls"), allow(dead_code, reason = "some shared code is only used with TLS"))]
 
@@ -18,7 +18,7 @@ mod secure;
 mod stream;
 
 pub use error::TlsError;
-pub use fault::Fault;
+pub use fault::TlsFault;
 pub use files::{Authorities, ClientFiles, Protocol, ServerFiles};
 pub use secure::{ClientTls, ServerTls};
 pub use stream::ServerStream;

@@ -35,11 +35,11 @@ pub struct Reread<T> {
     look_every: Duration,
     make: Box<Make<T>>,
     good: RwLock<Arc<T>>,
-    look: Mutex<Look>,
+    look: Mutex<FileCheck>,
 }
 
 /// The result of the last check.
-struct Look {
+struct FileCheck {
     at: Instant,
     /// The contents, if they could be read.
     tried: Option<Contents>,
@@ -61,7 +61,7 @@ impl<T> Reread<T> {
         let contents = read(&paths)?;
         let good = RwLock::new(Arc::new(make(&contents)?));
         let make = Box::new(move |contents: &[Vec<u8>]| make(contents).map_err(|error| error.to_string()));
-        Ok(Self { paths, look_every, make, good, look: Mutex::new(Look { at, tried: Some(contents), trouble: None }) })
+        Ok(Self { paths, look_every, make, good, look: Mutex::new(FileCheck { at, tried: Some(contents), trouble: None }) })
     }
 
     /// Returns the current value. While another caller is checking the files, returns the previous value without waiting.
@@ -79,7 +79,7 @@ impl<T> Reread<T> {
         look.trouble.clone()
     }
 
-    fn look_at(&self, look: &mut Look) {
+    fn look_at(&self, look: &mut FileCheck) {
         if look.at.elapsed() < self.look_every {
             return;
         }
@@ -110,7 +110,7 @@ impl<T> Reread<T> {
     }
 
     /// Returns `None` if the contents are unchanged since the last check.
-    fn make_if_new(&self, look: &mut Look) -> Option<Result<T, String>> {
+    fn make_if_new(&self, look: &mut FileCheck) -> Option<Result<T, String>> {
         match read(&self.paths) {
             Ok(contents) if look.tried.as_ref() == Some(&contents) => None,
             Ok(contents) => {

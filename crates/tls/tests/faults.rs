@@ -1,7 +1,7 @@
 //! Mismatched TLS configurations, and how each failure is classified.
 
 use crate::support::{Authority, ask, client_of, endpoint, serve, server_of};
-use siltstone_tls::{Authorities, ClientFiles, ClientTls, Fault, Protocol};
+use siltstone_tls::{Authorities, ClientFiles, ClientTls, TlsFault, Protocol};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -11,7 +11,7 @@ async fn whoever_speaks_in_the_clear_to_tls_is_told_so_in_its_own_language() {
     let tls = server_of(authority.identity("server", "127.0.0.1"), None);
     let address = serve(Some(tls.clone())).await;
     let text = ask(endpoint(address).connect_lazy()).await.expect_err("TLS is spoken there");
-    assert!(text.contains("this address speaks TLS") && Fault::of(&text) == Some(Fault::WantsTls), "{text}");
+    assert!(text.contains("this address speaks TLS") && TlsFault::of(&text) == Some(TlsFault::WantsTls), "{text}");
 
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut caller = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
@@ -34,12 +34,12 @@ async fn what_is_wrong_with_the_other_side_is_told_apart() {
         ClientTls::open(ClientFiles { authorities, identity: None, server_name: name.map(str::to_owned) }).unwrap()
     };
     ask(named(Some("logs.example"), &authority).connect_lazy(endpoint(address))).await.expect("the name may be given");
-    for (client, fault) in [(named(None, &authority), Fault::OtherName), (named(Some("logs.example"), &other), Fault::OtherAuthority)] {
+    for (client, fault) in [(named(None, &authority), TlsFault::OtherName), (named(Some("logs.example"), &other), TlsFault::OtherAuthority)] {
         let text = ask(client.connect_lazy(endpoint(address))).await.expect_err("it is not trusted");
-        assert_eq!(Fault::of(&text), Some(fault), "{text}");
+        assert_eq!(TlsFault::of(&text), Some(fault), "{text}");
     }
     let text = ask(client_of(&authority).connect_lazy(endpoint(serve(None).await))).await.expect_err("it speaks in the clear");
-    assert_eq!(Fault::of(&text), Some(Fault::SpeaksPlainly), "{text}");
+    assert_eq!(TlsFault::of(&text), Some(TlsFault::SpeaksPlainly), "{text}");
 }
 
 #[tokio::test]

@@ -43,7 +43,7 @@ pub(super) enum FormatError {
 
 /// A model's header and the offsets of its sections.
 #[derive(Debug)]
-pub(super) struct Parts {
+pub(super) struct ModelLayout {
     pub(super) dimension: usize,
     pub(super) pieces_max: usize,
     pub(super) bias: Vec<f32>,
@@ -62,7 +62,7 @@ pub(super) struct Row<'a> {
     pub(super) numbers: &'a [u8],
 }
 
-impl Parts {
+impl ModelLayout {
     /// Validates a file and reads its header.
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, FormatError> {
         if !bytes.starts_with(MAGIC) {

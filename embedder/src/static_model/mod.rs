@@ -8,7 +8,7 @@ mod format;
 
 use crate::wordpiece::{Scratch, UNKNOWN, WordPiece};
 use crate::{EmbedError, Embedder, PATTERN_TEXT_RULE};
-use format::Parts;
+use format::ModelLayout;
 use siltstone_core::ModelId;
 use std::borrow::Cow;
 use std::sync::OnceLock;
@@ -22,7 +22,7 @@ pub const BUILT_IN_MODEL: &str = "siltstone-static-1";
 /// A loaded static model.
 pub struct StaticModel {
     id: ModelId,
-    parts: Parts,
+    parts: ModelLayout,
     bytes: Cow<'static, [u8]>,
     pieces: WordPiece,
 }
@@ -46,7 +46,7 @@ impl StaticModel {
     fn load(name: &str, bytes: Cow<'static, [u8]>) -> Result<Self, EmbedError> {
         let broken = |detail: String| EmbedError::Model { name: name.to_owned(), detail };
         let id = ModelId::new(&format!("{name}+p{PATTERN_TEXT_RULE}")).map_err(|error| broken(error.to_string()))?;
-        let parts = Parts::parse(&bytes).map_err(|error| broken(error.to_string()))?;
+        let parts = ModelLayout::parse(&bytes).map_err(|error| broken(error.to_string()))?;
         let pieces = WordPiece::new(parts.pieces(&bytes).map_err(|error| broken(error.to_string()))?);
         Ok(Self { id, parts, bytes, pieces })
     }
@@ -108,7 +108,7 @@ impl Embedder for StaticModel {
 /// The built-in model's vocabulary, for tokenizer tests.
 #[cfg(test)]
 pub(crate) fn built_in_pieces() -> Vec<&'static str> {
-    Parts::parse(BUILT_IN).and_then(|parts| parts.pieces(BUILT_IN)).expect("the built-in model is valid")
+    ModelLayout::parse(BUILT_IN).and_then(|parts| parts.pieces(BUILT_IN)).expect("the built-in model is valid")
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@
 mod normal;
 
 use hashbrown::HashTable;
-use normal::Normal;
+use normal::NormalizedChars;
 use rustc_hash::FxHasher;
 use std::hash::Hasher;
 
@@ -74,7 +74,7 @@ impl WordPiece {
     /// Appends the piece ids of `text` to `out`, with [`UNKNOWN`] for a word that cannot be split. Stops when `out` has `limit` ids.
     pub(crate) fn cut(&self, text: &str, limit: usize, scratch: &mut Scratch, out: &mut Vec<u32>) {
         scratch.clear();
-        let mut normal = Normal::new(text);
+        let mut normal = NormalizedChars::new(text);
         while out.len() < limit {
             match normal.next() {
                 Some(normal::Unit::Part(char)) => scratch.push(char),

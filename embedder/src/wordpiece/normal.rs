@@ -17,13 +17,13 @@ pub(super) enum Unit {
 }
 
 /// An iterator over the normalized units of a text.
-pub(super) struct Normal<'a> {
+pub(super) struct NormalizedChars<'a> {
     chars: Chars<'a>,
     /// Pending units from the last non-ASCII character.
     waiting: VecDeque<Unit>,
 }
 
-impl<'a> Normal<'a> {
+impl<'a> NormalizedChars<'a> {
     pub(super) fn new(text: &'a str) -> Self {
         Self { chars: text.chars(), waiting: VecDeque::new() }
     }
@@ -63,7 +63,7 @@ impl<'a> Normal<'a> {
     }
 }
 
-impl Iterator for Normal<'_> {
+impl Iterator for NormalizedChars<'_> {
     type Item = Unit;
 
     fn next(&mut self) -> Option<Unit> {

@@ -40,7 +40,7 @@ impl Credentials {
 
 /// A permission on namespaces.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum Right {
+pub enum Permission {
     /// Search, count, tail.
     Read,
     /// Send entries.
@@ -51,7 +51,7 @@ pub enum Right {
 
 /// The namespaces that a request concerns.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Asked<'a> {
+pub enum AccessTarget<'a> {
     /// These namespaces.
     Namespaces(&'a BTreeSet<String>),
     /// All namespaces, including future ones, as for server-wide settings such as models.
@@ -80,13 +80,13 @@ pub trait Caller: Send + Sync {
     ///
     /// # Errors
     /// [`AuthError::Unavailable`] if the permissions cannot be determined at the moment.
-    async fn scope(&self, right: Right, asked: Asked<'_>) -> Result<CallerScope, AuthError>;
+    async fn scope(&self, right: Permission, asked: AccessTarget<'_>) -> Result<CallerScope, AuthError>;
 }
 
 /// A scope that is fully known in advance.
 #[async_trait]
 impl Caller for CallerScope {
-    async fn scope(&self, _: Right, _: Asked<'_>) -> Result<CallerScope, AuthError> {
+    async fn scope(&self, _: Permission, _: AccessTarget<'_>) -> Result<CallerScope, AuthError> {
         Ok(self.clone())
     }
 }
@@ -117,10 +117,10 @@ impl Authenticator for AllowAllOnLoopback {
 }
 
 /// Chains two authenticators: a token that the first does not know is passed to the second.
-pub struct Either(pub Arc<dyn Authenticator>, pub Arc<dyn Authenticator>);
+pub struct ChainedAuthenticator(pub Arc<dyn Authenticator>, pub Arc<dyn Authenticator>);
 
 #[async_trait]
-impl Authenticator for Either {
+impl Authenticator for ChainedAuthenticator {
     async fn identify(&self, credentials: &Credentials) -> Result<Arc<dyn Caller>, AuthError> {
         match self.0.identify(credentials).await {
             Err(AuthError::UnknownToken) => self.1.identify(credentials).await,

@@ -93,7 +93,7 @@ impl Authenticator for StaticTokens {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Asked, Right};
+    use crate::{AccessTarget, Permission};
     use std::path::PathBuf;
 
     fn bearer(token: &str) -> Credentials {
@@ -116,10 +116,10 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let tokens = StaticTokens::from_file(&written(&dir, TOKENS)).expect("tokens");
         let alice =
-            tokens.identify(&bearer("aaaaaaaaaaaaaaaaaaaa")).await.expect("alice").scope(Right::Read, Asked::Everything).await.expect("a scope");
+            tokens.identify(&bearer("aaaaaaaaaaaaaaaaaaaa")).await.expect("alice").scope(Permission::Read, AccessTarget::Everything).await.expect("a scope");
         assert!(alice.may_read("shop") && !alice.may_read("bank"));
         let agent =
-            tokens.identify(&bearer("bbbbbbbbbbbbbbbbbbbb")).await.expect("agent").scope(Right::Write, Asked::Everything).await.expect("a scope");
+            tokens.identify(&bearer("bbbbbbbbbbbbbbbbbbbb")).await.expect("agent").scope(Permission::Write, AccessTarget::Everything).await.expect("a scope");
         assert!(agent.may_write("bank") && !agent.may_read("bank"));
         assert!(matches!(tokens.identify(&bearer("cccccccccccccccccccc")).await.map(|_| ()), Err(AuthError::UnknownToken)));
         assert!(matches!(tokens.identify(&Credentials::default()).await.map(|_| ()), Err(AuthError::NoToken)));

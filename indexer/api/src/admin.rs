@@ -1,10 +1,10 @@
 //! `siltstone.v1.Admin`. Status filtering is in `answer`, model management in `models`, and retention settings in `retention`.
 
-use super::caller::{Identified, identify, status_of_auth};
-use super::refused::{Refused, Sees};
+use super::caller::{AuthenticatedCaller, identify, status_of_auth};
+use super::rejection_log::{RejectionLog, RejectionViewer};
 use super::status::status_of;
 use super::{models, retention};
-use siltstone_access::{Asked, Authenticator, Right};
+use siltstone_access::{AccessTarget, Authenticator, Permission};
 use siltstone_core::CallerScope;
 use siltstone_format::manifest::Retention;
 use siltstone_indexer::Indexer;
@@ -15,7 +15,7 @@ use siltstone_proto::v1::{
     UseModelResponse,
 };
 use siltstone_runtime::cluster::Member;
-use siltstone_search::answer::{Answers, NamespaceStatus, StoreStatus, not_administered};
+use siltstone_search::answer::{SearchEngine, NamespaceStatus, StoreStatus, not_administered};
 use siltstone_tls::ServerTls;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,9 +25,9 @@ use tonic::{Request, Response, Status, async_trait};
 /// The service.
 pub(super) struct AdminService {
     pub(super) indexer: Indexer,
-    pub(super) answers: Answers,
+    pub(super) answers: SearchEngine,
     pub(super) authenticator: Arc<dyn Authenticator>,
-    pub(super) refused: Refused,
+    pub(super) refused: RejectionLog,
     pub(super) tls: Option<ServerTls>,
 }
 
@@ -35,7 +35,7 @@ impl AdminService {
     /// Cluster-wide operations require permission to administer all namespaces.
     async fn check_administers(&self, metadata: &MetadataMap, what: &str) -> Result<(), Status> {
         let caller = identify(self.authenticator.as_ref(), metadata).await?;
-        let scope = caller.scope(Right::Administer, Asked::Everything).await.map_err(status_of_auth)?;
+        let scope = caller.scope(Permission::Administer, AccessTarget::Everything).await.map_err(status_of_auth)?;
         models::check_administers_all(&scope, &self.indexer.views().metadata().manifest(), what)
     }
 
@@ -46,13 +46,13 @@ impl AdminService {
     }
 
     /// Returns the caller's read scope over all known namespaces.
-    async fn readable(&self, caller: &Identified) -> Result<CallerScope, Status> {
+    async fn readable(&self, caller: &AuthenticatedCaller) -> Result<CallerScope, Status> {
         let manifest = self.indexer.views().metadata().manifest();
         // Include namespaces that only have a retention setting or only appear in rejected entries.
         let refused = self.refused.namespaces();
         let coming = manifest.retentions().filter_map(|setting| setting.namespace).chain(refused.iter().map(String::as_str));
         let names: BTreeSet<String> = manifest.names.keys().map(AsRef::as_ref).chain(coming).map(str::to_owned).collect();
-        caller.scope(Right::Read, Asked::Namespaces(&names)).await.map_err(status_of_auth)
+        caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)
     }
 }
 
@@ -61,7 +61,7 @@ impl admin_server::Admin for AdminService {
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let reads = self.readable(&caller).await?;
-        let administers = caller.scope(Right::Administer, Asked::Everything).await.map_err(status_of_auth)?;
+        let administers = caller.scope(Permission::Administer, AccessTarget::Everything).await.map_err(status_of_auth)?;
         let StoreStatus { view, namespaces, volume, problems } = self.answers.status(&reads, &administers, self.problems());
         let sees_all = not_administered(&administers, &self.indexer.views().metadata().manifest()).is_none();
         let indexers = if sees_all { self.indexer.cluster().roster() } else { Vec::new() };
@@ -74,7 +74,7 @@ impl admin_server::Admin for AdminService {
             objects: volume.objects,
             problems,
             indexers: indexers.into_iter().map(wire_indexer).collect(),
-            refused: self.refused.told(&Sees { reads: &reads, administers: &administers, is_narrowed: caller.is_narrowed() }),
+            refused: self.refused.told(&RejectionViewer { reads: &reads, administers: &administers, is_narrowed: caller.is_narrowed() }),
         }))
     }
 
@@ -117,8 +117,8 @@ impl admin_server::Admin for AdminService {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let name = &request.get_ref().namespace;
         let (one, all) = (BTreeSet::from([name.clone()]), name.is_empty());
-        let asked = if all { Asked::Everything } else { Asked::Namespaces(&one) };
-        let scope = caller.scope(Right::Administer, asked).await.map_err(status_of_auth)?;
+        let asked = if all { AccessTarget::Everything } else { AccessTarget::Namespaces(&one) };
+        let scope = caller.scope(Permission::Administer, asked).await.map_err(status_of_auth)?;
         Ok(Response::new(retention::set(self.indexer.views().metadata().as_ref(), &scope, request.get_ref()).await?))
     }
 }

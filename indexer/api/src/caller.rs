@@ -2,7 +2,7 @@
 
 use axum::http::HeaderMap;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use siltstone_access::{Asked, AuthError, Authenticator, Caller, Credentials, NARROW_HEADER, Right};
+use siltstone_access::{AccessTarget, AuthError, Authenticator, Caller, Credentials, NARROW_HEADER, Permission};
 use siltstone_core::CallerScope;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,13 +10,13 @@ use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 /// The authenticated caller of one call.
-pub(super) struct Identified {
+pub(super) struct AuthenticatedCaller {
     caller: Arc<dyn Caller>,
     /// The namespaces that the call restricts itself to.
     narrowed_to: Option<BTreeSet<String>>,
 }
 
-impl Identified {
+impl AuthenticatedCaller {
     pub(super) async fn new(authenticator: &dyn Authenticator, credentials: &Credentials) -> Result<Self, AuthError> {
         Ok(Self { caller: authenticator.identify(credentials).await?, narrowed_to: credentials.narrowed_to() })
     }
@@ -27,12 +27,12 @@ impl Identified {
     }
 
     /// Returns the caller's scope for the requested namespaces, limited by the call's own restriction.
-    pub(super) async fn scope(&self, right: Right, asked: Asked<'_>) -> Result<CallerScope, AuthError> {
+    pub(super) async fn scope(&self, right: Permission, asked: AccessTarget<'_>) -> Result<CallerScope, AuthError> {
         let Some(names) = &self.narrowed_to else { return self.caller.scope(right, asked).await };
         let scope = match asked {
             // Skip the permission checks for excluded namespaces.
-            Asked::Namespaces(asked) => self.caller.scope(right, Asked::Namespaces(&(asked & names))).await?,
-            Asked::Everything => self.caller.scope(right, Asked::Everything).await?,
+            AccessTarget::Namespaces(asked) => self.caller.scope(right, AccessTarget::Namespaces(&(asked & names))).await?,
+            AccessTarget::Everything => self.caller.scope(right, AccessTarget::Everything).await?,
         };
         Ok(scope.narrow(names))
     }
@@ -42,8 +42,8 @@ impl Identified {
 ///
 /// # Errors
 /// A status that explains how to fix the call.
-pub(super) async fn identify(authenticator: &dyn Authenticator, metadata: &MetadataMap) -> Result<Identified, Status> {
-    Identified::new(authenticator, &credentials_of(metadata.as_ref())).await.map_err(status_of_auth)
+pub(super) async fn identify(authenticator: &dyn Authenticator, metadata: &MetadataMap) -> Result<AuthenticatedCaller, Status> {
+    AuthenticatedCaller::new(authenticator, &credentials_of(metadata.as_ref())).await.map_err(status_of_auth)
 }
 
 /// Maps an authentication error to `UNAUTHENTICATED`, or to `UNAVAILABLE` if the check could not be made.
@@ -93,8 +93,8 @@ mod tests {
 
     #[tonic::async_trait]
     impl Caller for Directory {
-        async fn scope(&self, _: Right, asked: Asked<'_>) -> Result<CallerScope, AuthError> {
-            let Asked::Namespaces(names) = asked else { return Err(AuthError::Unavailable { reason: "it is away".to_owned() }) };
+        async fn scope(&self, _: Permission, asked: AccessTarget<'_>) -> Result<CallerScope, AuthError> {
+            let AccessTarget::Namespaces(names) = asked else { return Err(AuthError::Unavailable { reason: "it is away".to_owned() }) };
             self.0.lock().push(names.clone());
             let set = || NamespaceSet::Only(names.clone());
             Ok(CallerScope::from_authenticator(Principal("test".to_owned()), set(), set(), set()))
@@ -118,12 +118,12 @@ mod tests {
     async fn a_header_narrows_and_never_widens_and_nobody_is_asked_about_the_rest() {
         let directory = Directory::default();
         let narrowed = Credentials { narrow: Some("bank, shop".to_owned()), ..Credentials::default() };
-        let caller = Identified::new(&directory, &narrowed).await.expect("everybody is known");
-        let scope = caller.scope(Right::Read, Asked::Namespaces(&names(&["shop", "secret"]))).await.expect("a scope");
+        let caller = AuthenticatedCaller::new(&directory, &narrowed).await.expect("everybody is known");
+        let scope = caller.scope(Permission::Read, AccessTarget::Namespaces(&names(&["shop", "secret"]))).await.expect("a scope");
         assert!(scope.may_read("shop") && !scope.may_read("bank") && !scope.may_read("secret"));
         assert_eq!(*directory.0.lock(), [names(&["shop"])]);
         let all = AllowAllOnLoopback::for_binds(&[]).expect("no address is open");
-        let scope = Identified::new(&all, &narrowed).await.expect("everybody").scope(Right::Write, Asked::Everything).await.expect("a scope");
+        let scope = AuthenticatedCaller::new(&all, &narrowed).await.expect("everybody").scope(Permission::Write, AccessTarget::Everything).await.expect("a scope");
         assert!(scope.may_write("bank") && !scope.may_write("secret"), "what is known as a whole is narrowed, too");
     }
 
@@ -133,14 +133,14 @@ mod tests {
         metadata.insert(NARROW_HEADER, tonic::metadata::MetadataValue::try_from("shop, b\u{fc}ro".as_bytes()).expect("a header takes it"));
         let all = AllowAllOnLoopback::for_binds(&[]).expect("no address is open");
         let caller = identify(&all, &metadata).await.expect("everybody is known");
-        let scope = caller.scope(Right::Read, Asked::Everything).await.expect("a scope");
+        let scope = caller.scope(Permission::Read, AccessTarget::Everything).await.expect("a scope");
         assert!(scope.may_read("shop") && !scope.may_read("bank"));
     }
 
     #[tokio::test]
     async fn who_is_not_known_is_told_from_nobody_knowing() {
-        let everybody = Identified::new(&Directory::default(), &Credentials::default()).await.expect("everybody is known");
-        let error = everybody.scope(Right::Read, Asked::Everything).await.expect_err("it is away");
+        let everybody = AuthenticatedCaller::new(&Directory::default(), &Credentials::default()).await.expect("everybody is known");
+        let error = everybody.scope(Permission::Read, AccessTarget::Everything).await.expect_err("it is away");
         assert_eq!(status_of_auth(error).code(), tonic::Code::Unavailable);
         assert_eq!(status_of_auth(AuthError::UnknownToken).code(), tonic::Code::Unauthenticated);
     }

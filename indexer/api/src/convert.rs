@@ -1,12 +1,12 @@
 //! Conversions between protobuf messages and domain types.
 
-use siltstone_core::pattern::{Piece, pieces};
+use siltstone_core::pattern::{PatternPiece, pieces};
 use siltstone_core::{Entry, EntryVector, Severity, Value};
 use siltstone_proto::v1;
-use siltstone_search::answer::{Answer, AnswerInfo, Comparison, TailFrame};
+use siltstone_search::answer::{QueryResponse, ResponseInfo, Comparison, TailFrame};
 use siltstone_search::changes::{BASELINE_PARTS, ChangeKind, Revision};
 use siltstone_search::query::{FoundChange, FoundPattern, FoundRollout, FoundRow, Ranks, ValueCount, ValueCounts};
-use siltstone_search::view::Searched;
+use siltstone_search::view::SearchStats;
 
 pub(super) fn entry_of(entry: v1::LogEntry) -> Entry {
     Entry {
@@ -103,13 +103,13 @@ pub(super) fn wire_pattern(found: FoundPattern, total: u64) -> v1::Pattern {
     }
 }
 
-pub(super) fn wire_values(answer: Answer<ValueCounts>) -> v1::CountByResponse {
+pub(super) fn wire_values(answer: QueryResponse<ValueCounts>) -> v1::CountByResponse {
     let ValueCounts { values, values_total, rows_total, missing, start_ns, step_ns } = answer.found;
     let values = values.into_iter().map(|ValueCount { value, count, series }| v1::ValueCount { value: value.to_string(), count, series }).collect();
     v1::CountByResponse { values, values_total, count: rows_total, missing, start_ns, step_ns, info: Some(wire_info(answer.info)) }
 }
 
-pub(super) fn wire_changes(answer: Answer<Comparison>) -> v1::ChangesResponse {
+pub(super) fn wire_changes(answer: QueryResponse<Comparison>) -> v1::ChangesResponse {
     let Comparison { periods, changes, rollouts } = answer.found;
     v1::ChangesResponse {
         changes: changes.changes.into_iter().map(wire_change).collect(),
@@ -158,8 +158,8 @@ pub(super) fn wire_frame(frame: TailFrame) -> v1::TailResponse {
     v1::TailResponse { rows: frame.rows.into_iter().map(wire_row).collect(), dropped: frame.dropped }
 }
 
-pub(super) fn wire_info(info: AnswerInfo) -> v1::AnswerInfo {
-    let Searched { entries, live_entries, segments, indexers, retries } = info.searched;
+pub(super) fn wire_info(info: ResponseInfo) -> v1::AnswerInfo {
+    let SearchStats { entries, live_entries, segments, indexers, retries } = info.searched;
     v1::AnswerInfo {
         view: info.view.to_string(),
         elapsed_ms: info.elapsed.as_secs_f64() * 1e3,
@@ -179,8 +179,8 @@ fn pattern_text(pattern: &[u8]) -> String {
     let mut text = Vec::with_capacity(pattern.len() + 16);
     for piece in pieces(pattern) {
         match piece {
-            Piece::Slot => text.extend_from_slice(b"<*>"),
-            Piece::Literal(literal) => text.extend_from_slice(literal),
+            PatternPiece::Slot => text.extend_from_slice(b"<*>"),
+            PatternPiece::Literal(literal) => text.extend_from_slice(literal),
         }
     }
     String::from_utf8_lossy(&text).into_owned()

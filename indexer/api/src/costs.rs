@@ -3,20 +3,20 @@
 use super::caller::{identify, status_of_auth};
 use super::status::{status_of, status_of_answer};
 use serde_json::json;
-use siltstone_access::{Asked, Authenticator, Right};
+use siltstone_access::{AccessTarget, Authenticator, Permission};
 use siltstone_cost::{CostSettings, DAY_MS, Period, Report, RowKey};
 use siltstone_format::manifest::{SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, is_namespace_name};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_proto::v1::{ConfigureCostsRequest, ConfigureCostsResponse, CostRow, GetCostsRequest, GetCostsResponse, costs_server};
-use siltstone_runtime::costs::{Costs, settings};
-use siltstone_search::answer::{AnswerError, NAMESPACES_MAX};
+use siltstone_runtime::costs::{CostTracker, settings};
+use siltstone_search::answer::{SearchError, NAMESPACES_MAX};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tonic::{Request, Response, Status, async_trait};
 
 /// The service.
 pub(super) struct CostsService {
-    pub(super) costs: Costs,
+    pub(super) costs: CostTracker,
     pub(super) metadata: Arc<dyn MetadataClient>,
     pub(super) authenticator: Arc<dyn Authenticator>,
 }
@@ -34,19 +34,19 @@ impl costs_server::Costs for CostsService {
             return Err(Status::invalid_argument("invalid period: an hourly report can cover at most 24 hours"));
         }
         if asked.len() > NAMESPACES_MAX {
-            return Err(status_of_answer(AnswerError::TooManyNamespaces));
+            return Err(status_of_answer(SearchError::TooManyNamespaces));
         }
         let mut report = self.costs.report(period, hourly).await.map_err(|error| status_of(error.kind(), &error))?;
         if asked.is_empty() {
             let names = report.rows.keys().map(|key| key.namespace.clone()).filter(|name| !name.is_empty()).collect();
-            let reads = caller.scope(Right::Read, Asked::Namespaces(&names)).await.map_err(status_of_auth)?;
-            let sees_total = caller.scope(Right::Administer, Asked::Everything).await.map_err(status_of_auth)?.administers_all();
+            let reads = caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
+            let sees_total = caller.scope(Permission::Administer, AccessTarget::Everything).await.map_err(status_of_auth)?.administers_all();
             report.regroup(|key| match !key.namespace.is_empty() && reads.may_read(&key.namespace) {
                 true => Some(key),
                 false => sees_total.then(|| RowKey { namespace: String::new(), ..key }),
             });
         } else {
-            let reads = caller.scope(Right::Read, Asked::Namespaces(&asked)).await.map_err(status_of_auth)?;
+            let reads = caller.scope(Permission::Read, AccessTarget::Namespaces(&asked)).await.map_err(status_of_auth)?;
             reads.check_read(asked.iter().map(String::as_str)).map_err(|denied| status_of_answer(denied.into()))?;
             report.rows.retain(|key, _| !key.namespace.is_empty() && asked.contains(&key.namespace));
         }
@@ -55,7 +55,7 @@ impl costs_server::Costs for CostsService {
 
     async fn configure_costs(&self, request: Request<ConfigureCostsRequest>) -> Result<Response<ConfigureCostsResponse>, Status> {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
-        let scope = caller.scope(Right::Administer, Asked::Everything).await.map_err(status_of_auth)?;
+        let scope = caller.scope(Permission::Administer, AccessTarget::Everything).await.map_err(status_of_auth)?;
         if !scope.administers_all() {
             return Err(Status::permission_denied(format!("permission denied: cannot configure costs: {} does not administer all namespaces", scope.principal())));
         }

@@ -22,7 +22,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 /// Sets the status during startup. No service is ready, but the server as a whole is healthy, because a restart would not help.
 pub(super) async fn begin(health: &HealthReporter) {
-    tell_search(health, ServingStatus::NotServing).await;
+    set_search_status(health, ServingStatus::NotServing).await;
     tell(health, ServingStatus::NotServing, ServingStatus::Serving).await;
 }
 
@@ -32,7 +32,7 @@ const fn status_if(is_well: bool) -> ServingStatus {
 
 /// Marks the services of this process's roles as serving.
 pub(super) async fn open(health: &HealthReporter, roles: Roles) {
-    tell_search(health, status_if(roles.has(Role::Search))).await;
+    set_search_status(health, status_if(roles.has(Role::Search))).await;
     tell(health, status_if(roles.has(Role::Ingest)), ServingStatus::Serving).await;
 }
 
@@ -50,7 +50,7 @@ pub(super) async fn follow(health: HealthReporter, ingest: Option<Ingest>) -> In
     }
 }
 
-async fn tell_search(health: &HealthReporter, search: ServingStatus) {
+async fn set_search_status(health: &HealthReporter, search: ServingStatus) {
     health.set_service_status(<SearchServer<SearchService> as NamedService>::NAME, search).await;
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Not handled here: routes, and timeouts for request bodies, which depend on the route.
 
-use super::door::{Door, Guest};
+use super::connection_limiter::{ConnectionLimiter, LimitedConnection};
 use super::stopped;
 use axum::Router;
 use hyper::server::conn::http1;
@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 const HEADERS_WAIT: Duration = Duration::from_secs(60);
 
 /// Serves until `stop` becomes true, then waits for in-flight requests.
-pub(super) async fn serve(mut door: Door, routes: Router, mut stop: watch::Receiver<bool>) {
+pub(super) async fn serve(mut door: ConnectionLimiter, routes: Router, mut stop: watch::Receiver<bool>) {
     let mut connections = JoinSet::new();
     let told = stop.clone();
     loop {
@@ -30,7 +30,7 @@ pub(super) async fn serve(mut door: Door, routes: Router, mut stop: watch::Recei
     while connections.join_next().await.is_some() {}
 }
 
-async fn connection(guest: Guest, routes: Router, mut stop: watch::Receiver<bool>) {
+async fn connection(guest: LimitedConnection, routes: Router, mut stop: watch::Receiver<bool>) {
     let mut builder = http1::Builder::new();
     builder.timer(TokioTimer::new()).header_read_timeout(HEADERS_WAIT);
     // A live tail upgrades to a WebSocket.

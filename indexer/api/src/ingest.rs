@@ -3,11 +3,11 @@
 use super::caller::{identify, status_of_auth};
 use super::convert::entry_of;
 use super::read_positions;
-use super::refused::{Refused, agent_of};
+use super::rejection_log::{RejectionLog, agent_of};
 use super::status::status_of;
-use siltstone_access::{Asked, Authenticator, Right};
+use siltstone_access::{AccessTarget, Authenticator, Permission};
 use siltstone_core::Principal;
-use siltstone_ingest::{AcceptedPart, Ingest, IngestError, Receipt, RequestKey};
+use siltstone_ingest::{AcceptedPart, Ingest, IngestError, WriteReceipt, RequestKey};
 use siltstone_metadata_client::MetadataClient;
 use siltstone_proto::v1::ingest_server;
 use siltstone_proto::v1::{self, Refusal, WriteRequest, WriteResponse};
@@ -27,14 +27,14 @@ pub(super) struct IngestService {
     pub(super) ingest: Ingest,
     pub(super) metadata: Arc<dyn MetadataClient>,
     pub(super) authenticator: Arc<dyn Authenticator>,
-    pub(super) refused: Refused,
+    pub(super) refused: RejectionLog,
 }
 
 impl IngestService {
     /// Returns the caller's principal without checking permissions, for calls that only access the caller's own state.
     async fn principal(&self, metadata: &MetadataMap) -> Result<Principal, Status> {
         let caller = identify(self.authenticator.as_ref(), metadata).await?;
-        let scope = caller.scope(Right::Write, Asked::Namespaces(&BTreeSet::new())).await.map_err(status_of_auth)?;
+        let scope = caller.scope(Permission::Write, AccessTarget::Namespaces(&BTreeSet::new())).await.map_err(status_of_auth)?;
         Ok(scope.principal().clone())
     }
 }
@@ -47,7 +47,7 @@ impl ingest_server::Ingest for IngestService {
         let WriteRequest { producer, sequence, entries, flush, in_order } = request.into_inner();
         let names: BTreeSet<&str> = entries.iter().map(|entry| entry.namespace.as_str()).filter(|name| !name.is_empty()).collect();
         let names = names.into_iter().map(str::to_owned).collect();
-        let scope = caller.scope(Right::Write, Asked::Namespaces(&names)).await.map_err(status_of_auth)?;
+        let scope = caller.scope(Permission::Write, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         let key = (!producer.is_empty()).then_some(RequestKey { producer, sequence, is_in_order: in_order });
         let arrivals = entries.into_iter().map(|entry| entry_of(entry).into());
         let written = if flush { self.ingest.write_and_flush(&scope, key, arrivals).await } else { self.ingest.write(&scope, key, arrivals).await };
@@ -69,7 +69,7 @@ impl ingest_server::Ingest for IngestService {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let request = request.into_inner();
         let names = request.namespaces.iter().cloned().collect();
-        let scope = caller.scope(Right::Write, Asked::Namespaces(&names)).await.map_err(status_of_auth)?;
+        let scope = caller.scope(Permission::Write, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         if !names.iter().any(|name| scope.may_write(name)) {
             return Err(Status::permission_denied(format!("permission denied: cannot save a read position: {} cannot write to any of its namespaces", scope.principal())));
         }
@@ -87,7 +87,7 @@ fn wire_part(part: &AcceptedPart) -> v1::AcceptedPart {
     v1::AcceptedPart { namespace, entries, body_bytes, timestamps_observed }
 }
 
-fn response_of(receipt: &Receipt) -> WriteResponse {
+fn response_of(receipt: &WriteReceipt) -> WriteResponse {
     let refusals = receipt.refusals.iter().take(REFUSALS_MAX).map(|refusal| Refusal {
         index: u32::try_from(refusal.index).unwrap_or(u32::MAX),
         reason: refusal.reason.code().to_owned(),

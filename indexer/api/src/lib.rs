@@ -3,13 +3,13 @@
 //! An [`Authenticator`] identifies the caller first, and determines its permissions once the call's namespaces are known. Not handled here: query
 //! execution (`answer`) and ingestion (`ingest`).
 
-mod absent;
+mod missing_role;
 mod admin;
-mod ask;
+mod request;
 mod caller;
 mod convert;
 mod costs;
-mod door;
+mod connection_limiter;
 mod health;
 mod http1;
 mod ingest;
@@ -18,7 +18,7 @@ mod meter;
 mod models;
 mod otlp;
 mod read_positions;
-mod refused;
+mod rejection_log;
 mod retention;
 mod revoked;
 mod search;
@@ -26,21 +26,21 @@ mod startup;
 mod status;
 
 pub use otlp::OtlpMapping;
-pub use siltstone_access::{AllowAllOnLoopback, AuthError, Authenticator, Either, StaticTokens};
+pub use siltstone_access::{AllowAllOnLoopback, AuthError, Authenticator, ChainedAuthenticator, StaticTokens};
 pub use startup::Startup;
 
-use absent::Absent;
+use missing_role::MissingRoleService;
 use admin::AdminService;
 use axum::Router;
 use axum::middleware::from_fn_with_state;
 use costs::CostsService;
-use door::{Door, Hello};
+use connection_limiter::{ConnectionLimiter, FirstBytesTimeout};
 use futures::future::BoxFuture;
 use ingest::IngestService;
 use loki::Loki;
-use meter::{Meter, measure};
-use otlp::{Otlp, OtlpService};
-use refused::Refused;
+use meter::{RequestMeter, measure};
+use otlp::{OtlpReceiver, OtlpService};
+use rejection_log::RejectionLog;
 use search::SearchService;
 use siltstone_core::{Clock, ErrorKind};
 use siltstone_indexer::Indexer;
@@ -49,8 +49,8 @@ use siltstone_proto::v1::costs_server::CostsServer;
 use siltstone_proto::v1::ingest_server::IngestServer;
 use siltstone_proto::v1::search_server::SearchServer;
 use siltstone_runtime::roles::Role;
-use siltstone_search::answer::Answers;
-use siltstone_search::logql::LogQlAnswers;
+use siltstone_search::answer::SearchEngine;
+use siltstone_search::logql::LogQlEngine;
 use siltstone_tls::{Protocol, ServerTls};
 use startup::LateRoutes;
 use std::net::SocketAddr;
@@ -159,8 +159,8 @@ async fn serve_here(config: ServeConfig, startup: Startup, clock: Arc<dyn Clock>
     let router = Server::builder().http2_keepalive_interval(Some(Duration::from_secs(30))).add_routes(routes);
     let places = Arc::new(Semaphore::new(connections_max));
     let mut grpc_stop = stop.clone();
-    let grpc = Door::new(grpc, places.clone(), Hello { bytes: HTTP2_PREFACE_BYTES, wait: HELLO_WAIT }).with_tls(tls.as_ref(), Protocol::Http2);
-    let http = Door::new(http, places, Hello { bytes: 1, wait: HELLO_WAIT }).with_tls(tls.as_ref(), Protocol::Http1);
+    let grpc = ConnectionLimiter::new(grpc, places.clone(), FirstBytesTimeout { bytes: HTTP2_PREFACE_BYTES, wait: HELLO_WAIT }).with_tls(tls.as_ref(), Protocol::Http2);
+    let http = ConnectionLimiter::new(http, places, FirstBytesTimeout { bytes: 1, wait: HELLO_WAIT }).with_tls(tls.as_ref(), Protocol::Http1);
     let guests = futures::stream::unfold(grpc, |mut door| async move {
         let guest = door.accept().await;
         Some((Ok::<_, std::io::Error>(guest), door))
@@ -171,7 +171,7 @@ async fn serve_here(config: ServeConfig, startup: Startup, clock: Arc<dyn Clock>
     let opened = async {
         let indexer = startup.indexer().await;
         let (grpc, http) = services(&indexer, &authenticator, tls, mapping, clock, told);
-        let meter = Meter::new(indexer.call_metrics().clone(), indexer.requests().bytes_max);
+        let meter = RequestMeter::new(indexer.call_metrics().clone(), indexer.requests().bytes_max);
         let grpc = grpc.prepare().into_axum_router().layer(from_fn_with_state(meter.clone(), measure));
         let gateway = gateway.map(|gateway| gateway(grpc.clone())).unwrap_or_default();
         late_grpc.open(grpc);
@@ -198,14 +198,14 @@ fn services(
     clock: Arc<dyn Clock>,
     stop: watch::Receiver<bool>,
 ) -> (Routes, Router) {
-    let refused = Refused::new(clock.clone());
+    let refused = RejectionLog::new(clock.clone());
     let metadata = indexer.views().metadata().clone();
-    let answers = Answers::new(indexer.views().clone(), indexer.models().clone(), clock.clone())
+    let answers = SearchEngine::new(indexer.views().clone(), indexer.models().clone(), clock.clone())
         .with_usage(indexer.usage().clone())
         .with_gpu_pool(indexer.gpu_pool().clone());
     let answers = answers.priced_as(indexer.costs().process());
     let asks = indexer.roles().check(Role::Search).map(|()| Loki {
-        logql: LogQlAnswers::new(answers.clone()),
+        logql: LogQlEngine::new(answers.clone()),
         answers: answers.clone(),
         metadata: metadata.clone(),
         authenticator: authenticator.clone(),
@@ -218,19 +218,19 @@ fn services(
     let routes = Routes::new(AdminServer::new(admin)).add_service(CostsServer::new(costs));
     let routes = match indexer.roles().check(Role::Search) {
         Ok(()) => routes.add_service(SearchServer::new(search)),
-        Err(reason) => routes.add_service(Absent::<SearchServer<SearchService>>::new(&reason)),
+        Err(reason) => routes.add_service(MissingRoleService::<SearchServer<SearchService>>::new(&reason)),
     };
     let bytes_max = indexer.requests().message_bytes_max;
     match indexer.ingest().cloned() {
         Ok(ingest) => {
             let service = IngestService { ingest: ingest.clone(), metadata, authenticator: authenticator.clone(), refused: refused.clone() };
             let service = IngestServer::new(service).max_decoding_message_size(bytes_max).accept_compressed(CompressionEncoding::Gzip);
-            let otlp = Otlp { ingest, authenticator: authenticator.clone(), mapping, refused, bytes_max };
+            let otlp = OtlpReceiver { ingest, authenticator: authenticator.clone(), mapping, refused, bytes_max };
             let http = otlp::routes(otlp.clone()).merge(loki::routes(asks, Ok(otlp.clone())));
             (routes.add_service(service).add_service(OtlpService(otlp)), http)
         }
         Err(reason) => {
-            let routes = routes.add_service(Absent::<IngestServer<IngestService>>::new(&reason)).add_service(Absent::<OtlpService>::new(&reason));
+            let routes = routes.add_service(MissingRoleService::<IngestServer<IngestService>>::new(&reason)).add_service(MissingRoleService::<OtlpService>::new(&reason));
             (routes, otlp::routes_without_ingest(&reason).merge(loki::routes(asks, Err(reason))))
         }
     }

@@ -21,23 +21,23 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::{Code, Status};
 
 /// The memory used per body byte until its entries become rows: the byte itself, the decoded message, and the entry.
-const BYTES_A_BYTE: usize = 3;
+const MEMORY_PER_BYTE: usize = 3;
 
 /// The typical compression ratio of log lines.
 const UNPACKED: usize = 10;
 
 /// Shorter than sender timeouts. The OpenTelemetry collector retries after 5 s, while the first copy would still be here.
-const ROOM_WAIT: Duration = Duration::from_secs(3);
+const MEMORY_WAIT: Duration = Duration::from_secs(3);
 
 /// The state of the middleware. Clones share the memory limit and the metrics.
 #[derive(Clone)]
-pub(super) struct Meter {
+pub(super) struct RequestMeter {
     counters: Arc<CallMetrics>,
     room: Arc<Semaphore>,
     room_bytes: usize,
 }
 
-impl Meter {
+impl RequestMeter {
     /// Limits in-flight bodies to `room_bytes` in total.
     pub(super) fn new(counters: Arc<CallMetrics>, room_bytes: usize) -> Self {
         Self { counters, room: Arc::new(Semaphore::new(room_bytes)), room_bytes }
@@ -45,12 +45,12 @@ impl Meter {
 }
 
 /// The middleware function.
-pub(super) async fn measure(State(meter): State<Meter>, request: Request, next: Next) -> Response {
+pub(super) async fn measure(State(meter): State<RequestMeter>, request: Request, next: Next) -> Response {
     let (begun, path) = (Instant::now(), request.uri().path().to_owned());
     // Loki clients compress without setting a header.
-    let a_byte = if is_packed(request.headers()) || path == loki::PUSH { BYTES_A_BYTE * UNPACKED } else { BYTES_A_BYTE };
+    let a_byte = if is_packed(request.headers()) || path == loki::PUSH { MEMORY_PER_BYTE * UNPACKED } else { MEMORY_PER_BYTE };
     // Held until the response, because the entries stay in memory until then.
-    let held = Held::default();
+    let held = BodyReservation::default();
     let request = request.map(|body| Body::new(CountedBody { body, meter: meter.clone(), held: held.clone(), a_byte, waiting: None }));
     let response = next.run(request).await;
     meter.counters.learn(&path, code_of(&response), begun.elapsed());
@@ -81,9 +81,9 @@ fn code_of(response: &Response) -> Code {
 
 /// The memory reserved by a body.
 #[derive(Clone, Default)]
-struct Held(Arc<Mutex<Option<OwnedSemaphorePermit>>>);
+struct BodyReservation(Arc<Mutex<Option<OwnedSemaphorePermit>>>);
 
-impl Held {
+impl BodyReservation {
     fn bytes(&self) -> usize {
         self.0.lock().as_ref().map_or(0, OwnedSemaphorePermit::num_permits)
     }
@@ -97,21 +97,21 @@ impl Held {
     }
 }
 
-type Room = Pin<Box<dyn Future<Output = Option<OwnedSemaphorePermit>> + Send>>;
+type PendingPermit = Pin<Box<dyn Future<Output = Option<OwnedSemaphorePermit>> + Send>>;
 
 /// A body that is read only as memory becomes available.
 struct CountedBody {
     body: Body,
-    meter: Meter,
-    held: Held,
+    meter: RequestMeter,
+    held: BodyReservation,
     a_byte: usize,
     /// A received frame that is waiting for memory.
-    waiting: Option<(Frame<Bytes>, Room)>,
+    waiting: Option<(Frame<Bytes>, PendingPermit)>,
 }
 
 impl CountedBody {
     /// Reserves memory for more bytes, or returns a future that waits for it. A body larger than the limit ends up holding all of it.
-    fn room_for(&self, bytes: usize) -> Option<Room> {
+    fn room_for(&self, bytes: usize) -> Option<PendingPermit> {
         let wanted = (bytes * self.a_byte).min(self.meter.room_bytes - self.held.bytes());
         let wanted = u32::try_from(wanted).unwrap_or(u32::MAX);
         if let Ok(permit) = self.meter.room.clone().try_acquire_many_owned(wanted) {
@@ -119,7 +119,7 @@ impl CountedBody {
             return None;
         }
         let room = self.meter.room.clone();
-        Some(Box::pin(async move { tokio::time::timeout(ROOM_WAIT, room.acquire_many_owned(wanted)).await.ok()?.ok() }))
+        Some(Box::pin(async move { tokio::time::timeout(MEMORY_WAIT, room.acquire_many_owned(wanted)).await.ok()?.ok() }))
     }
 }
 
@@ -147,7 +147,7 @@ impl HttpBody for CountedBody {
                 Poll::Ready(frame.map(Ok))
             }
             // Not RESOURCE_EXHAUSTED, which makes the OpenTelemetry collector drop the data unless it has a retry delay.
-            None => Poll::Ready(Some(Err(Box::new(Status::unavailable(NO_ROOM))))),
+            None => Poll::Ready(Some(Err(Box::new(Status::unavailable(OUT_OF_REQUEST_MEMORY))))),
         }
     }
 
@@ -161,11 +161,11 @@ impl HttpBody for CountedBody {
 }
 
 /// The error message for a request that timed out waiting for memory.
-pub(super) const NO_ROOM: &str =
+pub(super) const OUT_OF_REQUEST_MEMORY: &str =
     "request rejected: other requests are using all the request memory; retry in a moment, or give the server more memory (--memory)";
 
 /// Whether reading a body failed because of the memory limit.
-pub(super) fn is_no_room(error: &(dyn std::error::Error + 'static)) -> bool {
+pub(super) fn is_out_of_request_memory(error: &(dyn std::error::Error + 'static)) -> bool {
     let mut cause = Some(error);
     while let Some(error) = cause {
         if error.downcast_ref::<Status>().is_some_and(|status| status.code() == Code::Unavailable) {
@@ -182,7 +182,7 @@ mod tests {
 
     const FRAME: usize = 100;
 
-    fn body(meter: &Meter, held: &Held, frames: usize) -> Body {
+    fn body(meter: &RequestMeter, held: &BodyReservation, frames: usize) -> Body {
         let frames = futures::stream::iter((0..frames).map(|_| Ok::<_, Status>(Bytes::from(vec![b'x'; FRAME]))));
         Body::new(CountedBody { body: Body::from_stream(frames), meter: meter.clone(), held: held.clone(), a_byte: 1, waiting: None })
     }
@@ -193,13 +193,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_body_is_read_as_others_make_room_and_refused_when_they_do_not() {
-        let meter = Meter::new(Arc::default(), 3 * FRAME);
-        let (first, second) = (Held::default(), Held::default());
+        let meter = RequestMeter::new(Arc::default(), 3 * FRAME);
+        let (first, second) = (BodyReservation::default(), BodyReservation::default());
         assert_eq!(read(body(&meter, &first, 2)).await.expect("there is room"), 2 * FRAME);
         let refused = read(body(&meter, &second, 2)).await.expect_err("the first keeps its room until it is answered");
-        assert!(is_no_room(&refused), "{refused}");
+        assert!(is_out_of_request_memory(&refused), "{refused}");
         drop(second);
-        let waits = tokio::spawn(read(body(&meter, &Held::default(), 2)));
+        let waits = tokio::spawn(read(body(&meter, &BodyReservation::default(), 2)));
         tokio::task::yield_now().await;
         drop(first);
         assert_eq!(waits.await.expect("it ends").expect("room was made"), 2 * FRAME);
@@ -208,7 +208,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_body_that_is_larger_than_the_room_is_read_alone() {
-        let meter = Meter::new(Arc::default(), 3 * FRAME);
-        assert_eq!(read(body(&meter, &Held::default(), 10)).await.expect("nobody else is here"), 10 * FRAME);
+        let meter = RequestMeter::new(Arc::default(), 3 * FRAME);
+        assert_eq!(read(body(&meter, &BodyReservation::default(), 10)).await.expect("nobody else is here"), 10 * FRAME);
     }
 }

@@ -10,7 +10,7 @@ use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_proto::v1::{
     GetProducerResponse, GetReadPositionsRequest, GetReadPositionsResponse, PutReadPositionRequest, PutReadPositionResponse, ReadPosition,
 };
-use siltstone_runtime::repeats::Repeats;
+use siltstone_runtime::log_throttle::LogThrottle;
 use std::ops::Bound;
 use std::time::Duration;
 use tonic::Status;
@@ -20,7 +20,7 @@ const SOURCE_LEN_MAX: usize = 256;
 const FILE_LEN_MAX: usize = 64;
 
 /// The maximum number of positions returned per source, newest first, so that the response fits into one message. No real log has this many files.
-const TOLD_MAX: usize = 8_192;
+const RETURNED_POSITIONS_MAX: usize = 8_192;
 
 /// How long a request waits to catch up with writes from other processes.
 const WAIT: Duration = Duration::from_secs(10);
@@ -37,7 +37,7 @@ pub(super) async fn get(
     let manifest = newest(metadata).await?;
     let mut settings: Vec<&SettingRecord> = manifest.read_positions(&prefix).map(AsRef::as_ref).collect();
     settings.sort_by_key(|setting| std::cmp::Reverse(setting.changed_at));
-    settings.truncate(TOLD_MAX);
+    settings.truncate(RETURNED_POSITIONS_MAX);
     let told = |setting: &SettingRecord| ReadPosition {
         file: setting.key[prefix.len()..].to_owned(),
         position: setting.value.clone(),
@@ -68,7 +68,7 @@ pub(super) async fn put(
 
 /// Evicts the least recently changed position if the limit is reached.
 async fn make_room(metadata: &dyn MetadataClient) -> Result<u64, Status> {
-    static FORGOTTEN: Repeats = Repeats::new();
+    static FORGOTTEN: LogThrottle = LogThrottle::new();
     let manifest = metadata.manifest();
     if manifest.settings.size() < READ_POSITIONS_MAX || manifest.read_positions(READ_POSITION_KEY_PREFIX).count() < READ_POSITIONS_MAX {
         return Ok(0);
@@ -81,7 +81,7 @@ async fn make_room(metadata: &dyn MetadataClient) -> Result<u64, Status> {
         Err(error) => return Err(status_of(error.kind(), &error)),
     }
     let message = "evicted the least recently updated read position; importing that file again will add its entries again";
-    if let Some(times) = FORGOTTEN.worth_a_line(message) {
+    if let Some(times) = FORGOTTEN.should_log(message) {
         tracing::warn!(kept = READ_POSITIONS_MAX, times, "{message}");
     }
     Ok(1)

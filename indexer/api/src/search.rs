@@ -1,6 +1,6 @@
 //! `siltstone.v1.Search`: authentication, and conversion of requests and responses. The search logic is in `answer`.
 
-use super::ask::{STREAM_PART, ask_of, page_ask_of, search_ask_of};
+use super::request::{STREAM_PART, search_request_of, page_params_of, rows_request_of};
 use super::caller::{identify, status_of_auth};
 use super::convert::{wire_changes, wire_frame, wire_info, wire_pattern, wire_row, wire_values};
 use super::revoked::while_allowed;
@@ -8,7 +8,7 @@ use super::status::status_of_answer;
 use super::stopped;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use siltstone_access::{Asked, Authenticator, Right};
+use siltstone_access::{AccessTarget, Authenticator, Permission};
 use siltstone_core::CallerScope;
 use siltstone_proto::v1::{self, search_server};
 use siltstone_proto::v1::{
@@ -16,7 +16,7 @@ use siltstone_proto::v1::{
     PatternsResponse, QuerySpec, SearchRequest, SearchResponse, TailRequest, TailResponse,
 };
 use siltstone_runtime::costs::CostEstimate;
-use siltstone_search::answer::{Answer, AnswerError, Answers, Ask, ChangesAsk, CountByAsk, HistogramAsk, Page, PatternsAsk, TailAsk, expand_globs};
+use siltstone_search::answer::{QueryResponse, SearchError, SearchEngine, SearchRequest, ChangesParams, CountByParams, HistogramParams, Page, PatternsParams, TailParams, expand_globs};
 use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use tonic::{Request, Response, Status, async_trait};
 /// The service.
 #[derive(Clone)]
 pub(super) struct SearchService {
-    pub(super) answers: Answers,
+    pub(super) answers: SearchEngine,
     pub(super) authenticator: Arc<dyn Authenticator>,
     /// Becomes true when the server shuts down.
     pub(super) stop: watch::Receiver<bool>,
@@ -36,7 +36,7 @@ pub(super) struct SearchService {
 
 impl SearchService {
     /// Authenticates a call and converts the fields common to all requests of this service.
-    async fn open<T, F>(&self, request: Request<T>, spec_of: F) -> Result<(CallerScope, Ask, T), Status>
+    async fn open<T, F>(&self, request: Request<T>, spec_of: F) -> Result<(CallerScope, SearchRequest, T), Status>
     where
         F: FnOnce(&mut T) -> Option<QuerySpec>,
     {
@@ -44,16 +44,16 @@ impl SearchService {
         let mut message = request.into_inner();
         let mut spec = spec_of(&mut message).ok_or_else(|| Status::invalid_argument("invalid request: it has no spec"))?;
         let names = self.answers.candidates(&spec.namespaces);
-        let scope = caller.scope(Right::Read, Asked::Namespaces(&names)).await.map_err(status_of_auth)?;
+        let scope = caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         spec.namespaces = expand_globs(spec.namespaces, &names, &scope).map_err(status_of_answer)?;
         // A permission error takes precedence over other errors.
         let denied = scope.check_read(spec.namespaces.iter().map(String::as_str)).err();
-        let ask = ask_of(spec).map_err(|wrong| status_of_answer(denied.map_or(wrong, AnswerError::from)))?;
+        let ask = search_request_of(spec).map_err(|wrong| status_of_answer(denied.map_or(wrong, SearchError::from)))?;
         Ok((scope, ask, message))
     }
 
     /// Returns a check that the caller may still read the requested namespaces, for long-running streams.
-    pub(super) fn check_of(&self, metadata: MetadataMap, ask: &Ask) -> impl Fn() -> BoxFuture<'static, Result<(), Status>> + Send + use<> {
+    pub(super) fn check_of(&self, metadata: MetadataMap, ask: &SearchRequest) -> impl Fn() -> BoxFuture<'static, Result<(), Status>> + Send + use<> {
         let (service, names) = (self.clone(), ask.namespaces.iter().cloned().collect::<BTreeSet<_>>());
         move || {
             let (service, metadata, names) = (service.clone(), metadata.clone(), names.clone());
@@ -64,7 +64,7 @@ impl SearchService {
     /// Whether a caller may still read all of these.
     async fn check_reads(&self, metadata: MetadataMap, names: BTreeSet<String>) -> Result<(), Status> {
         let caller = identify(self.authenticator.as_ref(), &metadata).await?;
-        let scope = caller.scope(Right::Read, Asked::Namespaces(&names)).await.map_err(status_of_auth)?;
+        let scope = caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         scope.check_read(names.iter().map(String::as_str)).map_err(|denied| status_of_answer(denied.into()))
     }
 }
@@ -73,10 +73,10 @@ impl SearchService {
 impl search_server::Search for SearchService {
     async fn search(&self, request: Request<SearchRequest>) -> Result<Response<SearchResponse>, Status> {
         let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
-        let ask = search_ask_of(ask, &message);
-        let Answer { found, info } = match page_ask_of(&message).map_err(status_of_answer)? {
+        let ask = rows_request_of(ask, &message);
+        let QueryResponse { found, info } = match page_params_of(&message).map_err(status_of_answer)? {
             Some(page) => self.answers.search_page(&scope, ask, page).await,
-            None => self.answers.search(&scope, ask).await.map(|Answer { found, info }| Answer { found: Page { rows: found, next: None }, info }),
+            None => self.answers.search(&scope, ask).await.map(|QueryResponse { found, info }| QueryResponse { found: Page { rows: found, next: None }, info }),
         }
         .map_err(status_of_answer)?;
         let next_page = found.next.map_or_else(String::new, |next| next.to_string());
@@ -89,7 +89,7 @@ impl search_server::Search for SearchService {
         let metadata = request.metadata().clone();
         let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
         let check = self.check_of(metadata, &ask);
-        let parts = self.answers.search_stream(&scope, search_ask_of(ask, &message), STREAM_PART).await.map_err(status_of_answer)?;
+        let parts = self.answers.search_stream(&scope, rows_request_of(ask, &message), STREAM_PART).await.map_err(status_of_answer)?;
         let parts = parts.map(|part| {
             let (rows, info) = part.map_err(status_of_answer)?;
             Ok(SearchResponse { rows: rows.into_iter().map(wire_row).collect(), info: info.map(wire_info), ..SearchResponse::default() })
@@ -99,7 +99,7 @@ impl search_server::Search for SearchService {
 
     async fn count(&self, request: Request<CountRequest>) -> Result<Response<CountResponse>, Status> {
         let (scope, ask, _) = self.open(request, |message| message.spec.take()).await?;
-        let Answer { found, info } = self.answers.count(&scope, ask).await.map_err(status_of_answer)?;
+        let QueryResponse { found, info } = self.answers.count(&scope, ask).await.map_err(status_of_answer)?;
         Ok(Response::new(CountResponse {
             count: found.total(),
             by_namespace: found.by_namespace.into_iter().map(|(namespace, count)| NamespaceCount { namespace, count }).collect(),
@@ -109,8 +109,8 @@ impl search_server::Search for SearchService {
 
     async fn histogram(&self, request: Request<HistogramRequest>) -> Result<Response<HistogramResponse>, Status> {
         let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
-        let ask = HistogramAsk { ask, step_ns: message.step_ns };
-        let Answer { found, info } = self.answers.histogram(&scope, ask).await.map_err(status_of_answer)?;
+        let ask = HistogramParams { ask, step_ns: message.step_ns };
+        let QueryResponse { found, info } = self.answers.histogram(&scope, ask).await.map_err(status_of_answer)?;
         Ok(Response::new(HistogramResponse {
             step_ns: i64::try_from(found.step_ns).unwrap_or(i64::MAX),
             buckets: found.buckets.into_iter().map(|(start_ns, count)| Bucket { start_ns, count }).collect(),
@@ -122,8 +122,8 @@ impl search_server::Search for SearchService {
 
     async fn patterns(&self, request: Request<PatternsRequest>) -> Result<Response<PatternsResponse>, Status> {
         let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
-        let ask = PatternsAsk { ask, limit: message.limit };
-        let Answer { found, info } = self.answers.patterns(&scope, ask).await.map_err(status_of_answer)?;
+        let ask = PatternsParams { ask, limit: message.limit };
+        let QueryResponse { found, info } = self.answers.patterns(&scope, ask).await.map_err(status_of_answer)?;
         let count = found.rows_total;
         Ok(Response::new(PatternsResponse {
             patterns: found.patterns.into_iter().map(|pattern| wire_pattern(pattern, count)).collect(),
@@ -135,19 +135,19 @@ impl search_server::Search for SearchService {
 
     async fn count_by(&self, request: Request<v1::CountByRequest>) -> Result<Response<v1::CountByResponse>, Status> {
         let (scope, ask, v1::CountByRequest { field, limit, step_ns, .. }) = self.open(request, |message| message.spec.take()).await?;
-        let answer = self.answers.count_by(&scope, CountByAsk { ask, field, limit, step_ns }).await.map_err(status_of_answer)?;
+        let answer = self.answers.count_by(&scope, CountByParams { ask, field, limit, step_ns }).await.map_err(status_of_answer)?;
         Ok(Response::new(wire_values(answer)))
     }
 
     async fn fields(&self, request: Request<v1::FieldsRequest>) -> Result<Response<v1::FieldsResponse>, Status> {
         let (scope, ask, _) = self.open(request, |message| message.spec.take()).await?;
-        let Answer { found, info } = self.answers.fields(&scope, ask).await.map_err(status_of_answer)?;
+        let QueryResponse { found, info } = self.answers.fields(&scope, ask).await.map_err(status_of_answer)?;
         Ok(Response::new(v1::FieldsResponse { names: found.into_iter().collect(), info: Some(wire_info(info)) }))
     }
 
     async fn changes(&self, request: Request<v1::ChangesRequest>) -> Result<Response<v1::ChangesResponse>, Status> {
         let (scope, ask, v1::ChangesRequest { new_since_ns, limit, all_patterns, .. }) = self.open(request, |message| message.spec.take()).await?;
-        let answer = self.answers.changes(&scope, ChangesAsk { ask, new_since_ns, limit, all_patterns }).await.map_err(status_of_answer)?;
+        let answer = self.answers.changes(&scope, ChangesParams { ask, new_since_ns, limit, all_patterns }).await.map_err(status_of_answer)?;
         Ok(Response::new(wire_changes(answer)))
     }
 
@@ -157,7 +157,7 @@ impl search_server::Search for SearchService {
         let metadata = request.metadata().clone();
         let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
         let check = self.check_of(metadata, &ask);
-        let frames = self.answers.tail(&scope, TailAsk { ask, backlog: message.backlog }).map_err(status_of_answer)?;
+        let frames = self.answers.tail(&scope, TailParams { ask, backlog: message.backlog }).map_err(status_of_answer)?;
         let frames = frames.map(|frame| frame.map(wire_frame).map_err(status_of_answer));
         // An endless call would delay the shutdown, during which writes are unavailable.
         let mut stop = self.stop.clone();
@@ -167,7 +167,7 @@ impl search_server::Search for SearchService {
 
     async fn explain(&self, request: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
         let (scope, ask, _) = self.open(request, |message| message.spec.take()).await?;
-        let Answer { found, info } = self.answers.explain(&scope, ask).await.map_err(status_of_answer)?;
+        let QueryResponse { found, info } = self.answers.explain(&scope, ask).await.map_err(status_of_answer)?;
         let CostEstimate { cost, cpu_ns, get_requests, entries } = found.estimate;
         let cost = v1::CostEstimate { cost_micros: cost.0, cpu_ns, get_requests, entries };
         Ok(Response::new(ExplainResponse { canonical: found.canonical, plan: found.plan, info: Some(wire_info(info)), cost: Some(cost) }))

@@ -18,11 +18,11 @@ use tonic::codegen::Service;
 /// The startup state of a server that is already listening. Clones share it.
 #[derive(Clone)]
 pub struct Startup {
-    stage: watch::Sender<Stage>,
+    stage: watch::Sender<StartupStage>,
 }
 
 #[derive(Clone)]
-enum Stage {
+enum StartupStage {
     /// The indexer is not ready, for this reason.
     Waiting(String),
     /// The indexer is ready but not served yet.
@@ -33,41 +33,41 @@ enum Stage {
 
 impl Default for Startup {
     fn default() -> Self {
-        Self { stage: watch::Sender::new(Stage::Waiting("it is starting".to_owned())) }
+        Self { stage: watch::Sender::new(StartupStage::Waiting("it is starting".to_owned())) }
     }
 }
 
 impl Startup {
     /// Sets the reason that is reported to callers.
     pub fn wait(&self, reason: String) {
-        self.stage.send_replace(Stage::Waiting(reason));
+        self.stage.send_replace(StartupStage::Waiting(reason));
     }
 
     /// Hands the indexer to the server and returns once it is being served.
     pub async fn open(&self, indexer: Indexer) {
         let mut stage = self.stage.subscribe();
-        self.stage.send_replace(Stage::Ready(indexer));
+        self.stage.send_replace(StartupStage::Ready(indexer));
         // Cannot fail, because `self` holds a sender.
-        let _ = stage.wait_for(|stage| matches!(stage, Stage::Open)).await;
+        let _ = stage.wait_for(|stage| matches!(stage, StartupStage::Open)).await;
     }
 
     pub(super) async fn indexer(&self) -> Indexer {
-        let ready = self.stage.subscribe().wait_for(|stage| matches!(stage, Stage::Ready(_))).await.map(|stage| stage.clone());
+        let ready = self.stage.subscribe().wait_for(|stage| matches!(stage, StartupStage::Ready(_))).await.map(|stage| stage.clone());
         match ready {
-            Ok(Stage::Ready(indexer)) => indexer,
+            Ok(StartupStage::Ready(indexer)) => indexer,
             _ => std::future::pending().await,
         }
     }
 
     /// Marks the indexer as being served.
     pub(super) fn opened(&self) {
-        self.stage.send_replace(Stage::Open);
+        self.stage.send_replace(StartupStage::Open);
     }
 
     fn reason(&self) -> String {
         match &*self.stage.borrow() {
-            Stage::Waiting(reason) => reason.clone(),
-            Stage::Ready(_) | Stage::Open => "it is almost ready".to_owned(),
+            StartupStage::Waiting(reason) => reason.clone(),
+            StartupStage::Ready(_) | StartupStage::Open => "it is almost ready".to_owned(),
         }
     }
 }

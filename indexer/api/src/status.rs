@@ -1,8 +1,8 @@
 //! Maps errors to gRPC statuses, with a code for clients and proxies and an actionable message.
 
 use siltstone_core::ErrorKind;
-use siltstone_runtime::repeats::Repeats;
-use siltstone_search::answer::AnswerError;
+use siltstone_runtime::log_throttle::LogThrottle;
+use siltstone_search::answer::SearchError;
 use std::fmt::Display;
 use tonic::{Code, Status};
 
@@ -43,9 +43,9 @@ pub(super) fn status_of(kind: ErrorKind, error: &dyn Display) -> Status {
 
 /// Logs errors that only the server's operator can fix.
 pub(super) fn log_failure(kind: ErrorKind, message: &str) {
-    static FAILED: Repeats = Repeats::new();
+    static FAILED: LogThrottle = LogThrottle::new();
     if matches!(kind, ErrorKind::Corrupt | ErrorKind::Internal | ErrorKind::Exhausted)
-        && let Some(times) = FAILED.worth_a_line(message)
+        && let Some(times) = FAILED.should_log(message)
     {
         tracing::error!(kind = kind.as_str(), error = message, times, "a call failed");
     }
@@ -53,7 +53,7 @@ pub(super) fn log_failure(kind: ErrorKind, message: &str) {
 
 /// Builds the status for a search error, with its code and fields as trailers.
 #[allow(clippy::needless_pass_by_value, reason = "for map_err")]
-pub(super) fn status_of_answer(error: AnswerError) -> Status {
+pub(super) fn status_of_answer(error: SearchError) -> Status {
     let mut status = status_of(error.kind(), &error);
     let trailers = [(CODE_TRAILER, error.code().to_owned()), (FIELD_TRAILER, error.fields().join(","))];
     for (name, value) in trailers.into_iter().filter(|(_, value)| !value.is_empty()) {
@@ -71,12 +71,12 @@ mod tests {
 
     #[test]
     fn what_is_wrong_with_a_request_travels_beside_the_message() {
-        let status = status_of_answer(AnswerError::Time);
+        let status = status_of_answer(SearchError::Time);
         let trailer = |status: &Status, name: &str| status.metadata().get(name).map(|value| value.to_str().expect("ASCII").to_owned());
         assert_eq!(status.code(), Code::InvalidArgument);
         assert_eq!(trailer(&status, CODE_TRAILER).as_deref(), Some("time_range"));
         assert_eq!(trailer(&status, FIELD_TRAILER).as_deref(), Some("start_ns,end_ns"));
-        let status = status_of_answer(AnswerError::NoModel);
+        let status = status_of_answer(SearchError::NoModel);
         assert_eq!((status.code(), trailer(&status, FIELD_TRAILER)), (Code::Unavailable, None));
     }
 }

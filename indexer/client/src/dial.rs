@@ -4,7 +4,7 @@ use crate::client::{CONNECT_TIMEOUT, ClientConfig};
 use crate::error::{ClientError, innermost};
 use crate::greeting::greet;
 use siltstone_core::with_causes;
-use siltstone_tls::{Authorities, ClientFiles, ClientTls, Fault};
+use siltstone_tls::{Authorities, ClientFiles, ClientTls, TlsFault};
 use std::net::{Ipv6Addr, SocketAddr};
 use std::time::Duration;
 use tonic::transport::{Channel, Endpoint};
@@ -70,7 +70,7 @@ impl Dialler {
             None => endpoint.connect().await,
         };
         let channel = connected.map_err(|error| {
-            if let Some(fault) = Fault::of(&with_causes(&error)).filter(|fault| tls.is_some() && *fault != Fault::MereEnd) {
+            if let Some(fault) = TlsFault::of(&with_causes(&error)).filter(|fault| tls.is_some() && *fault != TlsFault::MereEnd) {
                 return ClientError::of_fault(address, fault, innermost(&error));
             }
             let cause = std::error::Error::source(&error).map_or_else(|| error.to_string(), innermost);

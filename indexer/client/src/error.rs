@@ -1,7 +1,7 @@
 //! Connection and request errors.
 
 use siltstone_core::ErrorKind;
-use siltstone_tls::Fault;
+use siltstone_tls::TlsFault;
 use tonic::{Code, Status};
 
 /// The trailer that carries the server's error code.
@@ -56,7 +56,7 @@ pub enum ClientError {
         /// The given address.
         address: String,
         /// The kind of failure.
-        fault: Fault,
+        fault: TlsFault,
         /// The library's error message.
         cause: String,
     },
@@ -108,19 +108,19 @@ impl ClientError {
             | Self::SpeaksHttp1 { .. }
             | Self::WantsTls { .. } => ErrorKind::InvalidInput,
             // The certificate may be renewed, so a retry can succeed.
-            Self::Tls { fault: Fault::NotValidNow, .. } => ErrorKind::Unavailable,
+            Self::Tls { fault: TlsFault::NotValidNow, .. } => ErrorKind::Unavailable,
             Self::Tls { .. } => ErrorKind::InvalidInput,
             Self::Unreachable { .. } | Self::Silent { .. } | Self::Broken { .. } => ErrorKind::Unavailable,
             Self::Call(error) => error.kind,
         }
     }
 
-    pub(crate) fn of_fault(address: &str, fault: Fault, cause: String) -> Self {
+    pub(crate) fn of_fault(address: &str, fault: TlsFault, cause: String) -> Self {
         let address = address.to_owned();
         match fault {
-            Fault::WantsTls => Self::WantsTls { address },
-            Fault::NoHttp2 => Self::SpeaksHttp1 { address },
-            Fault::MereEnd => Self::Broken { address, cause },
+            TlsFault::WantsTls => Self::WantsTls { address },
+            TlsFault::NoHttp2 => Self::SpeaksHttp1 { address },
+            TlsFault::MereEnd => Self::Broken { address, cause },
             fault => Self::Tls { address, fault, cause },
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::client::CONNECT_TIMEOUT;
 use crate::error::{ClientError, innermost};
-use siltstone_tls::Fault;
+use siltstone_tls::TlsFault;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -29,7 +29,7 @@ pub(crate) async fn greet(channel: &Channel, address: &str, speaks_tls: bool) ->
     };
     let Err(status) = answer else { return Ok(()) };
     let broken = std::error::Error::source(&status).map(innermost);
-    if let Some(fault @ Fault::WantsTls) = broken.as_deref().and_then(Fault::of) {
+    if let Some(fault @ TlsFault::WantsTls) = broken.as_deref().and_then(TlsFault::of) {
         return Err(ClientError::of_fault(address, fault, String::new()));
     }
     if !speaks_tls && (broken.is_some() || status.message().contains("grpc-status header missing")) {
@@ -61,7 +61,7 @@ async fn wants_tls(address: &str) -> bool {
     };
     // Use whatever arrived before the timeout.
     let _ = tokio::time::timeout(ANSWER_TIMEOUT, ask).await;
-    Fault::of(&String::from_utf8_lossy(&answer)) == Some(Fault::WantsTls)
+    TlsFault::of(&String::from_utf8_lossy(&answer)) == Some(TlsFault::WantsTls)
 }
 
 /// Whether the peer is an HTTP/1.1 server, which just closes the connection on an HTTP/2 preface.

@@ -17,4 +17,4 @@ pub use balance::BalancedChannel;
 pub use client::{Authorization, AuthorizedChannel, Client, ClientConfig};
 pub use context::neighbours;
 pub use error::{CODE_TRAILER, CallError, ClientError, FIELD_TRAILER};
-pub use siltstone_tls::{Authorities, Fault};
+pub use siltstone_tls::{Authorities, TlsFault};

@@ -2,8 +2,8 @@
 //!
 //! Not handled here: write limits by node, index and shard, truncating oversized entries (`fit`), and appending.
 
-use super::fit::fit;
-use super::refusal::{Reason, Refusal, shown};
+use super::truncate::fit;
+use super::rejection::{RejectReason, RejectedEntry, shown};
 use rustc_hash::FxHashSet;
 use siltstone_core::{CallerScope, Entry, EntryFlags, EntryVector, Value, VectorFault};
 use siltstone_format::manifest::{VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX};
@@ -13,7 +13,7 @@ pub const FUTURE_NS_MAX: i64 = 3_600 * 1_000_000_000;
 
 /// An accepted entry with its effective timestamp.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Admitted {
+pub struct AdmittedEntry {
     /// The entry. Its namespace is not empty, and the caller may write to it.
     pub entry: Entry,
     /// The entry's own timestamp or, flagged, the time of arrival.
@@ -24,14 +24,14 @@ pub struct Admitted {
 
 /// An incoming entry before validation.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Arrival {
+pub struct IncomingEntry {
     /// The entry.
     pub entry: Entry,
     /// When a collector observed the entry. It replaces a missing timestamp and is stable across retries.
     pub observed_ns: Option<i64>,
 }
 
-impl From<Entry> for Arrival {
+impl From<Entry> for IncomingEntry {
     fn from(entry: Entry) -> Self {
         Self { entry, observed_ns: None }
     }
@@ -39,44 +39,44 @@ impl From<Entry> for Arrival {
 
 /// Splits a request's entries into accepted ones, with their positions, and rejected ones. Both keep their order.
 #[must_use]
-pub(crate) fn admit<I>(scope: &CallerScope, arrivals: I, arrived_ns: i64) -> (Vec<(usize, Admitted)>, Vec<Refusal>)
+pub(crate) fn admit<I>(scope: &CallerScope, arrivals: I, arrived_ns: i64) -> (Vec<(usize, AdmittedEntry)>, Vec<RejectedEntry>)
 where
-    I: IntoIterator<Item = Arrival>,
+    I: IntoIterator<Item = IncomingEntry>,
 {
     let mut admitted = Vec::new();
     let mut refusals = Vec::new();
-    for (index, Arrival { mut entry, observed_ns }) in arrivals.into_iter().enumerate() {
-        if let Some(reason) = reason_against(scope, &entry) {
-            refusals.push(Refusal::new(index, &entry, reason));
+    for (index, IncomingEntry { mut entry, observed_ns }) in arrivals.into_iter().enumerate() {
+        if let Some(reason) = rejection_reason(scope, &entry) {
+            refusals.push(RejectedEntry::new(index, &entry, reason));
             continue;
         }
         keep_last_of_each_name(&mut entry.attributes);
         fit(&mut entry);
         let (timestamp_ns, flags) = stamp(entry.timestamp_ns, observed_ns, arrived_ns);
-        admitted.push((index, Admitted { entry, timestamp_ns, flags }));
+        admitted.push((index, AdmittedEntry { entry, timestamp_ns, flags }));
     }
     (admitted, refusals)
 }
 
-fn reason_against(scope: &CallerScope, entry: &Entry) -> Option<Reason> {
+fn rejection_reason(scope: &CallerScope, entry: &Entry) -> Option<RejectReason> {
     if entry.namespace.is_empty() {
-        return Some(Reason::MissingNamespace);
+        return Some(RejectReason::MissingNamespace);
     }
     if !scope.may_write(&entry.namespace) {
-        return Some(Reason::NotAllowed(shown(&entry.namespace)));
+        return Some(RejectReason::NotAllowed(shown(&entry.namespace)));
     }
-    reason_against_vectors(&entry.vectors)
+    vector_rejection_reason(&entry.vectors)
 }
 
-pub(super) fn reason_against_vectors(vectors: &[EntryVector]) -> Option<Reason> {
+pub(super) fn vector_rejection_reason(vectors: &[EntryVector]) -> Option<RejectReason> {
     if vectors.len() > VECTOR_FIELDS_MAX {
-        return Some(Reason::TooManyVectors(vectors.len()));
+        return Some(RejectReason::TooManyVectors(vectors.len()));
     }
     vectors.iter().find_map(|EntryVector { field, values }| {
         if field.is_empty() || field.len() > VECTOR_FIELD_LEN_MAX {
-            return Some(Reason::VectorFieldName(field.len()));
+            return Some(RejectReason::VectorFieldName(field.len()));
         }
-        VectorFault::of(values).map(|fault| Reason::Vector(field.clone(), fault))
+        VectorFault::of(values).map(|fault| RejectReason::Vector(field.clone(), fault))
     })
 }
 
@@ -116,8 +116,8 @@ mod tests {
         CallerScope::from_authenticator(Principal("test".to_owned()), shop.clone(), shop.clone(), shop)
     }
 
-    fn admit(scope: &CallerScope, entries: Vec<Entry>, arrived_ns: i64) -> (Vec<Admitted>, Vec<Refusal>) {
-        let (admitted, refusals) = super::admit(scope, entries.into_iter().map(Arrival::from), arrived_ns);
+    fn admit(scope: &CallerScope, entries: Vec<Entry>, arrived_ns: i64) -> (Vec<AdmittedEntry>, Vec<RejectedEntry>) {
+        let (admitted, refusals) = super::admit(scope, entries.into_iter().map(IncomingEntry::from), arrived_ns);
         (admitted.into_iter().map(|(_, admitted)| admitted).collect(), refusals)
     }
 

@@ -2,7 +2,7 @@
 //!
 //! This module has no clock and does no I/O. Not handled here: admission, uploading and committing.
 
-use super::admit::{Admitted, FUTURE_NS_MAX};
+use super::admit::{AdmittedEntry, FUTURE_NS_MAX};
 use rustc_hash::FxHashMap;
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId};
 use siltstone_format::command::ClientKey;
@@ -57,7 +57,7 @@ pub(crate) struct ClientBatch {
     /// The key, for exactly-once delivery.
     pub key: SliceKey,
     /// The accepted entries.
-    pub entries: Vec<Admitted>,
+    pub entries: Vec<AdmittedEntry>,
 }
 
 struct OpenChunk {
@@ -226,7 +226,7 @@ impl OpenChunk {
 }
 
 /// Converts an entry to the form that a row block accepts.
-pub(super) fn row_of(admitted: &Admitted) -> EntryRef<'_> {
+pub(super) fn row_of(admitted: &AdmittedEntry) -> EntryRef<'_> {
     let entry = &admitted.entry;
     EntryRef {
         body: &entry.body,

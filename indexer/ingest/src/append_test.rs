@@ -7,7 +7,7 @@ fn key(sequence: u64) -> Option<ClientKey> {
 
 fn batch(namespace: u32, key: Option<ClientKey>, bodies: usize) -> ClientBatch {
     let entries = (0..bodies)
-        .map(|number| Admitted {
+        .map(|number| AdmittedEntry {
             entry: Entry { body: format!("line {number}").into_bytes(), ..Entry::default() },
             timestamp_ns: 0,
             flags: EntryFlags::default(),

@@ -2,7 +2,7 @@
 
 use siltstone_core::ErrorKind;
 use siltstone_metadata_client::ClientError;
-use siltstone_runtime::storage::StoreAway;
+use siltstone_runtime::storage::StoreUnavailable;
 use siltstone_runtime::task::TaskError;
 use siltstone_store::StoreError;
 
@@ -14,7 +14,7 @@ pub enum IngestError {
     Store(#[from] StoreError),
     /// The object store is unavailable.
     #[error("write failed: {0}; no entries were stored, so retry the request")]
-    StoreAway(#[from] StoreAway),
+    StoreAway(#[from] StoreUnavailable),
     /// The object store is responding, but the upload timed out.
     #[error("failed to write a batch to the object store: {bytes} bytes timed out after {waited_ms} ms; no entries were stored, so retry the request")]
     StoreLate {

@@ -15,7 +15,7 @@ use siltstone_format::command::{ClientKey, CommitBatch, Rejection, SliceCommit, 
 use siltstone_format::manifest::{BatchRecord, CheckedRange};
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_runtime::keys;
-use siltstone_runtime::patience::Patience;
+use siltstone_runtime::retry_policy::RetryPolicy;
 use siltstone_runtime::read::LiveRows;
 use siltstone_runtime::storage::StorageHealth;
 use siltstone_runtime::usage::{self, WorkContext};
@@ -31,14 +31,14 @@ pub(super) struct Flusher {
     pub(super) metadata: Arc<dyn MetadataClient>,
     pub(super) live: Arc<LiveRows>,
     pub(super) pusher: SlicePusher,
-    pub(super) patience: Patience,
+    pub(super) patience: RetryPolicy,
     pub(super) storage: StorageHealth,
     pub(super) group: GroupHealth,
 }
 
 /// A committed flush.
 #[derive(Debug)]
-pub(super) struct Flushed {
+pub(super) struct FlushResult {
     pub(super) token: CommitToken,
     /// Client batches that had already been committed.
     pub(super) duplicates: Vec<(NamespaceId, ClientKey)>,
@@ -47,15 +47,15 @@ pub(super) struct Flushed {
 }
 
 /// Orders commits. Batches are encoded and uploaded concurrently, but a chunk's offsets must be committed in sequence.
-pub(super) struct Turn {
+pub(super) struct CommitTurn {
     /// The progress of the previous flush, or `None` for the first.
-    before: Option<watch::Receiver<Progress>>,
-    own: watch::Sender<Progress>,
+    before: Option<watch::Receiver<FlushProgress>>,
+    own: watch::Sender<FlushProgress>,
 }
 
 /// The progress of a flush.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Progress {
+pub(super) enum FlushProgress {
     /// No commit has been proposed.
     Preparing,
     /// A commit may have been applied, or may still be.
@@ -63,30 +63,30 @@ pub(super) enum Progress {
     Committed,
 }
 
-impl Turn {
+impl CommitTurn {
     /// Creates the turn that follows `before`, and a receiver for its progress.
-    pub(super) fn after(before: Option<watch::Receiver<Progress>>) -> (Self, watch::Receiver<Progress>) {
-        let (own, told) = watch::channel(Progress::Preparing);
+    pub(super) fn after(before: Option<watch::Receiver<FlushProgress>>) -> (Self, watch::Receiver<FlushProgress>) {
+        let (own, told) = watch::channel(FlushProgress::Preparing);
         (Self { before, own }, told)
     }
 
     /// Waits until the previous flush is committed.
     async fn come(&self) -> Result<(), IngestError> {
         if let Some(mut before) = self.before.clone()
-            && before.wait_for(|before| *before == Progress::Committed).await.is_err()
+            && before.wait_for(|before| *before == FlushProgress::Committed).await.is_err()
         {
             return Err(IngestError::Restarted { cause: "the previous flush failed".to_owned(), kind: ErrorKind::Unavailable });
         }
-        self.own.send_replace(Progress::Committing);
+        self.own.send_replace(FlushProgress::Committing);
         Ok(())
     }
 
     fn pass_on(&self) {
-        self.own.send_replace(Progress::Committed);
+        self.own.send_replace(FlushProgress::Committed);
     }
 }
 
-struct Encoded {
+struct EncodedBatch {
     bytes: Bytes,
     commit: CommitBatch,
     rows: Vec<Arc<Rows>>,
@@ -94,15 +94,15 @@ struct Encoded {
 
 impl Flusher {
     /// Uploads a flush's rows and then commits them. Nothing is acknowledged before this returns (AK-1).
-    pub(super) async fn flush(&self, flush: Flush, epoch: Epoch, batch: BatchId, turn: Turn) -> Result<Flushed, IngestError> {
+    pub(super) async fn flush(&self, flush: Flush, epoch: Epoch, batch: BatchId, turn: CommitTurn) -> Result<FlushResult, IngestError> {
         if flush.slices.is_empty() {
             turn.come().await?;
             let token = self.metadata.close_chunks(epoch, flush.close).await?;
             turn.pass_on();
-            return Ok(Flushed { token, duplicates: Vec::new(), dropped: Vec::new() });
+            return Ok(FlushResult { token, duplicates: Vec::new(), dropped: Vec::new() });
         }
         let encoded = usage::spawn_blocking(move || encode(flush, epoch, batch)).await.map_err(|error| IngestError::Task(error.into()))?;
-        let Encoded { bytes, mut commit, rows } = encoded;
+        let EncodedBatch { bytes, mut commit, rows } = encoded;
         WorkContext::current().share_by_id(&self.metadata.manifest(), commit.slices.iter().map(|slice| (slice.namespace, slice.range.len.into())));
         self.pusher.push(&commit, &bytes);
         self.put(&keys::of_batch(&self.metadata.manifest(), epoch, batch), bytes).await?;
@@ -111,7 +111,7 @@ impl Flusher {
             self.live.insert(batch, slice.range.offset, rows);
         }
         let committed = match turn.come().await {
-            Ok(()) => self.commit_what_is_left(&mut commit).await.map_err(IngestError::from),
+            Ok(()) => self.commit_without_dropped(&mut commit).await.map_err(IngestError::from),
             Err(error) => Err(error),
         };
         let (token, outcomes, dropped) = committed.inspect_err(|_| self.live.remove_batch(batch))?;
@@ -123,7 +123,7 @@ impl Flusher {
                 duplicates.extend(slice.key.map(|key| (slice.namespace, key)));
             }
         }
-        Ok(Flushed { token, duplicates, dropped })
+        Ok(FlushResult { token, duplicates, dropped })
     }
 
     /// Uploads a batch, or times out while its senders are still waiting.
@@ -155,7 +155,7 @@ impl Flusher {
     }
 
     /// Commits a flush. Removes the slices of namespaces that were dropped since their entries arrived, and returns those namespaces.
-    async fn commit_what_is_left(&self, commit: &mut CommitBatch) -> Result<(CommitToken, Vec<SliceOutcome>, Vec<NamespaceId>), ClientError> {
+    async fn commit_without_dropped(&self, commit: &mut CommitBatch) -> Result<(CommitToken, Vec<SliceOutcome>, Vec<NamespaceId>), ClientError> {
         let mut dropped = Vec::new();
         loop {
             if commit.slices.is_empty() {
@@ -189,7 +189,7 @@ impl Flusher {
             // If no attempt can have been accepted, fail definitively before the senders time out.
             let is_hopeless = !may_be_taken_in && started.elapsed() >= self.patience.waited_out();
             match outcome {
-                Err(error) if !is_hopeless && self.patience.tries_again(&error, started) => {
+                Err(error) if !is_hopeless && self.patience.should_retry(&error, started) => {
                     tracing::warn!(batch = commit.batch.id.0, %error, "retrying the commit");
                     tokio::time::sleep(self.patience.retry()).await;
                 }
@@ -200,7 +200,7 @@ impl Flusher {
     }
 }
 
-fn encode(flush: Flush, epoch: Epoch, batch: BatchId) -> Encoded {
+fn encode(flush: Flush, epoch: Epoch, batch: BatchId) -> EncodedBatch {
     let mut writer = BatchWriter::new();
     let mut slices = Vec::with_capacity(flush.slices.len());
     let mut rows = Vec::with_capacity(flush.slices.len());
@@ -222,5 +222,5 @@ fn encode(flush: Flush, epoch: Epoch, batch: BatchId) -> Encoded {
     }
     let finished = writer.finish();
     let record = BatchRecord { id: batch, epoch, len_bytes: finished.bytes.len() as u64, footer: finished.footer };
-    Encoded { bytes: finished.bytes.into(), commit: CommitBatch { epoch, batch: record, slices, close: flush.close }, rows }
+    EncodedBatch { bytes: finished.bytes.into(), commit: CommitBatch { epoch, batch: record, slices, close: flush.close }, rows }
 }

@@ -3,10 +3,10 @@
 use super::append::{ClientBatch, row_of};
 use super::error::IngestError;
 use super::group::GroupHealth;
-use super::pace::Pace;
-use super::writer::{Message, Tracking, WriteJob, Written};
+use super::pending_writes::PendingWrites;
+use super::writer::{WriterMessage, ForwardTracking, WriteJob, WriteOutcome};
 use siltstone_core::CommitToken;
-use siltstone_runtime::storage::{StorageHealth, StorageTrouble};
+use siltstone_runtime::storage::{StorageHealth, StorageOutage};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};
@@ -17,7 +17,7 @@ const ENTRY_BYTES: usize = 128;
 
 /// The admitted entries of one request, ready for a writer. Cheap to clone.
 #[derive(Clone)]
-pub(super) struct Delivery {
+pub(super) struct AdmittedRequest {
     /// One batch per namespace. All have the same key, or none has one.
     pub(super) batches: Vec<Arc<ClientBatch>>,
     /// Whether to flush immediately instead of waiting for more entries.
@@ -26,7 +26,7 @@ pub(super) struct Delivery {
     pub(super) until: Option<Instant>,
 }
 
-impl Delivery {
+impl AdmittedRequest {
     /// The memory that it uses. Bodies count twice.
     pub(super) fn bytes(&self) -> usize {
         self.batches.iter().flat_map(|batch| &batch.entries).map(|admitted| row_of(admitted).block_bytes() + ENTRY_BYTES).sum()
@@ -38,18 +38,18 @@ impl Delivery {
 }
 
 /// The sending side of the writer's queue. The writer stops when this is dropped.
-pub(super) struct Inbox {
-    pub(super) messages: mpsc::Sender<Message>,
+pub(super) struct WriterInbox {
+    pub(super) messages: mpsc::Sender<WriterMessage>,
     pub(super) memory: Arc<Semaphore>,
     pub(super) memory_bytes_max: usize,
     pub(super) storage: StorageHealth,
     pub(super) group: GroupHealth,
-    pub(super) pace: Pace,
+    pub(super) pace: PendingWrites,
     /// The timeout for requests without a key.
     pub(super) answer_max: Duration,
 }
 
-impl Inbox {
+impl WriterInbox {
     /// Rejects a request that would time out. A request with a key may wait behind others, because retrying it is harmless.
     pub(super) fn check(&self, has_key: bool) -> Result<(), IngestError> {
         self.storage.check()?;
@@ -60,27 +60,27 @@ impl Inbox {
         }
     }
 
-    pub(super) fn trouble(&self) -> Option<StorageTrouble> {
-        let group = || self.group.trouble().map(|error| StorageTrouble { cause: error.to_string(), is_for_good: false });
+    pub(super) fn trouble(&self) -> Option<StorageOutage> {
+        let group = || self.group.trouble().map(|error| StorageOutage { cause: error.to_string(), is_for_good: false });
         self.storage.trouble().or_else(group)
     }
 
     pub(super) async fn close_all(&self) -> Result<CommitToken, IngestError> {
         let (reply, answer) = oneshot::channel();
-        self.messages.send(Message::CloseAll(reply)).await.map_err(|_| IngestError::Stopping)?;
+        self.messages.send(WriterMessage::CloseAll(reply)).await.map_err(|_| IngestError::Stopping)?;
         answer.await.map_err(|_| IngestError::Stopping)?
     }
 
     /// Sends entries to the writer and waits for the outcome.
-    pub(super) async fn write(&self, delivery: Delivery, tracking: Option<Tracking>) -> Result<Written, IngestError> {
+    pub(super) async fn write(&self, delivery: AdmittedRequest, tracking: Option<ForwardTracking>) -> Result<WriteOutcome, IngestError> {
         // A request larger than the limit takes all permits and runs alone.
         let permits = u32::try_from(delivery.bytes().min(self.memory_bytes_max)).unwrap_or(u32::MAX);
-        let Delivery { batches, is_urgent, until } = delivery;
+        let AdmittedRequest { batches, is_urgent, until } = delivery;
         let (reply, answer) = oneshot::channel();
         let handed_over = async {
             let permit = self.memory.clone().acquire_many_owned(permits).await.map_err(|_| IngestError::Stopping)?;
             let wait = self.pace.begin();
-            self.messages.send(Message::Write(WriteJob { batches, reply, permit, until, tracking })).await.map_err(|_| IngestError::Stopping)?;
+            self.messages.send(WriterMessage::Write(WriteJob { batches, reply, permit, until, tracking })).await.map_err(|_| IngestError::Stopping)?;
             Ok::<_, IngestError>(wait)
         };
         let _wait = tokio::select! {
@@ -89,7 +89,7 @@ impl Inbox {
             () = passed(until) => return Err(IngestError::Slow),
         };
         if is_urgent {
-            self.messages.send(Message::Flush).await.map_err(|_| IngestError::Stopping)?;
+            self.messages.send(WriterMessage::Flush).await.map_err(|_| IngestError::Stopping)?;
         }
         answer.await.map_err(|_| IngestError::Stopping)?
     }

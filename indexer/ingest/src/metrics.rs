@@ -1,7 +1,7 @@
 //! Metrics of ingested entries and flushes.
 
 use crate::error::IngestError;
-use crate::service::Receipt;
+use crate::service::WriteReceipt;
 use prometheus::core::Collector;
 use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, Opts};
 use siltstone_metrics::MetricFamily;
@@ -47,7 +47,7 @@ impl Default for IngestMetrics {
 
 impl IngestMetrics {
     /// Records the outcome of a write request.
-    pub fn learn(&self, outcome: &Result<Receipt, IngestError>) {
+    pub fn learn(&self, outcome: &Result<WriteReceipt, IngestError>) {
         self.maybe_written.inc_by(u64::from(matches!(outcome, Err(IngestError::MaybeWritten { .. } | IngestError::OutcomeUnknown { .. }))));
         let Ok(receipt) = outcome else { return };
         self.accepted.inc_by(receipt.accepted);

@@ -24,10 +24,10 @@ pub const fn writer_of(member: Epoch) -> WriterId {
 /// The number of writers that each namespace needs. Rates come from the manifest, so all members roughly agree without coordination.
 #[derive(Default)]
 pub(super) struct WriterCounts {
-    samples: FxHashMap<NamespaceId, Sample>,
+    samples: FxHashMap<NamespaceId, RateSample>,
 }
 
-struct Sample {
+struct RateSample {
     at: Instant,
     body_bytes: u64,
     writers: usize,
@@ -39,13 +39,13 @@ impl WriterCounts {
             self.samples.retain(|namespace, _| manifest.namespaces.contains_key(namespace));
         }
         let Some(body_bytes) = manifest.namespace(namespace).map(|namespace| namespace.totals.body_bytes) else { return 1 };
-        let sample = self.samples.entry(namespace).or_insert(Sample { at: now, body_bytes, writers: 1 });
+        let sample = self.samples.entry(namespace).or_insert(RateSample { at: now, body_bytes, writers: 1 });
         let elapsed = now.duration_since(sample.at);
         if elapsed >= RATE_WINDOW {
             // If retention removed more than arrived, the window gives no rate.
             let rate = body_bytes.checked_sub(sample.body_bytes).map(|bytes| bytes as f64 / elapsed.as_secs_f64());
             let writers = rate.map_or(sample.writers, |rate| 1 + (rate / WRITER_BYTES_PER_SECOND) as usize);
-            *sample = Sample { at: now, body_bytes, writers };
+            *sample = RateSample { at: now, body_bytes, writers };
         }
         sample.writers
     }

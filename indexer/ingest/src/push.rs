@@ -10,7 +10,7 @@ use siltstone_format::batch::decode_slice;
 use siltstone_format::command::CommitBatch;
 use siltstone_format::manifest::CheckedRange;
 use siltstone_runtime::assignment::candidates;
-use siltstone_runtime::cluster::{self, Cluster, Member, Method, PeerError};
+use siltstone_runtime::cluster::{self, Cluster, Member, PeerMethod, PeerError};
 use siltstone_runtime::peer_handler::{refused, serve_with};
 use siltstone_runtime::read::LiveRows;
 use siltstone_runtime::roles::Role;
@@ -57,7 +57,7 @@ impl SlicePusher {
             let request = cluster::encode(&PushedSlices { batch: commit.batch.id, slices: ranges.into_iter().map(slice).collect() });
             let cluster = self.cluster.clone();
             tokio::spawn(async move {
-                let pushed = async { cluster.call(&reader, Method::Slices, request?).await };
+                let pushed = async { cluster.call(&reader, PeerMethod::Slices, request?).await };
                 if let Err(error) = pushed.await {
                     tracing::debug!(member = &*reader.address, %error, "failed to push slices");
                 }
@@ -78,7 +78,7 @@ impl SlicePusher {
 
 /// Stores the slices that writers push. Readers check a slice's namespace against the manifest (NS-1).
 pub fn receive_slices(cluster: &Cluster, live: &Arc<LiveRows>) {
-    serve_with(cluster, Method::Slices, live, |live, request| async move {
+    serve_with(cluster, PeerMethod::Slices, live, |live, request| async move {
         let stored = tokio::task::spawn_blocking(move || keep(&live, &request)).await;
         stored.map_err(TaskError::from).map_err(|error| refused(error.kind(), &error))??;
         Ok(Bytes::new())

@@ -6,9 +6,9 @@
 use super::append::ClientBatch;
 use super::error::IngestError;
 use super::forward::{FORWARD_BYTES_MAX, ForwardError, Forwarder};
-use super::inbox::{Delivery, Inbox};
+use super::inbox::{AdmittedRequest, WriterInbox};
 use super::placement::{WriterCounts, choose};
-use super::writer::Written;
+use super::writer::WriteOutcome;
 use crate::metrics::IngestMetrics;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -25,8 +25,8 @@ use tokio::time::Instant;
 const FAILED_MEMBERS_MAX: usize = 2;
 
 /// Routes entries to writers.
-pub(super) struct Router {
-    inbox: Arc<Inbox>,
+pub(super) struct WriteRouter {
+    inbox: Arc<WriterInbox>,
     forwarder: Forwarder,
     counters: Arc<IngestMetrics>,
     writers: Mutex<WriterCounts>,
@@ -34,23 +34,23 @@ pub(super) struct Router {
 
 /// The outcome of one writer's part of a request.
 enum Attempt {
-    Written(Written),
+    Written(WriteOutcome),
     /// This member did not accept the part, and it can be sent to another.
-    Resend(Epoch, Delivery),
+    Resend(Epoch, AdmittedRequest),
     /// The local writer did not accept the part, but may later.
-    Refused(IngestError, Delivery),
+    Refused(IngestError, AdmittedRequest),
     Failed(IngestError),
 }
 
-impl Router {
-    pub(super) fn new(inbox: Arc<Inbox>, forwarder: Forwarder, counters: Arc<IngestMetrics>) -> Self {
+impl WriteRouter {
+    pub(super) fn new(inbox: Arc<WriterInbox>, forwarder: Forwarder, counters: Arc<IngestMetrics>) -> Self {
         Self { inbox, forwarder, counters, writers: Mutex::default() }
     }
 
-    pub(super) async fn write(&self, delivery: Delivery) -> Result<Written, IngestError> {
+    pub(super) async fn write(&self, delivery: AdmittedRequest) -> Result<WriteOutcome, IngestError> {
         let Some(me) = self.forwarder.cluster.id() else { return self.inbox.write(delivery, None).await };
         let until = delivery.until;
-        let mut written = Written::nothing(self.forwarder.metadata.manifest().token());
+        let mut written = WriteOutcome::nothing(self.forwarder.metadata.manifest().token());
         let (mut failed_members, mut refused, mut failure) = (Vec::new(), Vec::new(), None::<IngestError>);
         let attempt = |(to, part)| self.attempt(to, part);
         let mut attempts: FuturesUnordered<_> = self.split(me, delivery, &[]).into_iter().map(attempt).collect();
@@ -80,10 +80,10 @@ impl Router {
     }
 
     /// An error would make the sender repeat the stored part, so the rest is retried for twice the usual timeout.
-    async fn write_rest(&self, batches: Vec<Arc<ClientBatch>>, until: Instant) -> Result<Written, IngestError> {
+    async fn write_rest(&self, batches: Vec<Arc<ClientBatch>>, until: Instant) -> Result<WriteOutcome, IngestError> {
         let until = until + self.inbox.answer_max;
         loop {
-            match self.inbox.write(Delivery { batches: batches.clone(), is_urgent: false, until: Some(until) }, None).await {
+            match self.inbox.write(AdmittedRequest { batches: batches.clone(), is_urgent: false, until: Some(until) }, None).await {
                 Err(error) if is_passing(&error) && Instant::now() < until => tokio::time::sleep(self.forwarder.patience.retry()).await,
                 outcome => return outcome,
             }
@@ -91,12 +91,12 @@ impl Router {
     }
 
     /// Splits a delivery by target member. `None` is the local writer.
-    fn split(&self, me: Epoch, delivery: Delivery, failed: &[Epoch]) -> Vec<(Option<Member>, Delivery)> {
+    fn split(&self, me: Epoch, delivery: AdmittedRequest, failed: &[Epoch]) -> Vec<(Option<Member>, AdmittedRequest)> {
         if failed.len() >= FAILED_MEMBERS_MAX {
             return vec![(None, delivery)];
         }
         let (manifest, now) = (self.forwarder.metadata.manifest(), Instant::now());
-        let Delivery { batches, is_urgent, until } = delivery;
+        let AdmittedRequest { batches, is_urgent, until } = delivery;
         let mut parts = BTreeMap::new();
         for batch in batches {
             let members = candidates(&self.forwarder.cluster, Role::Ingest, batch.namespace);
@@ -104,12 +104,12 @@ impl Router {
             let writers: Vec<Epoch> = members.iter().map(|member| member.id).filter(|id| !failed.contains(id)).take(count).collect();
             let chosen = choose(&writers, me, batch.key.as_ref());
             let to = members.into_iter().find(|member| member.id == chosen && chosen != me);
-            parts.entry(chosen).or_insert_with(|| (to, Delivery { batches: Vec::new(), is_urgent, until })).1.batches.push(batch);
+            parts.entry(chosen).or_insert_with(|| (to, AdmittedRequest { batches: Vec::new(), is_urgent, until })).1.batches.push(batch);
         }
         parts.into_values().map(|(to, part)| (to.filter(|_| part.bytes() <= FORWARD_BYTES_MAX), part)).collect()
     }
 
-    async fn attempt(&self, to: Option<Member>, part: Delivery) -> Attempt {
+    async fn attempt(&self, to: Option<Member>, part: AdmittedRequest) -> Attempt {
         let Some(to) = to else {
             return match self.inbox.write(part.clone(), None).await {
                 Ok(written) => Attempt::Written(written),

@@ -1,18 +1,18 @@
 //! The entry point of the write path: takes the entries of a request and returns a receipt.
 
-use super::admit::{Admitted, Arrival, admit};
+use super::admit::{AdmittedEntry, IncomingEntry, admit};
 use super::append::{ClientBatch, command_bytes};
 use super::error::IngestError;
 use super::flush::Flusher;
 use super::forward::{self, Forwarder};
 use super::group::GroupHealth;
-use super::inbox::{Delivery, Inbox};
-use super::pace::Pace;
+use super::inbox::{AdmittedRequest, WriterInbox};
+use super::pending_writes::PendingWrites;
 use super::placement::writer_of;
 use super::push::SlicePusher;
-use super::refusal::{Reason, Refusal};
-use super::router::Router;
-use super::writer::{COMMAND_BYTES, Writer, WriterConfig, WriterParts, Written};
+use super::rejection::{RejectReason, RejectedEntry};
+use super::router::WriteRouter;
+use super::writer::{COMMAND_BYTES, Writer, WriterConfig, WriterParts, WriteOutcome};
 use crate::metrics::IngestMetrics;
 use rustc_hash::FxHashMap;
 use siltstone_core::{BatchId, CallerScope, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId};
@@ -21,8 +21,8 @@ use siltstone_format::manifest::{Manifest, ProducerKey, Retention, SEQUENCE_WIND
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_runtime::Runtime;
 use siltstone_runtime::keys;
-use siltstone_runtime::storage::StorageTrouble;
-use siltstone_runtime::usage::{Usage, WorkKind};
+use siltstone_runtime::storage::StorageOutage;
+use siltstone_runtime::usage::{UsageTracker, WorkKind};
 use siltstone_store::ObjectKey;
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,7 +63,7 @@ pub struct RequestKey {
 
 /// The outcome of a write request.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Receipt {
+pub struct WriteReceipt {
     /// Covers the accepted entries, or `None` if there were none.
     pub token: Option<CommitToken>,
     /// The number of entries stored.
@@ -71,7 +71,7 @@ pub struct Receipt {
     /// The number of entries already stored by an earlier copy of the request.
     pub duplicates: u64,
     /// The rejected entries, in request order.
-    pub refusals: Vec<Refusal>,
+    pub refusals: Vec<RejectedEntry>,
     /// The accepted entries by namespace.
     pub parts: Vec<AcceptedPart>,
 }
@@ -96,7 +96,7 @@ pub struct Ingest {
 }
 
 /// The entries of a request for one namespace.
-struct Part {
+struct NamespaceEntries {
     namespace: NamespaceId,
     /// Its part of the receipt, if accepted.
     accepted: AcceptedPart,
@@ -111,10 +111,10 @@ struct Inner {
     config: IngestConfig,
     metadata: Arc<dyn MetadataClient>,
     clock: Arc<dyn Clock>,
-    inbox: Arc<Inbox>,
-    router: Router,
+    inbox: Arc<WriterInbox>,
+    router: WriteRouter,
     counters: Arc<IngestMetrics>,
-    usage: Usage,
+    usage: UsageTracker,
     /// The key of a batch that is never committed.
     spare_key: ObjectKey,
 }
@@ -171,18 +171,18 @@ impl Ingest {
                 }
             })
             .map_err(|_| IngestError::Stopping)?;
-        let inbox = Arc::new(Inbox {
+        let inbox = Arc::new(WriterInbox {
             messages,
             memory: Arc::new(Semaphore::new(config.memory_bytes_max)),
             memory_bytes_max: config.memory_bytes_max,
             storage: storage.clone(),
             group,
-            pace: Pace::default(),
+            pace: PendingWrites::default(),
             answer_max: Duration::from_millis(config.answer_ms_max),
         });
         forward::serve(cluster, inbox.clone(), metadata.clone());
         let forwarder = Forwarder { cluster: cluster.clone(), metadata: metadata.clone(), patience, retired_kept, named_batches: Default::default() };
-        let router = Router::new(inbox.clone(), forwarder, counters.clone());
+        let router = WriteRouter::new(inbox.clone(), forwarder, counters.clone());
         Ok(Self { inner: Arc::new(Inner { config, metadata, clock, inbox, router, counters: counters.clone(), usage: usage.clone(), spare_key }) })
     }
 
@@ -190,24 +190,24 @@ impl Ingest {
     ///
     /// # Errors
     /// [`IngestError`]. No entry was acknowledged, and the whole request can be retried.
-    pub async fn write<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I) -> Result<Receipt, IngestError>
+    pub async fn write<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I) -> Result<WriteReceipt, IngestError>
     where
-        I: IntoIterator<Item = Arrival>,
+        I: IntoIterator<Item = IncomingEntry>,
     {
         self.write_with(scope, key, arrivals, false).await
     }
 
     /// Like [`write`](Self::write), but flushes immediately. Use it for the last request of a source.
-    pub async fn write_and_flush<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I) -> Result<Receipt, IngestError>
+    pub async fn write_and_flush<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I) -> Result<WriteReceipt, IngestError>
     where
-        I: IntoIterator<Item = Arrival>,
+        I: IntoIterator<Item = IncomingEntry>,
     {
         self.write_with(scope, key, arrivals, true).await
     }
 
-    async fn write_with<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I, is_last: bool) -> Result<Receipt, IngestError>
+    async fn write_with<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I, is_last: bool) -> Result<WriteReceipt, IngestError>
     where
-        I: IntoIterator<Item = Arrival>,
+        I: IntoIterator<Item = IncomingEntry>,
     {
         let context = self.inner.usage.begin(WorkKind::Ingest);
         let outcome = context.scope(self.take(scope, key, arrivals, is_last)).await;
@@ -216,9 +216,9 @@ impl Ingest {
         outcome
     }
 
-    async fn take<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I, is_last: bool) -> Result<Receipt, IngestError>
+    async fn take<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I, is_last: bool) -> Result<WriteReceipt, IngestError>
     where
-        I: IntoIterator<Item = Arrival>,
+        I: IntoIterator<Item = IncomingEntry>,
     {
         if let Some(key) = &key {
             check_key(key)?;
@@ -238,7 +238,7 @@ impl Ingest {
         let (batches, known) = self.without_known_duplicates(batches);
         if batches.is_empty() {
             refusals.sort_by_key(|refusal| refusal.index);
-            return Ok(Receipt {
+            return Ok(WriteReceipt {
                 token: known.as_ref().map(|known| known.token),
                 accepted: 0,
                 duplicates: known.map_or(0, |known| known.duplicates),
@@ -253,15 +253,15 @@ impl Ingest {
         }
         let duplicates = written.duplicates + known.map_or(0, |known| known.duplicates);
         for part in parts.iter().filter(|part| written.dropped.contains(&part.namespace)) {
-            let reason = Reason::NamespaceDropped(part.accepted.namespace.clone());
+            let reason = RejectReason::NamespaceDropped(part.accepted.namespace.clone());
             let namespace = &part.accepted.namespace;
-            let refusal = |index: &usize| Refusal { index: *index, reason: reason.clone(), namespace: namespace.clone(), deployment: String::new() };
+            let refusal = |index: &usize| RejectedEntry { index: *index, reason: reason.clone(), namespace: namespace.clone(), deployment: String::new() };
             refusals.extend(part.positions.iter().map(refusal));
         }
         refusals.sort_by_key(|refusal| refusal.index);
         parts.retain(|part| written.namespaces.contains(&part.namespace));
         let parts = parts.into_iter().map(|part| part.accepted).collect();
-        Ok(Receipt { token: Some(written.token), accepted: written.accepted, duplicates, refusals, parts })
+        Ok(WriteReceipt { token: Some(written.token), accepted: written.accepted, duplicates, refusals, parts })
     }
 
     /// A key that is never committed, for probing whether the store accepts writes.
@@ -271,7 +271,7 @@ impl Ingest {
 
     /// Returns the object store or metadata group outage that currently blocks writes, if any.
     #[must_use]
-    pub fn trouble(&self) -> Option<StorageTrouble> {
+    pub fn trouble(&self) -> Option<StorageOutage> {
         self.inner.inbox.trouble()
     }
 
@@ -283,17 +283,17 @@ impl Ingest {
     /// Groups entries by namespace. An unknown namespace is created, or its entries are rejected.
     async fn route(
         &self,
-        admitted: Vec<(usize, Admitted)>,
+        admitted: Vec<(usize, AdmittedEntry)>,
         key: Option<&ClientKey>,
-        refusals: &mut Vec<Refusal>,
-    ) -> Result<(Vec<ClientBatch>, Vec<Part>), IngestError> {
+        refusals: &mut Vec<RejectedEntry>,
+    ) -> Result<(Vec<ClientBatch>, Vec<NamespaceEntries>), IngestError> {
         let (manifest, now_ns) = (self.inner.metadata.manifest(), self.inner.clock.now_ns());
         let mut batches: Vec<ClientBatch> = Vec::new();
         // The retention and cutoff of each batch. Entries that would expire immediately are rejected, so that the sender knows.
         let mut kept: Vec<(Retention, i64)> = Vec::new();
         let mut dimensions = Dimensions::default();
-        let mut parts: Vec<Part> = Vec::new();
-        let mut places: FxHashMap<String, Result<usize, Reason>> = FxHashMap::default();
+        let mut parts: Vec<NamespaceEntries> = Vec::new();
+        let mut places: FxHashMap<String, Result<usize, RejectReason>> = FxHashMap::default();
         for (index, admitted) in admitted {
             let name = admitted.entry.namespace.as_str();
             if !places.contains_key(name) {
@@ -303,7 +303,7 @@ impl Ingest {
                         let retention = manifest.retention_of(name);
                         kept.push((retention, retention.ns().map_or(i64::MIN, |ns| now_ns.saturating_sub(ns))));
                         let accepted = AcceptedPart { namespace: name.to_owned(), ..AcceptedPart::default() };
-                        parts.push(Part { namespace, accepted, positions: Vec::new() });
+                        parts.push(NamespaceEntries { namespace, accepted, positions: Vec::new() });
                         Ok(batches.len() - 1)
                     }
                     Err(reason) => Err(reason),
@@ -315,11 +315,11 @@ impl Ingest {
                     let batch = &mut batches[*place];
                     let (retention, oldest_ns) = kept[*place];
                     if admitted.timestamp_ns < oldest_ns {
-                        refusals.push(Refusal::new(index, &admitted.entry, Reason::OlderThanRetention(name.to_owned(), retention)));
+                        refusals.push(RejectedEntry::new(index, &admitted.entry, RejectReason::OlderThanRetention(name.to_owned(), retention)));
                         continue;
                     }
-                    if let Some(reason) = self.reason_against_dimensions(&manifest, batch.namespace, &admitted.entry, &mut dimensions).await? {
-                        refusals.push(Refusal::new(index, &admitted.entry, reason));
+                    if let Some(reason) = self.dimension_rejection_reason(&manifest, batch.namespace, &admitted.entry, &mut dimensions).await? {
+                        refusals.push(RejectedEntry::new(index, &admitted.entry, reason));
                         continue;
                     }
                     parts[*place].positions.push(index);
@@ -329,7 +329,7 @@ impl Ingest {
                     part.timestamps_observed += u64::from(admitted.flags.is_timestamp_observed());
                     batch.entries.push(admitted);
                 }
-                Err(reason) => refusals.push(Refusal::new(index, &admitted.entry, reason.clone())),
+                Err(reason) => refusals.push(RejectedEntry::new(index, &admitted.entry, reason.clone())),
             }
         }
         // All entries of a namespace may have been rejected.
@@ -339,13 +339,13 @@ impl Ingest {
     }
 
     /// Checks vector dimensions. The first vector written to a field fixes its dimension in the namespace. New fields are declared here.
-    async fn reason_against_dimensions(
+    async fn dimension_rejection_reason(
         &self,
         manifest: &Manifest,
         namespace: NamespaceId,
         entry: &Entry,
         dimensions: &mut Dimensions,
-    ) -> Result<Option<Reason>, IngestError> {
+    ) -> Result<Option<RejectReason>, IngestError> {
         for EntryVector { field, values } in &entry.vectors {
             let known = manifest.namespace(namespace).and_then(|namespace| namespace.vector_fields.get(field.as_str()));
             let known = known.map(|record| record.dimension).or_else(|| dimensions.get(&(namespace, field.clone())).copied());
@@ -355,9 +355,9 @@ impl Ingest {
                     let wanted = u16::try_from(values.len()).unwrap_or(u16::MAX);
                     match self.inner.metadata.declare_vector_field(namespace, field, wanted).await {
                         Ok(dimension) => _ = dimensions.insert((namespace, field.clone()), dimension),
-                        Err(error) if error.kind() == ErrorKind::InvalidInput => return Ok(Some(Reason::TooManyVectorFields(field.clone()))),
+                        Err(error) if error.kind() == ErrorKind::InvalidInput => return Ok(Some(RejectReason::TooManyVectorFields(field.clone()))),
                         Err(ClientError::Rejected(Rejection::UnknownNamespace { .. })) => {
-                            return Ok(Some(Reason::NamespaceDropped(entry.namespace.clone())));
+                            return Ok(Some(RejectReason::NamespaceDropped(entry.namespace.clone())));
                         }
                         Err(error) => return Err(error.into()),
                     }
@@ -365,22 +365,22 @@ impl Ingest {
                 }
             };
             if usize::from(dimension) != values.len() {
-                return Ok(Some(Reason::VectorDimension(field.clone(), values.len(), dimension)));
+                return Ok(Some(RejectReason::VectorDimension(field.clone(), values.len(), dimension)));
             }
         }
         Ok(None)
     }
 
-    async fn namespace_id(&self, manifest: &Manifest, name: &str) -> Result<Result<NamespaceId, Reason>, IngestError> {
+    async fn namespace_id(&self, manifest: &Manifest, name: &str) -> Result<Result<NamespaceId, RejectReason>, IngestError> {
         if let Some(namespace) = manifest.namespace_by_name(name) {
             return Ok(Ok(namespace.id));
         }
         if !is_namespace_name(name) {
             let why = "expected 1 to 253 of a-z, 0-9, '-', '.', '_', a letter or digit at both ends, and an optional 'cluster/' prefix";
-            return Ok(Err(Reason::InvalidNamespace(name.chars().take(64).collect(), why.to_owned())));
+            return Ok(Err(RejectReason::InvalidNamespace(name.chars().take(64).collect(), why.to_owned())));
         }
         if !self.inner.config.auto_create_namespaces {
-            return Ok(Err(Reason::UnknownNamespace(name.to_owned())));
+            return Ok(Err(RejectReason::UnknownNamespace(name.to_owned())));
         }
         Ok(Ok(self.inner.metadata.create_namespace(name).await?))
     }
@@ -397,7 +397,7 @@ impl Ingest {
     }
 
     /// Filters out batches that the manifest already knows as duplicates (AK-2). If the manifest is stale, the commit detects the rest.
-    fn without_known_duplicates(&self, batches: Vec<ClientBatch>) -> (Vec<ClientBatch>, Option<Written>) {
+    fn without_known_duplicates(&self, batches: Vec<ClientBatch>) -> (Vec<ClientBatch>, Option<WriteOutcome>) {
         let Some(key) = batches.iter().find_map(|batch| batch.key.clone()) else {
             return (batches, None);
         };
@@ -409,15 +409,15 @@ impl Ingest {
         };
         let (known, new): (Vec<_>, Vec<_>) = batches.into_iter().partition(is_known);
         let duplicates = known.iter().map(|batch| batch.entries.len() as u64).sum();
-        (new, (!known.is_empty()).then(|| Written { duplicates, ..Written::nothing(manifest.token()) }))
+        (new, (!known.is_empty()).then(|| WriteOutcome { duplicates, ..WriteOutcome::nothing(manifest.token()) }))
     }
 
     /// Sends entries to their writers before the deadline `until` and waits for the outcome.
-    async fn hand_over(&self, batches: Vec<ClientBatch>, is_last: bool, until: Option<Instant>) -> Result<Written, IngestError> {
+    async fn hand_over(&self, batches: Vec<ClientBatch>, is_last: bool, until: Option<Instant>) -> Result<WriteOutcome, IngestError> {
         if batches.iter().map(|batch| command_bytes(&batch.key)).sum::<usize>() > COMMAND_BYTES {
             return Err(IngestError::TooManyNamespaces { namespaces: batches.len() });
         }
-        let delivery = Delivery { batches: batches.into_iter().map(Arc::new).collect(), is_urgent: is_last, until };
+        let delivery = AdmittedRequest { batches: batches.into_iter().map(Arc::new).collect(), is_urgent: is_last, until };
         match delivery.bytes() {
             bytes if bytes > REQUEST_BYTES_MAX => Err(IngestError::TooLarge { bytes, bytes_max: REQUEST_BYTES_MAX }),
             _ => self.inner.router.write(delivery).await,

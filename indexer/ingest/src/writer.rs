@@ -8,19 +8,19 @@ mod restart;
 
 use super::append::{Appender, ClientBatch};
 use super::error::IngestError;
-use super::flush::{Flushed, Flusher, Progress, Turn};
+use super::flush::{FlushResult, Flusher, FlushProgress, CommitTurn};
 use super::group::GroupHealth;
 use super::inbox::passed;
 use crate::metrics::IngestMetrics;
-use restart::Doubted;
+use restart::InDoubtBatch;
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 use siltstone_core::{BatchId, Clock, CommitToken, Epoch, ErrorKind, NamespaceId, WriterId};
 use siltstone_format::command::{ClientKey, Rejection};
 use siltstone_metadata_client::{ClientError, EpochKeeper, HeldEpoch, MetadataClientExt};
-use siltstone_runtime::patience::Patience;
-use siltstone_runtime::repeats::Repeats;
-use siltstone_runtime::rivals::Rivals;
+use siltstone_runtime::retry_policy::RetryPolicy;
+use siltstone_runtime::log_throttle::LogThrottle;
+use siltstone_runtime::duplicate_writers::DuplicateWriterDetector;
 use siltstone_runtime::usage::{self, WorkContext};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -41,12 +41,12 @@ pub struct WriterConfig {
     /// A chunk is closed at this age even if it is not full.
     pub chunk_age_ms_max: u64,
     /// The retry policy. When it is exhausted, the writer restarts in a new epoch.
-    pub patience: Patience,
+    pub patience: RetryPolicy,
 }
 
 impl Default for WriterConfig {
     fn default() -> Self {
-        Self { writer: WriterId(1), flush_interval_ms: 500, flush_bytes: 4 << 20, chunk_age_ms_max: 24 * 3_600_000, patience: Patience::default() }
+        Self { writer: WriterId(1), flush_interval_ms: 500, flush_bytes: 4 << 20, chunk_age_ms_max: 24 * 3_600_000, patience: RetryPolicy::default() }
     }
 }
 
@@ -54,7 +54,7 @@ impl Default for WriterConfig {
 const ID_BLOCK: u32 = 256;
 
 /// The number of flushes encoded and uploaded concurrently. They commit in order. Four are enough to hide the latency of an upload and a sync.
-const FLUSHES_AT_ONCE: usize = 4;
+const CONCURRENT_FLUSHES: usize = 4;
 
 /// When the commit command reaches this size, a flush starts and no more requests join it. The log accepts 4 MB, and the last request can add
 /// twice this size, with current and future entries in every namespace.
@@ -65,7 +65,7 @@ const AGE_CHECK_MIN: Duration = Duration::from_millis(50);
 
 /// The outcome of a write.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Written {
+pub struct WriteOutcome {
     /// Covers all accepted entries, including those stored by an earlier copy.
     pub token: CommitToken,
     /// The number of entries stored.
@@ -78,7 +78,7 @@ pub struct Written {
     pub dropped: Vec<NamespaceId>,
 }
 
-impl Written {
+impl WriteOutcome {
     pub(super) const fn nothing(token: CommitToken) -> Self {
         Self { token, accepted: 0, duplicates: 0, namespaces: Vec::new(), dropped: Vec::new() }
     }
@@ -94,7 +94,7 @@ impl Written {
 }
 
 /// Lets a member that forwarded entries look up their outcome in the manifest.
-pub(super) struct Tracking {
+pub(super) struct ForwardTracking {
     /// The entries are accepted only in this epoch, so fencing it cancels them wherever they are queued.
     pub(super) epoch: Option<Epoch>,
     /// Receives the id of their batch. Dropped if they are rejected.
@@ -105,12 +105,12 @@ pub(super) struct Tracking {
 pub(super) struct WriteJob {
     /// One batch per namespace. All have the same key, or none has one.
     pub(super) batches: Vec<Arc<ClientBatch>>,
-    pub(super) reply: oneshot::Sender<Result<Written, IngestError>>,
+    pub(super) reply: oneshot::Sender<Result<WriteOutcome, IngestError>>,
     /// The memory reserved for the request until it completes.
     pub(super) permit: OwnedSemaphorePermit,
     /// The request is rejected if it has not started by this deadline. `None` waits indefinitely.
     pub(super) until: Option<Instant>,
-    pub(super) tracking: Option<Tracking>,
+    pub(super) tracking: Option<ForwardTracking>,
 }
 
 impl WriteJob {
@@ -125,7 +125,7 @@ impl WriteJob {
     }
 }
 
-pub(super) enum Message {
+pub(super) enum WriterMessage {
     Write(WriteJob),
     /// No more entries are expected soon, so flush without delay.
     Flush,
@@ -134,50 +134,50 @@ pub(super) enum Message {
 }
 
 /// A request whose rows are appended and not yet committed.
-struct Waiting {
+struct AppendedRequest {
     counts: Vec<(NamespaceId, u64)>,
     key: Option<ClientKey>,
-    reply: oneshot::Sender<Result<Written, IngestError>>,
+    reply: oneshot::Sender<Result<WriteOutcome, IngestError>>,
     _permit: OwnedSemaphorePermit,
 }
 
-struct OnItsWay {
+struct InFlightFlush {
     batch: BatchId,
-    task: JoinHandle<Result<Flushed, IngestError>>,
-    progress: watch::Receiver<Progress>,
-    waiting: Vec<Waiting>,
+    task: JoinHandle<Result<FlushResult, IngestError>>,
+    progress: watch::Receiver<FlushProgress>,
+    waiting: Vec<AppendedRequest>,
     closers: Vec<oneshot::Sender<Result<CommitToken, IngestError>>>,
 }
 
 pub(super) struct Writer {
     config: WriterConfig,
     /// Closed when all senders are dropped.
-    inbox: mpsc::Receiver<Message>,
+    inbox: mpsc::Receiver<WriterMessage>,
     flusher: Flusher,
     clock: Arc<dyn Clock>,
     /// Where flushes run.
     runtime: tokio::runtime::Handle,
     keeper: Arc<EpochKeeper>,
     held: HeldEpoch,
-    rivals: Rivals,
+    rivals: DuplicateWriterDetector,
     appender: Appender,
     batch_ids: std::ops::Range<u64>,
-    waiting: Vec<Waiting>,
+    waiting: Vec<AppendedRequest>,
     closers: Vec<oneshot::Sender<Result<CommitToken, IngestError>>>,
     /// The keys of appended requests that have no response yet. A second copy waits for the outcome of the first.
     keys: FxHashSet<ClientKey>,
     parked: Vec<WriteJob>,
     /// Uncommitted flushes, in commit order.
-    on_its_way: VecDeque<OnItsWay>,
+    on_its_way: VecDeque<InFlightFlush>,
     /// The progress of the newest flush.
-    newest: Option<watch::Receiver<Progress>>,
+    newest: Option<watch::Receiver<FlushProgress>>,
     last_flush: Option<Instant>,
     /// A sender requested an immediate flush.
     is_flush_wanted: bool,
     /// The next check for old chunks. An absolute time, so that other work cannot postpone it.
     age_check_at: Instant,
     /// Throttles the logging of restart causes.
-    restarts: Repeats,
+    restarts: LogThrottle,
     counters: Arc<IngestMetrics>,
 }
 
@@ -187,8 +187,8 @@ pub(super) struct WriterParts {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) keeper: Arc<EpochKeeper>,
     pub(super) held: HeldEpoch,
-    pub(super) rivals: Rivals,
-    pub(super) inbox: mpsc::Receiver<Message>,
+    pub(super) rivals: DuplicateWriterDetector,
+    pub(super) inbox: mpsc::Receiver<WriterMessage>,
     /// Where flushes run.
     pub(super) runtime: tokio::runtime::Handle,
     pub(super) counters: Arc<IngestMetrics>,
@@ -217,7 +217,7 @@ impl Writer {
             last_flush: None,
             is_flush_wanted: false,
             age_check_at: Instant::now(),
-            restarts: Repeats::new(),
+            restarts: LogThrottle::new(),
             counters,
         }
     }
@@ -253,7 +253,7 @@ impl Writer {
     /// The interval shrinks as bytes accumulate: a low rate costs at most two uploads per second, and a high rate one per full batch.
     fn flush_at(&self) -> Option<Instant> {
         let has_something = self.appender.has_pending() || !self.closers.is_empty();
-        if self.on_its_way.len() >= FLUSHES_AT_ONCE || !has_something {
+        if self.on_its_way.len() >= CONCURRENT_FLUSHES || !has_something {
             return None;
         }
         let Some(last) = self.last_flush.filter(|_| self.closers.is_empty() && !self.is_flush_wanted) else { return Some(Instant::now()) };
@@ -270,11 +270,11 @@ impl Writer {
         self.age_check_at = Instant::now() + Duration::from_millis(self.config.chunk_age_ms_max / 4).max(AGE_CHECK_MIN);
     }
 
-    async fn take(&mut self, message: Message) {
+    async fn take(&mut self, message: WriterMessage) {
         match message {
-            Message::Write(job) => self.append(job).await,
-            Message::Flush => self.is_flush_wanted = true,
-            Message::CloseAll(reply) => {
+            WriterMessage::Write(job) => self.append(job).await,
+            WriterMessage::Flush => self.is_flush_wanted = true,
+            WriterMessage::CloseAll(reply) => {
                 self.renew_if_over().await;
                 self.appender.close_opened_before(i64::MAX);
                 self.closers.push(reply);
@@ -327,7 +327,7 @@ impl Writer {
         }
         self.keys.extend(key.clone());
         let counts = job.batches.iter().map(|batch| (batch.namespace, batch.entries.len() as u64)).collect();
-        self.waiting.push(Waiting { counts, key, reply: job.reply, _permit: job.permit });
+        self.waiting.push(AppendedRequest { counts, key, reply: job.reply, _permit: job.permit });
     }
 
     async fn provide_chunk_ids(&mut self, needed: usize) -> Result<(), IngestError> {
@@ -365,7 +365,7 @@ impl Writer {
         }
         let batch = BatchId(self.batch_ids.next().expect("a block of ids was just allocated"));
         let (flusher, epoch) = (self.flusher.clone(), self.held.epoch());
-        let (turn, progress) = Turn::after(self.newest.take());
+        let (turn, progress) = CommitTurn::after(self.newest.take());
         self.newest = Some(progress.clone());
         let counters = self.counters.clone();
         let task = self.runtime.spawn(WorkContext::current().step().scope(async move {
@@ -374,11 +374,11 @@ impl Writer {
             counters.flushed(begun.elapsed(), flushed.is_ok());
             flushed
         }));
-        self.on_its_way.push_back(OnItsWay { batch, task, progress, waiting, closers });
+        self.on_its_way.push_back(InFlightFlush { batch, task, progress, waiting, closers });
     }
 
-    async fn settle(&mut self, outcome: Result<Flushed, IngestError>) {
-        let OnItsWay { batch, waiting, closers, .. } = self.on_its_way.pop_front().expect("a finished flush was in flight");
+    async fn settle(&mut self, outcome: Result<FlushResult, IngestError>) {
+        let InFlightFlush { batch, waiting, closers, .. } = self.on_its_way.pop_front().expect("a finished flush was in flight");
         match outcome {
             Ok(flushed) => {
                 self.acknowledge(waiting, closers, &flushed);
@@ -389,7 +389,7 @@ impl Writer {
             Err(error) => {
                 self.closers.extend(closers);
                 if error.is_in_doubt() {
-                    return self.restart(&error, vec![Doubted { batch, waiting }]).await;
+                    return self.restart(&error, vec![InDoubtBatch { batch, waiting }]).await;
                 }
                 self.waiting.extend(waiting);
                 self.restart(&error, Vec::new()).await;
@@ -397,8 +397,8 @@ impl Writer {
         }
     }
 
-    fn acknowledge(&mut self, waiting: Vec<Waiting>, closers: Vec<oneshot::Sender<Result<CommitToken, IngestError>>>, flushed: &Flushed) {
-        for Waiting { counts, key, reply, .. } in waiting {
+    fn acknowledge(&mut self, waiting: Vec<AppendedRequest>, closers: Vec<oneshot::Sender<Result<CommitToken, IngestError>>>, flushed: &FlushResult) {
+        for AppendedRequest { counts, key, reply, .. } in waiting {
             if let Some(key) = &key {
                 self.keys.remove(key);
             }
@@ -408,8 +408,8 @@ impl Writer {
     }
 }
 
-fn written(counts: &[(NamespaceId, u64)], key: Option<&ClientKey>, flushed: &Flushed) -> Written {
-    let mut written = Written::nothing(flushed.token);
+fn written(counts: &[(NamespaceId, u64)], key: Option<&ClientKey>, flushed: &FlushResult) -> WriteOutcome {
+    let mut written = WriteOutcome::nothing(flushed.token);
     for (namespace, count) in counts {
         if flushed.dropped.contains(namespace) {
             written.dropped.push(*namespace);
@@ -427,7 +427,7 @@ fn written(counts: &[(NamespaceId, u64)], key: Option<&ClientKey>, flushed: &Flu
 }
 
 /// Retries an id allocation. This is safe because ids lost to an unknown outcome are never used.
-async fn retried<T, F, Fut>(patience: &Patience, group: &GroupHealth, mut ask: F) -> Result<T, ClientError>
+async fn retried<T, F, Fut>(patience: &RetryPolicy, group: &GroupHealth, mut ask: F) -> Result<T, ClientError>
 where
     F: FnMut() -> Fut,
     Fut: Future<Output = Result<T, ClientError>>,
@@ -448,7 +448,7 @@ where
 }
 
 /// Waits for the oldest in-flight flush.
-async fn finished(on_its_way: &mut VecDeque<OnItsWay>) -> Result<Flushed, IngestError> {
+async fn finished(on_its_way: &mut VecDeque<InFlightFlush>) -> Result<FlushResult, IngestError> {
     match on_its_way.front_mut() {
         Some(on_its_way) => (&mut on_its_way.task).await.map_err(|error| IngestError::Task(error.into()))?,
         None => std::future::pending().await,

@@ -4,7 +4,7 @@
 
 use crate::expire::{ExpireConfig, Expirer};
 use crate::gc::{GarbageCollector, GcConfig};
-use crate::job::JobLife;
+use crate::job::JobSession;
 use crate::merge::{MergeConfig, Merger, Rebuilder};
 use crate::metrics::JobMetrics;
 use crate::seal::{SealConfig, SealError, Sealer};
@@ -14,7 +14,7 @@ use siltstone_metadata_client::ClientError;
 use siltstone_runtime::Runtime;
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::roles::Role;
-use siltstone_runtime::usage::{Usage, WorkKind};
+use siltstone_runtime::usage::{UsageTracker, WorkKind};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
@@ -51,7 +51,7 @@ impl BuildError {
 }
 
 /// The jobs of the build role.
-pub struct Build {
+pub struct BuildJobs {
     sealer: Arc<Sealer>,
     merger: Arc<Merger>,
     rebuilder: Arc<Rebuilder>,
@@ -60,10 +60,10 @@ pub struct Build {
     pub collector: Arc<GarbageCollector>,
 }
 
-impl Build {
+impl BuildJobs {
     /// Registers a new epoch for each job and starts the jobs.
     pub async fn start(config: BuildConfig, runtime: &Runtime, metrics: &JobMetrics, tasks: &mut JoinSet<()>) -> Result<Self, ClientError> {
-        let job = |name| JobLife::begin(runtime, metrics, Role::Build, name);
+        let job = |name| JobSession::begin(runtime, metrics, Role::Build, name);
         let (seal_job, merge_job, gc_job) = (job("seal").await?, job("merge").await?, job("gc").await?);
         let (index_job, expire_job) = (job("index").await?, job("expire").await?);
         let Runtime { readers, store, problems, clock, usage, .. } = runtime;
@@ -85,7 +85,7 @@ impl Build {
     }
 
     /// Seals all chunks of the assigned namespaces, removes expired data, rebuilds outdated segments, then merges and indexes the rest.
-    pub async fn settle(&self, assignment: &Assignment, usage: &Usage) -> Result<(), BuildError> {
+    pub async fn settle(&self, assignment: &Assignment, usage: &UsageTracker) -> Result<(), BuildError> {
         usage.background(WorkKind::Seal).scope(self.sealer.seal_all(assignment)).await?;
         usage.background(WorkKind::Expire).scope(self.expirer.expire_all(assignment)).await?;
         usage.background(WorkKind::Merge).scope(self.rebuilder.rebuild_all(assignment)).await?;

@@ -10,8 +10,8 @@ use siltstone_format::manifest::EpochOwner;
 use siltstone_metadata_client::{ClientError, EpochKeeper, HeldEpoch, MetadataClient, MetadataClientExt};
 use siltstone_runtime::Runtime;
 use siltstone_runtime::assignment::Assignment;
-use siltstone_runtime::patience::Patience;
-use siltstone_runtime::rivals::Rivals;
+use siltstone_runtime::retry_policy::RetryPolicy;
+use siltstone_runtime::duplicate_writers::DuplicateWriterDetector;
 use siltstone_runtime::roles::Role;
 use std::ops::Range;
 use std::sync::Arc;
@@ -21,14 +21,14 @@ use tokio::sync::{Mutex, MutexGuard};
 const ID_BLOCK: u32 = 256;
 
 /// A job and its current epoch. Jobs with the same name fence each other, so only the newest can change anything (EP-1).
-pub struct JobLife {
+pub struct JobSession {
     metadata: Arc<dyn MetadataClient>,
     keeper: Arc<EpochKeeper>,
     /// Includes the member id if the process is in a cluster, so that members never fence each other's jobs.
     name: String,
     assignment: Assignment,
-    patience: Patience,
-    rivals: Rivals,
+    patience: RetryPolicy,
+    rivals: DuplicateWriterDetector,
     commits: IntCounter,
     state: Mutex<State>,
 }
@@ -40,7 +40,7 @@ struct State {
     is_in_doubt: bool,
 }
 
-impl JobLife {
+impl JobSession {
     /// Registers a new epoch for a job of a role. The keeper renews its lease.
     pub async fn begin(runtime: &Runtime, metrics: &JobMetrics, role: Role, job: &str) -> Result<Arc<Self>, ClientError> {
         let (metadata, keeper, rivals, patience) = (runtime.metadata.clone(), runtime.keeper.clone(), runtime.rivals.clone(), runtime.patience);
@@ -89,7 +89,7 @@ impl JobLife {
 
     /// The retry policy of the job.
     #[must_use]
-    pub fn patience(&self) -> &Patience {
+    pub fn patience(&self) -> &RetryPolicy {
         &self.patience
     }
 

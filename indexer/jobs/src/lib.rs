@@ -1,6 +1,6 @@
 //! Background jobs, in the order in which data passes them: `seal`, `merge`, `vector_index` and `embed`, then `expire` and `gc`.
 //!
-//! Each job runs under an epoch (`job`) and commits its objects through `commit`. [`Build`] runs all of them except `embed`, which is a role of
+//! Each job runs under an epoch (`job`) and commits its objects through `commit`. [`BuildJobs`] runs all of them except `embed`, which is a role of
 //! its own.
 
 mod build;
@@ -14,5 +14,5 @@ mod metrics;
 pub mod seal;
 pub mod vector_index;
 
-pub use build::{Build, BuildConfig, BuildError};
+pub use build::{BuildJobs, BuildConfig, BuildError};
 pub use metrics::JobMetrics;

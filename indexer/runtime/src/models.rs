@@ -51,11 +51,11 @@ impl ModelError {
 
 /// Loaded models.
 #[derive(Default)]
-pub struct Models {
+pub struct ModelCache {
     loaded: Mutex<BTreeMap<ModelId, Arc<dyn Embedder>>>,
 }
 
-impl Models {
+impl ModelCache {
     /// The model embedded in the binary.
     #[must_use]
     pub fn built_in() -> &'static StaticModel {
@@ -99,14 +99,14 @@ struct BuiltIn;
 
 impl Embedder for BuiltIn {
     fn id(&self) -> &ModelId {
-        Models::built_in().id()
+        ModelCache::built_in().id()
     }
 
     fn dimension(&self) -> usize {
-        Models::built_in().dimension()
+        ModelCache::built_in().dimension()
     }
 
     fn embed(&self, texts: &[&str]) -> Result<Vec<f32>, EmbedError> {
-        Models::built_in().embed(texts)
+        ModelCache::built_in().embed(texts)
     }
 }

@@ -1,12 +1,12 @@
 //! Helpers for serving calls from other members.
 
-use crate::cluster::{Cluster, Method, PeerError};
+use crate::cluster::{Cluster, PeerMethod, PeerError};
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
 use std::fmt::Display;
 
 /// Registers an async handler for a method. The handler receives a clone of `state` with each request.
-pub fn serve_with<T, F, R>(cluster: &Cluster, method: Method, state: &T, handler: F)
+pub fn serve_with<T, F, R>(cluster: &Cluster, method: PeerMethod, state: &T, handler: F)
 where
     T: Clone + Send + Sync + 'static,
     F: Fn(T, Bytes) -> R + Send + Sync + 'static,

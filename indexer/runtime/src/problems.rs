@@ -1,6 +1,6 @@
 //! Recent background errors, for status reports. They are also logged.
 
-use crate::repeats::Repeats;
+use crate::log_throttle::LogThrottle;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::fmt::Display;
@@ -16,32 +16,32 @@ const OVER_AFTER: Duration = Duration::from_secs(600);
 
 /// The most recent background errors.
 #[derive(Clone)]
-pub struct Problems {
+pub struct BackgroundErrors {
     inner: Arc<Inner>,
 }
 
 struct Inner {
-    latest: Mutex<VecDeque<Problem>>,
-    logged: Repeats,
+    latest: Mutex<VecDeque<BackgroundError>>,
+    logged: LogThrottle,
     over_after: Duration,
 }
 
-struct Problem {
+struct BackgroundError {
     text: String,
     count: u64,
     last_seen: Instant,
     is_lasting: bool,
 }
 
-impl Default for Problems {
+impl Default for BackgroundErrors {
     fn default() -> Self {
         Self::forgotten_after(OVER_AFTER)
     }
 }
 
-impl Problems {
+impl BackgroundErrors {
     fn forgotten_after(over_after: Duration) -> Self {
-        Self { inner: Arc::new(Inner { latest: Mutex::default(), logged: Repeats::new(), over_after }) }
+        Self { inner: Arc::new(Inner { latest: Mutex::default(), logged: LogThrottle::new(), over_after }) }
     }
 
     /// Records a problem. Repeats are counted instead of listed again, and a problem expires ten minutes after its last occurrence.
@@ -50,18 +50,18 @@ impl Problems {
     }
 
     /// Records a problem that does not resolve by itself. It never expires.
-    pub fn note_lasting(&self, error: &dyn Display) {
+    pub fn record_permanent(&self, error: &dyn Display) {
         self.add(error.to_string(), true);
     }
 
     fn add(&self, text: String, is_lasting: bool) {
-        if let Some(times) = self.inner.logged.worth_a_line(&text) {
+        if let Some(times) = self.inner.logged.should_log(&text) {
             tracing::error!(error = text, times, "background task failed");
         }
         let mut latest = self.inner.latest.lock();
         let known = latest.iter().position(|known| known.text == text).and_then(|at| latest.remove(at));
         let count = known.map_or(0, |known| known.count) + 1;
-        latest.push_front(Problem { text, count, last_seen: Instant::now(), is_lasting });
+        latest.push_front(BackgroundError { text, count, last_seen: Instant::now(), is_lasting });
         latest.truncate(KEPT);
     }
 
@@ -70,11 +70,11 @@ impl Problems {
     pub fn latest(&self) -> Vec<String> {
         let mut latest = self.inner.latest.lock();
         latest.retain(|problem| problem.is_lasting || problem.last_seen.elapsed() < self.inner.over_after);
-        latest.iter().map(Problem::line).collect()
+        latest.iter().map(BackgroundError::line).collect()
     }
 }
 
-impl Problem {
+impl BackgroundError {
     fn line(&self) -> String {
         let Self { text, count, last_seen, is_lasting } = self;
         let times = if *count == 1 { String::new() } else { format!("{count} times, ") };
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn what_repeats_is_counted_and_the_newest_comes_first() {
-        let problems = Problems::default();
+        let problems = BackgroundErrors::default();
         for text in ["disk", "net", "disk"] {
             problems.note(&text);
         }
@@ -100,9 +100,9 @@ mod tests {
 
     #[test]
     fn what_is_over_goes_away_and_what_lasts_stays() {
-        let problems = Problems::forgotten_after(Duration::ZERO);
+        let problems = BackgroundErrors::forgotten_after(Duration::ZERO);
         problems.note(&"disk");
-        problems.note_lasting(&"entries are missing");
+        problems.record_permanent(&"entries are missing");
         assert_eq!(problems.latest(), ["entries are missing"]);
     }
 }

@@ -1,12 +1,12 @@
 //! The process-wide services that roles are started with.
 
 use crate::cluster::Cluster;
-use crate::patience::Patience;
-use crate::problems::Problems;
+use crate::retry_policy::RetryPolicy;
+use crate::problems::BackgroundErrors;
 use crate::read::Readers;
-use crate::rivals::Rivals;
+use crate::duplicate_writers::DuplicateWriterDetector;
 use crate::storage::StorageHealth;
-use crate::usage::Usage;
+use crate::usage::UsageTracker;
 use siltstone_core::Clock;
 use siltstone_metadata_client::{EpochKeeper, MetadataClient};
 use siltstone_store::ObjectStore;
@@ -20,9 +20,9 @@ pub struct Runtime {
     pub metadata: Arc<dyn MetadataClient>,
     pub keeper: Arc<EpochKeeper>,
     pub cluster: Cluster,
-    pub problems: Problems,
-    pub rivals: Rivals,
-    pub usage: Usage,
-    pub patience: Patience,
+    pub problems: BackgroundErrors,
+    pub rivals: DuplicateWriterDetector,
+    pub usage: UsageTracker,
+    pub patience: RetryPolicy,
     pub clock: Arc<dyn Clock>,
 }

@@ -88,12 +88,12 @@ impl BodyFieldBuilder {
 
 /// An LRU cache of body fields.
 #[derive(Debug, Default)]
-pub(crate) struct BodyFields {
+pub(crate) struct BodyFieldCache {
     /// Most recently used last.
     kept: Mutex<Vec<Arc<BodyField>>>,
 }
 
-impl BodyFields {
+impl BodyFieldCache {
     pub(crate) fn get(&self, name: &str) -> Option<Arc<BodyField>> {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         let place = kept.iter().position(|field| *field.name == *name)?;

@@ -10,8 +10,8 @@ use crate::source::text_of;
 use rustc_hash::FxHashMap;
 use siltstone_core::Value;
 use siltstone_format::Rows;
-use siltstone_format::pack::Bodies;
-use siltstone_line::{FieldTemplate, Form};
+use siltstone_format::pack::ChunkBodies;
+use siltstone_line::{FieldTemplate, ValueSyntax};
 use siltstone_query::Predicate;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -20,11 +20,11 @@ use std::sync::Arc;
 #[derive(Clone, Debug)]
 pub struct ChunkField<'a> {
     pub(crate) name: &'a Arc<str>,
-    pub(crate) places: Places<'a>,
+    pub(crate) places: FieldLocations<'a>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Places<'a> {
+pub(crate) enum FieldLocations<'a> {
     /// One row for each pattern that has the field in variables.
     Field(Vec<(usize, &'a FieldTemplate)>),
     /// For labels extracted by LogQL parsers: one row for each pattern, with the pattern.
@@ -32,7 +32,7 @@ pub(crate) enum Places<'a> {
 }
 
 /// Access to the variables of a chunk's rows, backed by whole rows or by single slots.
-pub trait Variables {
+pub trait ChunkVariables {
     /// Returns the pattern id of each row.
     fn pattern_ids(&self) -> &[u32];
 
@@ -43,7 +43,7 @@ pub trait Variables {
     fn variable(&self, row: usize, slot: u32) -> &[u8];
 }
 
-impl Variables for Rows {
+impl ChunkVariables for Rows {
     fn pattern_ids(&self) -> &[u32] {
         &self.pattern_ids
     }
@@ -57,7 +57,7 @@ impl Variables for Rows {
     }
 }
 
-impl Variables for Bodies {
+impl ChunkVariables for ChunkBodies {
     fn pattern_ids(&self) -> &[u32] {
         self.pattern_ids()
     }
@@ -82,8 +82,8 @@ impl ChunkField<'_> {
     #[must_use]
     pub fn slots(&self) -> Vec<(usize, Vec<u32>)> {
         match &self.places {
-            Places::Field(places) => places.iter().map(|(row, template)| (*row, template.slots().collect())).collect(),
-            Places::Parsed(parser, places) => places.iter().map(|(row, pattern)| (*row, parser.template(pattern).slots())).collect(),
+            FieldLocations::Field(places) => places.iter().map(|(row, template)| (*row, template.slots().collect())).collect(),
+            FieldLocations::Parsed(parser, places) => places.iter().map(|(row, pattern)| (*row, parser.template(pattern).slots())).collect(),
         }
     }
 
@@ -91,12 +91,12 @@ impl ChunkField<'_> {
     #[must_use]
     pub fn column<V>(&self, variables: &V) -> FieldColumn
     where
-        V: Variables,
+        V: ChunkVariables,
     {
         let ids = variables.pattern_ids();
         let places = match &self.places {
-            Places::Field(places) => places,
-            Places::Parsed(parser, _) => {
+            FieldLocations::Field(places) => places,
+            FieldLocations::Parsed(parser, _) => {
                 return FieldColumn { chunk_rows: ids.len(), parsed: parser.column(variables, 0..ids.len()), ..FieldColumn::default() };
             }
         };
@@ -141,7 +141,7 @@ struct Numbers {
 }
 
 /// The integers that match a predicate.
-enum Wanted<'p> {
+enum IntegerFilter<'p> {
     None,
     /// An inclusive range.
     Between(i64, i64),
@@ -188,33 +188,33 @@ impl Numbers {
         self.values.push(value);
     }
 
-    fn for_each_match<F>(&self, wanted: &Wanted<'_>, each: &mut F)
+    fn for_each_match<F>(&self, wanted: &IntegerFilter<'_>, each: &mut F)
     where
         F: FnMut(u16),
     {
         let all = self.rows.iter().zip(&self.values);
         match wanted {
-            Wanted::None => {}
-            Wanted::Between(first, last) => all.filter(|(_, value)| (first..=last).contains(value)).for_each(|(row, _)| each(*row)),
-            Wanted::Prefix(prefix) => all.filter(|(_, value)| value.to_string().starts_with(prefix)).for_each(|(row, _)| each(*row)),
+            IntegerFilter::None => {}
+            IntegerFilter::Between(first, last) => all.filter(|(_, value)| (first..=last).contains(value)).for_each(|(row, _)| each(*row)),
+            IntegerFilter::Prefix(prefix) => all.filter(|(_, value)| value.to_string().starts_with(prefix)).for_each(|(row, _)| each(*row)),
         }
     }
 }
 
-fn wanted_numbers(predicate: &Predicate) -> Wanted<'_> {
+fn wanted_numbers(predicate: &Predicate) -> IntegerFilter<'_> {
     let found = match predicate {
         Predicate::Exists => Some((i64::MIN, i64::MAX)),
         Predicate::Range(low, high) => int_range(*low, *high),
         Predicate::Equals(literal) => literal.number.and_then(equal_int).map(|number| (number, number)),
         Predicate::Prefix(_) => None,
     };
-    found.map_or(Wanted::None, |(first, last)| Wanted::Between(first, last))
+    found.map_or(IntegerFilter::None, |(first, last)| IntegerFilter::Between(first, last))
 }
 
-fn wanted_texts(predicate: &Predicate) -> Wanted<'_> {
+fn wanted_texts(predicate: &Predicate) -> IntegerFilter<'_> {
     match predicate {
-        Predicate::Equals(literal) => whole_number(literal.text.as_bytes()).map_or(Wanted::None, |number| Wanted::Between(number, number)),
-        Predicate::Prefix(prefix) => Wanted::Prefix(prefix),
+        Predicate::Equals(literal) => whole_number(literal.text.as_bytes()).map_or(IntegerFilter::None, |number| IntegerFilter::Between(number, number)),
+        Predicate::Prefix(prefix) => IntegerFilter::Prefix(prefix),
         _ => wanted_numbers(predicate),
     }
 }
@@ -235,14 +235,14 @@ fn whole_number(text: &[u8]) -> Option<i64> {
 struct ColumnWriter {
     column: FieldColumn,
     /// The values seen so far, keyed by their source form; `None` for null.
-    seen: FxHashMap<(Form, Vec<u8>), Option<u16>>,
+    seen: FxHashMap<(ValueSyntax, Vec<u8>), Option<u16>>,
 }
 
 impl ColumnWriter {
-    fn push(&mut self, row: u16, form: Form, text: Cow<'_, [u8]>) {
+    fn push(&mut self, row: u16, form: ValueSyntax, text: Cow<'_, [u8]>) {
         let column = &mut self.column;
         if let Some(number) = whole_number(&text) {
-            return if form == Form::JsonBare { column.numbers.push(row, number) } else { column.number_texts.push(row, number) };
+            return if form == ValueSyntax::JsonBare { column.numbers.push(row, number) } else { column.number_texts.push(row, number) };
         }
         let value = *self.seen.entry((form, text.into_owned())).or_insert_with_key(|(form, text)| {
             column.values.push(form.value(text)?);

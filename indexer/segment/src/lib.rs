@@ -25,20 +25,20 @@ mod rank;
 mod reader;
 mod scan;
 mod source;
-mod texts;
+mod needle_cache;
 mod wire;
 mod words;
 
 pub use build::SegmentBuilder;
 pub use error::{FetchError, SegmentError};
 pub use fetch::{ChunkFetcher, ChunkRows};
-pub use field_column::{ChunkField, FieldColumn, Variables};
+pub use field_column::{ChunkField, FieldColumn, ChunkVariables};
 pub use merge::merge;
 pub use rank::words_bound;
 pub use reader::{ChunkSummary, SegmentReader};
 pub use scan::scan_matches;
 pub use source::{
-    Column, GroupCounts, GroupValues, Matches, MemoryBudget, OutdatedSegment, PatternCount, PatternLookup, PatternRows, Plan, Position, ScanSlice,
-    ScanSource, ScoredRow, ScoringTerms, SegmentSource, SelectedRow, SelectedRows, Selection, Source, SourcePatterns, TextStatistics, TimeBuckets,
+    GroupColumn, GroupCounts, GroupValues, Matches, MemoryBudget, OutdatedSegment, PatternCount, PatternLookup, PatternRows, SourcePlan, RowPosition, ScanSlice,
+    ScanSource, ScoredRow, ScoringTerms, SegmentSource, SelectedRow, SelectedRows, ColumnSelection, RowSource, SourcePatterns, TextStatistics, TimeBuckets,
     TimeOrder,
 };

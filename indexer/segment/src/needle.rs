@@ -5,14 +5,14 @@ use siltstone_core::pattern::ESCAPE_BYTE;
 use siltstone_query::Needle;
 
 /// A substring searcher with a reusable buffer.
-pub(crate) struct Finder {
+pub(crate) struct NeedleFinder {
     finder: memmem::Finder<'static>,
     ignores_case: bool,
     /// The case-folded haystack.
     folded: Vec<u8>,
 }
 
-impl Finder {
+impl NeedleFinder {
     pub(crate) fn new(needle: &Needle) -> Self {
         Self::of(needle.text.as_bytes(), needle.ignores_case)
     }
@@ -69,7 +69,7 @@ pub(crate) fn has_special(needle: &Needle) -> bool {
 
 /// A run of letters and digits in a needle that may be stored in a variable.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Part {
+pub(crate) struct NeedlePart {
     /// Lowercased.
     pub(crate) text: String,
     /// Whether the variable must start with it, because a separator precedes it in the needle.
@@ -80,14 +80,14 @@ pub(crate) struct Part {
 
 /// The parts of a needle that are in variables when the match is not entirely within a pattern's words.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum Parts {
+pub(crate) enum NeedleParts {
     /// All of these, because they contain digits, which only variables do.
-    All(Vec<Part>),
+    All(Vec<NeedlePart>),
     /// At least one of these. Runs in the middle are excluded, because the splitter separates them from any digit.
-    Any(Vec<Part>),
+    Any(Vec<NeedlePart>),
 }
 
-impl Parts {
+impl NeedleParts {
     pub(crate) fn of(needle: &Needle) -> Self {
         let text = needle.text.as_str();
         let (mut parts, mut start) = (Vec::new(), 0);
@@ -95,11 +95,11 @@ impl Parts {
         for run in text.split(|letter: char| letter.is_ascii() && !letter.is_ascii_alphanumeric()) {
             let end = start + run.len();
             if !run.is_empty() {
-                parts.push(Part { text: run.to_ascii_lowercase(), is_first: start > 0, is_last: end < text.len() });
+                parts.push(NeedlePart { text: run.to_ascii_lowercase(), is_first: start > 0, is_last: end < text.len() });
             }
             start = end + 1;
         }
-        let has_digit = |part: &Part| part.text.bytes().any(|byte| byte.is_ascii_digit());
+        let has_digit = |part: &NeedlePart| part.text.bytes().any(|byte| byte.is_ascii_digit());
         if parts.iter().any(has_digit) {
             parts.retain(has_digit);
             return Self::All(parts);
@@ -109,15 +109,15 @@ impl Parts {
     }
 }
 
-impl Part {
+impl NeedlePart {
     /// Returns whether this part must be the entire variable.
     pub(crate) const fn is_whole(&self) -> bool {
         self.is_first && self.is_last
     }
 
     /// Returns a case-insensitive searcher that checks whether arbitrary variables may contain this part.
-    pub(crate) fn finder(&self) -> Finder {
-        Finder::of(self.text.as_bytes(), true)
+    pub(crate) fn finder(&self) -> NeedleFinder {
+        NeedleFinder::of(self.text.as_bytes(), true)
     }
 
     /// Returns whether a variable with this token may contain this part.
@@ -142,18 +142,18 @@ mod tests {
 
     #[test]
     fn letters_are_the_same_where_unicode_says_so() {
-        let is_in = |text: &str, ignores_case, body: &str| Finder::new(&needle(text, ignores_case)).is_in(body.as_bytes());
+        let is_in = |text: &str, ignores_case, body: &str| NeedleFinder::new(&needle(text, ignores_case)).is_in(body.as_bytes());
         assert!(is_in("Kiss", true, "a \u{212a}I\u{17f}S b") && is_in("kiss", true, "KISSES") && !is_in("kiss", false, "KISSES"));
         assert!(is_in("é", false, "café") && !is_in("x", true, "café"));
     }
 
     #[test]
     fn parts_in_variables_have_digits_or_are_cut() {
-        let part = |text: &str, is_first, is_last| Part { text: text.to_owned(), is_first, is_last };
-        let of = |text: &str| Parts::of(&needle(text, false));
-        assert_eq!(of("refused"), Parts::Any(vec![part("refused", false, false)]));
-        assert_eq!(of("Connection was refused"), Parts::Any(vec![part("connection", false, true), part("refused", true, false)]));
-        assert_eq!(of("10.0.0.A1"), Parts::All(vec![part("10", false, true), part("0", true, true), part("0", true, true), part("a1", true, false)]));
-        assert_eq!(of(" = "), Parts::Any(Vec::new()));
+        let part = |text: &str, is_first, is_last| NeedlePart { text: text.to_owned(), is_first, is_last };
+        let of = |text: &str| NeedleParts::of(&needle(text, false));
+        assert_eq!(of("refused"), NeedleParts::Any(vec![part("refused", false, false)]));
+        assert_eq!(of("Connection was refused"), NeedleParts::Any(vec![part("connection", false, true), part("refused", true, false)]));
+        assert_eq!(of("10.0.0.A1"), NeedleParts::All(vec![part("10", false, true), part("0", true, true), part("0", true, true), part("a1", true, false)]));
+        assert_eq!(of(" = "), NeedleParts::Any(Vec::new()));
     }
 }

@@ -2,7 +2,7 @@
 //! column.
 
 use crate::error::SegmentError;
-use crate::field_column::Variables;
+use crate::field_column::ChunkVariables;
 use rustc_hash::FxHashMap;
 use siltstone_logql::{RecordId, Records, SlotParser, SlotTemplate, WantedLabels};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -60,7 +60,7 @@ impl ColumnParser {
     /// Builds the column, with records only for the given rows.
     pub(crate) fn column<V>(&self, variables: &V, rows: impl Iterator<Item = usize>) -> ParsedColumn
     where
-        V: Variables,
+        V: ChunkVariables,
     {
         let ids = variables.pattern_ids();
         let mut templates = vec![None; ids.iter().max().map_or(0, |last| *last as usize + 1)];

@@ -4,29 +4,29 @@ use crate::common::generate::{Case, ChunkOfEntries, case};
 use crate::common::referee;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
-use siltstone_segment::{OutdatedSegment, PatternCount, Position, ScoredRow, ScoringTerms, Source, TextStatistics, TimeBuckets, TimeOrder};
+use siltstone_segment::{OutdatedSegment, PatternCount, RowPosition, ScoredRow, ScoringTerms, RowSource, TextStatistics, TimeBuckets, TimeOrder};
 use std::sync::Arc;
 
 /// Returns different source layouts of the same rows.
-pub(crate) fn arrangements(case: &Case) -> Vec<(&'static str, Vec<Box<dyn Source>>)> {
+pub(crate) fn arrangements(case: &Case) -> Vec<(&'static str, Vec<Box<dyn RowSource>>)> {
     let memory = case.memory();
-    let segment = |keep: &dyn Fn(usize) -> bool| -> Box<dyn Source> {
+    let segment = |keep: &dyn Fn(usize) -> bool| -> Box<dyn RowSource> {
         let ids: Vec<_> = memory.chunks.keys().copied().collect();
         Box::new(memory.source(memory.build(|id| keep(ids.iter().position(|other| *other == id).expect("a known chunk")))))
     };
-    let merged = |moduli: usize| -> Box<dyn Source> {
+    let merged = |moduli: usize| -> Box<dyn RowSource> {
         let ids: Vec<_> = memory.chunks.keys().copied().collect();
         let pieces: Vec<_> = (0..moduli.min(ids.len()))
             .map(|index| memory.reader(memory.build(|id| ids.iter().position(|other| *other == id).expect("known") % moduli == index)))
             .collect();
         Box::new(memory.source(siltstone_segment::merge(&pieces.iter().collect::<Vec<_>>()).expect("sound pieces").into()))
     };
-    let outdated: Box<dyn Source> = Box::new(OutdatedSegment::new(Arc::new(memory.reader(memory.build(|_| true))), Arc::new(memory.clone())));
+    let outdated: Box<dyn RowSource> = Box::new(OutdatedSegment::new(Arc::new(memory.reader(memory.build(|_| true))), Arc::new(memory.clone())));
     let mut all = vec![
         ("one segment", vec![segment(&|_| true)]),
         ("merged of two", vec![merged(2)]),
         ("merged of three", vec![merged(3)]),
-        ("scan", vec![Box::new(case.scan(|_| true)) as Box<dyn Source>]),
+        ("scan", vec![Box::new(case.scan(|_| true)) as Box<dyn RowSource>]),
         ("a segment of another analyzer", vec![outdated]),
     ];
     if case.chunks.len() > 1 {
@@ -45,7 +45,7 @@ where
     all
 }
 
-fn joined(sources: &[Box<dyn Source>], case: &Case) -> Vec<PatternCount> {
+fn joined(sources: &[Box<dyn RowSource>], case: &Case) -> Vec<PatternCount> {
     let mut all: Vec<PatternCount> = Vec::new();
     for source in sources {
         let found = source.patterns(&case.expr).expect("patterns");
@@ -79,8 +79,8 @@ proptest! {
             prop_assert_eq!(count, rows.len() as u64, "CT-1: count of {}: {}", name, case.expr);
 
             for order in [TimeOrder::Newest, TimeOrder::Oldest] {
-                let is_wanted = |position: &Position| case.before.is_none_or(|before| order.turn(*position) < order.turn(before));
-                let turned = |positions: Vec<Position>| best(positions.into_iter().map(|position| order.turn(position)).collect(), case.limit);
+                let is_wanted = |position: &RowPosition| case.before.is_none_or(|before| order.turn(*position) < order.turn(before));
+                let turned = |positions: Vec<RowPosition>| best(positions.into_iter().map(|position| order.turn(position)).collect(), case.limit);
                 let wanted = turned(matching.iter().map(|row| row.position).filter(is_wanted).collect());
                 let found = sources.iter().flat_map(|source| source.by_time(&case.expr, order, case.limit, case.before).expect("rows by time"));
                 prop_assert_eq!(turned(found.collect()), wanted, "{:?} of {}: {}", order, name, case.expr);

@@ -5,14 +5,14 @@ use crate::common::{Memory, NAMESPACE};
 use proptest::prelude::*;
 use siltstone_core::{ChunkId, Value};
 use siltstone_format::manifest::{ByteRange, CheckedRange};
-use siltstone_format::pack::{Column, PackPatterns, PackReader, PackWriter};
+use siltstone_format::pack::{PackColumn, PackPatterns, PackReader, PackWriter};
 use siltstone_query::{Expr, Field, Number, ParseOptions, Predicate, parse};
-use siltstone_segment::{ChunkFetcher, ChunkField, ChunkRows, FetchError, FieldColumn, SegmentSource, Source};
+use siltstone_segment::{ChunkFetcher, ChunkField, ChunkRows, FetchError, FieldColumn, SegmentSource, RowSource};
 use std::ops::Bound;
 use std::sync::Arc;
 
 /// The same rows as a segment and as live rows.
-fn sources() -> [(&'static str, Box<dyn Source>); 2] {
+fn sources() -> [(&'static str, Box<dyn RowSource>); 2] {
     let bodies = [
         r#"{"level":"info","msg":"done","duration_ms":5,"trace_id":"4BF92F35","http":{"status":"502"}}"#,
         r#"{"level":"error","msg":"slow","duration_ms":20001,"trace_id":"4bf92f35","http":{"status":"200"}}"#,
@@ -125,7 +125,7 @@ impl ChunkFetcher for Packed {
 
     fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, FetchError> {
         let entry = self.reader.chunk(chunk).expect("a chunk that was written");
-        let bytes = bytes_of(&self.bytes, entry.range(Column::Body));
+        let bytes = bytes_of(&self.bytes, entry.range(PackColumn::Body));
         let variables = self.reader.decode_slots(entry, &self.patterns, bytes, &field.slots()).expect("bodies that were written");
         Ok(Arc::new(field.column(&variables)))
     }

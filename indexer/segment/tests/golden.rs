@@ -4,7 +4,7 @@ use crate::common::Memory;
 use crate::common::generate::{Case, ChunkOfEntries, Row};
 use siltstone_core::Value;
 use siltstone_query::{Expr, Field, Literal, Number, Predicate, Text};
-use siltstone_segment::{SegmentSource, Source};
+use siltstone_segment::{SegmentSource, RowSource};
 use std::ops::Bound;
 use std::path::PathBuf;
 
@@ -50,7 +50,7 @@ fn phrase(words: &[&str]) -> Expr {
 }
 
 /// Checks the expected results for the version 1 rows, in a segment of any version.
-fn check(source: &dyn Source) {
+fn check(source: &dyn RowSource) {
     let latency = |low| Expr::Field(Field::Attribute("latency_ms".to_owned()), Predicate::Range(Bound::Included(Number::Int(low)), Bound::Unbounded));
     for (expr, count) in [
         (term("refused"), 4),

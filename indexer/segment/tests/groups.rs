@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use siltstone_core::Value;
 use siltstone_core::pattern::{PatternHash, Split, split};
-use siltstone_segment::{Column, GroupCounts};
+use siltstone_segment::{GroupColumn, GroupCounts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -16,19 +16,19 @@ type Groups = BTreeMap<Vec<Option<String>>, Vec<u64>>;
 
 const SECOND: i64 = 1_000_000_000;
 
-fn columns() -> impl Strategy<Value = Vec<Column>> {
+fn columns() -> impl Strategy<Value = Vec<GroupColumn>> {
     let column = select(vec![
-        Column::Deployment,
-        Column::Pod,
-        Column::Container,
-        Column::Severity,
-        Column::Attribute("code".to_owned()),
-        Column::Attribute("error".to_owned()),
-        Column::Attribute("none".to_owned()),
-        Column::InBody("level".to_owned()),
-        Column::InBody("code".to_owned()),
-        Column::InBody("k8s.co".to_owned()),
-        Column::Pattern,
+        GroupColumn::Deployment,
+        GroupColumn::Pod,
+        GroupColumn::Container,
+        GroupColumn::Severity,
+        GroupColumn::Attribute("code".to_owned()),
+        GroupColumn::Attribute("error".to_owned()),
+        GroupColumn::Attribute("none".to_owned()),
+        GroupColumn::InBody("level".to_owned()),
+        GroupColumn::InBody("code".to_owned()),
+        GroupColumn::InBody("k8s.co".to_owned()),
+        GroupColumn::Pattern,
     ]);
     prop::collection::vec(column, 0..4)
 }
@@ -42,16 +42,16 @@ fn text_of(value: &Value) -> String {
     if *value == Value::Float(0.0) { "0".to_owned() } else { value.to_string() }
 }
 
-fn value_of(column: &Column, row: &Row) -> Option<String> {
+fn value_of(column: &GroupColumn, row: &Row) -> Option<String> {
     let tag = |index: usize| Some(row.tags[index].to_owned()).filter(|tag| !tag.is_empty());
     match column {
-        Column::Deployment => tag(0),
-        Column::Pod => tag(1),
-        Column::Container => tag(2),
-        Column::Severity => Some(row.severity.to_string()),
-        Column::Attribute(name) => row.attributes.iter().rev().find(|(other, _)| other == name).map(|(_, value)| text_of(value)),
-        Column::InBody(name) => siltstone_line::field(&row.body, name).as_ref().map(text_of),
-        Column::Pattern => {
+        GroupColumn::Deployment => tag(0),
+        GroupColumn::Pod => tag(1),
+        GroupColumn::Container => tag(2),
+        GroupColumn::Severity => Some(row.severity.to_string()),
+        GroupColumn::Attribute(name) => row.attributes.iter().rev().find(|(other, _)| other == name).map(|(_, value)| text_of(value)),
+        GroupColumn::InBody(name) => siltstone_line::field(&row.body, name).as_ref().map(text_of),
+        GroupColumn::Pattern => {
             let mut parts = Split::default();
             split(&row.body, &mut parts);
             Some(PatternHash::of(parts.pattern()).to_string())
@@ -59,7 +59,7 @@ fn value_of(column: &Column, row: &Row) -> Option<String> {
     }
 }
 
-fn expected(case: &Case, columns: &[Column], cuts: &[i64]) -> Groups {
+fn expected(case: &Case, columns: &[GroupColumn], cuts: &[i64]) -> Groups {
     let mut groups = Groups::new();
     for Match { position, row } in referee::matching(case) {
         let time_ns = position.timestamp_ns;

@@ -5,8 +5,8 @@ use crate::common::Memory;
 use bytes::Bytes;
 use siltstone_core::{RowAddress, analyze};
 use siltstone_query::{Expr, Text};
-use siltstone_segment::{SegmentReader, Source, merge};
-use siltstone_testkit::{Line, QueryKind, Referee, TextQuery, ascii_tokens, own_lines, own_queries, real_lines, real_queries};
+use siltstone_segment::{SegmentReader, RowSource, merge};
+use siltstone_testkit::{Line, QueryKind, TextSearchOracle, TextQuery, ascii_tokens, own_lines, own_queries, real_lines, real_queries};
 
 const FIRST_CHUNK: u64 = 40;
 
@@ -14,8 +14,8 @@ fn analyzed(body: &str, each: &mut dyn FnMut(&str)) {
     analyze::tokens(body.as_bytes(), &mut String::new(), |token, _| each(token));
 }
 
-fn referee(lines: &[Line], tokenize: siltstone_testkit::Tokenize) -> Referee {
-    Referee::new(lines.iter().map(|line| line.body.as_str()), tokenize)
+fn referee(lines: &[Line], tokenize: siltstone_testkit::Tokenize) -> TextSearchOracle {
+    TextSearchOracle::new(lines.iter().map(|line| line.body.as_str()), tokenize)
 }
 
 fn expr_of(query: &TextQuery) -> Expr {
@@ -30,7 +30,7 @@ fn expr_of(query: &TextQuery) -> Expr {
     }
 }
 
-fn check(source: &dyn Source, truth: &[(Expr, Vec<RowAddress>)]) {
+fn check(source: &dyn RowSource, truth: &[(Expr, Vec<RowAddress>)]) {
     for (expr, wanted) in truth {
         assert_eq!(source.count(expr).expect("a count"), wanted.len() as u64, "{expr}");
         assert!(source.rows(expr).expect("rows").iter().eq(wanted.iter().copied()), "the rows of {expr} differ");
@@ -38,7 +38,7 @@ fn check(source: &dyn Source, truth: &[(Expr, Vec<RowAddress>)]) {
 }
 
 /// Runs all queries on every layout of the lines. Returns the size of the single segment.
-fn check_lines(lines: &[Line], referee: &Referee, queries: &[TextQuery]) -> usize {
+fn check_lines(lines: &[Line], referee: &TextSearchOracle, queries: &[TextQuery]) -> usize {
     let memory = Memory::of_lines(lines, FIRST_CHUNK);
     let address = |line: usize| RowAddress::new(siltstone_core::ChunkId(FIRST_CHUNK + line as u64 / 2048), line % 2048);
     let answer = |query: &TextQuery| (expr_of(query), referee.matching(query).into_iter().map(address).collect());

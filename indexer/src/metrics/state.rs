@@ -2,12 +2,12 @@
 
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_format::manifest::{ChunkState, Manifest};
-use siltstone_metrics::Families;
+use siltstone_metrics::MetricFamilies;
 use siltstone_runtime::read::Held;
 
 /// Totals over unsealed chunks.
 #[derive(Default)]
-struct Unsealed {
+struct UnsealedTotals {
     open: u64,
     closed: u64,
     rows: u64,
@@ -15,7 +15,7 @@ struct Unsealed {
     opened_at_ms: Option<i64>,
 }
 
-impl Unsealed {
+impl UnsealedTotals {
     fn of(manifest: &Manifest) -> Self {
         let mut unsealed = Self::default();
         for chunk in manifest.unsealed_namespaces().flat_map(|namespace| namespace.chunks.values()) {
@@ -32,8 +32,8 @@ impl Unsealed {
 }
 
 /// Adds the cluster-wide row gauges. Every process reports the same values.
-pub(crate) fn row_families(families: &mut Families, manifest: &Manifest, now_ms: i64) {
-    let unsealed = Unsealed::of(manifest);
+pub(crate) fn row_families(families: &mut MetricFamilies, manifest: &Manifest, now_ms: i64) {
+    let unsealed = UnsealedTotals::of(manifest);
     families.gauge("manifest_index", "Latest log position of the metadata group seen by this process.", manifest.version.0 as f64);
     families.gauge("live_rows", "Rows of the cluster that are not sealed yet.", unsealed.rows as f64);
     families.gauge("live_body_bytes", "Body bytes of the cluster's unsealed rows.", unsealed.body_bytes as f64);
@@ -50,7 +50,7 @@ pub(crate) fn row_families(families: &mut Families, manifest: &Manifest, now_ms:
 }
 
 /// Adds the gauges for memory usage and limits.
-pub(crate) fn memory_families(families: &mut Families, held: &[(&'static str, Held)]) {
+pub(crate) fn memory_families(families: &mut MetricFamilies, held: &[(&'static str, Held)]) {
     let values = |of: fn(&Held) -> u64| held.iter().map(move |(name, held)| (*name, of(held) as f64));
     families.gauges("held_bytes", "Bytes held in memory, by purpose. For queries, the data that they hold open.", "of", values(|held| held.bytes));
     families.gauges("held_bytes_max", "Limit on the bytes held in memory, by purpose.", "of", values(|held| held.bytes_max));

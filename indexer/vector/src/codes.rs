@@ -22,7 +22,7 @@ pub(crate) const fn lanes(dimension: usize) -> usize {
 
 /// The quantization parameters of a row.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
-pub(crate) struct Term {
+pub(crate) struct QuantizationParams {
     /// Multiplying a code by this gives the element.
     pub(crate) scale: f32,
     /// The length of the original vector.
@@ -31,7 +31,7 @@ pub(crate) struct Term {
     pub(crate) error: f32,
 }
 
-impl Term {
+impl QuantizationParams {
     pub(crate) fn to_bytes(self) -> [u8; TERM_BYTES] {
         let mut bytes = [0; TERM_BYTES];
         for (value, place) in [self.scale, self.length, self.error].into_iter().zip(bytes.as_chunks_mut::<4>().0) {
@@ -50,14 +50,14 @@ impl Term {
 }
 
 /// Quantizes a vector of this length into `codes`, which has [`lanes`] elements.
-pub(crate) fn encode(metric: Metric, vector: &[f32], length: f32, codes: &mut [Lanes]) -> Term {
+pub(crate) fn encode(metric: Metric, vector: &[f32], length: f32, codes: &mut [Lanes]) -> QuantizationParams {
     let unit = if metric == Metric::Cosine { 1.0 / f64::from(length) } else { 1.0 };
     let largest = vector.iter().fold(0.0_f32, |largest, element| largest.max(element.abs()));
     codes.fill(Lanes::ZERO);
     let scale = (f64::from(largest) * unit / 127.0) as f32;
     if scale == 0.0 {
         // The zero vector, or one whose elements are too small to quantize: the error is the whole length.
-        return Term { scale, length, error: length };
+        return QuantizationParams { scale, length, error: length };
     }
     let mut lost = 0.0_f64;
     for (element, code) in vector.iter().zip(codes.iter_mut().flat_map(|lanes| &mut lanes.0)) {
@@ -66,7 +66,7 @@ pub(crate) fn encode(metric: Metric, vector: &[f32], length: f32, codes: &mut [L
         lost += (element - f64::from(*code) * f64::from(scale)).powi(2);
     }
     // Round up, because it is a bound.
-    Term { scale, length, error: lost.sqrt() as f32 * (1.0 + f32::EPSILON) }
+    QuantizationParams { scale, length, error: lost.sqrt() as f32 * (1.0 + f32::EPSILON) }
 }
 
 /// A query vector, both quantized and at full precision.
@@ -76,7 +76,7 @@ pub(crate) struct CodedQuery {
     /// The original vector, normalized for cosine.
     pub(crate) vector: Vec<f32>,
     pub(crate) codes: Vec<Lanes>,
-    pub(crate) term: Term,
+    pub(crate) term: QuantizationParams,
     /// Its length, or 1 for cosine.
     length: f32,
     rounding: f32,
@@ -96,7 +96,7 @@ impl CodedQuery {
 
     /// Estimates the key from the dot product of the codes.
     #[inline]
-    pub(crate) fn estimate(&self, dot: i32, row: &Term) -> f32 {
+    pub(crate) fn estimate(&self, dot: i32, row: &QuantizationParams) -> f32 {
         let dot = dot as f32 * self.term.scale * row.scale;
         match self.metric {
             Metric::Cosine | Metric::InnerProduct => -dot,
@@ -106,7 +106,7 @@ impl CodedQuery {
 
     /// Bounds the error of the estimate: ⟨q, v⟩ − ⟨q̂, v̂⟩ = ⟨q, v − v̂⟩ + ⟨q − q̂, v̂⟩, where each term is at most the product of the lengths.
     #[inline]
-    pub(crate) fn slack(&self, row: &Term) -> f32 {
+    pub(crate) fn slack(&self, row: &QuantizationParams) -> f32 {
         let length = if self.metric == Metric::Cosine { 1.0 } else { row.length };
         let dot = self.length * row.error + self.term.error * (length + row.error);
         match self.metric {
@@ -121,7 +121,7 @@ impl CodedQuery {
 pub(crate) struct Codes {
     lanes: usize,
     codes: Vec<Lanes>,
-    terms: Vec<Term>,
+    terms: Vec<QuantizationParams>,
 }
 
 impl Codes {
@@ -146,7 +146,7 @@ impl Codes {
     }
 
     /// Appends a row in its stored form.
-    pub(crate) fn push_stored(&mut self, codes: &[u8], term: Term) {
+    pub(crate) fn push_stored(&mut self, codes: &[u8], term: QuantizationParams) {
         self.codes.extend(codes.as_chunks::<CODE_LANES>().0.iter().map(|bytes| Lanes(bytes.map(u8::cast_signed))));
         self.terms.push(term);
     }
@@ -162,7 +162,7 @@ impl Codes {
     }
 
     #[inline]
-    pub(crate) fn term(&self, row: u32) -> &Term {
+    pub(crate) fn term(&self, row: u32) -> &QuantizationParams {
         &self.terms[row as usize]
     }
 
@@ -184,6 +184,6 @@ impl Codes {
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.codes.capacity() * size_of::<Lanes>() + self.terms.capacity() * size_of::<Term>()
+        self.codes.capacity() * size_of::<Lanes>() + self.terms.capacity() * size_of::<QuantizationParams>()
     }
 }

@@ -11,13 +11,13 @@ pub enum VectorError {
         /// Its 0-based index in the input.
         row: u64,
         /// Why it is invalid.
-        reason: InputReason,
+        reason: InvalidVectorReason,
     },
     /// The query vector is invalid.
     #[error("invalid query vector: {reason}")]
     Query {
         /// Why it is invalid.
-        reason: InputReason,
+        reason: InvalidVectorReason,
     },
     /// The vector space is invalid.
     #[error("invalid vector space: {reason}")]
@@ -79,7 +79,7 @@ pub enum VectorError {
 
 /// Why a vector is invalid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum InputReason {
+pub enum InvalidVectorReason {
     /// The dimension is wrong.
     #[error("it has {got} elements, but the index's vectors have {expected}")]
     Dimension {

@@ -20,13 +20,13 @@ pub enum Filter<'a> {
 
 /// A filter in the form that an index uses: owned, counted, and limited to the index's rows.
 #[derive(Clone, Debug)]
-pub(crate) enum Selection {
+pub(crate) enum ResolvedFilter {
     All { rows: u32 },
     List(Vec<u32>),
     Bits { words: Vec<u64>, count: u64 },
 }
 
-impl Selection {
+impl ResolvedFilter {
     pub(crate) fn new(filter: Filter<'_>, rows: u32) -> Self {
         match filter {
             Filter::All => Self::All { rows },
@@ -156,7 +156,7 @@ mod tests {
             let expected: Vec<u32> = chosen.iter().copied().filter(|row| *row < rows).collect();
             let range = start..start.saturating_add(length);
             for filter in [Filter::Set(&set), Filter::Rows(&chosen)] {
-                let selection = Selection::new(filter, rows);
+                let selection = ResolvedFilter::new(filter, rows);
                 for selection in [selection.to_bits(rows), selection] {
                     prop_assert_eq!(selection.count(), expected.len() as u64);
                     prop_assert_eq!(selection.iter().collect::<Vec<_>>(), expected.clone());

@@ -120,7 +120,7 @@ fn may_be_listed(word: &[u8]) -> bool {
 
 /// Whether a text describes a success or a failure.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Outcome {
+pub enum TextOutcome {
     /// The text indicates neither.
     #[default]
     Open,
@@ -130,7 +130,7 @@ pub enum Outcome {
     Failure,
 }
 
-impl Outcome {
+impl TextOutcome {
     /// Detects the outcome from a text's words (runs of letters, case-insensitive). Only English words are recognized.
     #[must_use]
     pub fn of(text: &str) -> Self {
@@ -160,7 +160,7 @@ pub struct Fusion {
     weight: f32,
     /// `weight / bound`, or 0 if the query has no scoring terms.
     words_scale: f32,
-    outcome: Outcome,
+    outcome: TextOutcome,
 }
 
 impl Fusion {
@@ -177,12 +177,12 @@ impl Fusion {
         let sound = |number: f32| number.is_finite() && number > 0.0;
         let is_sound = sound(words_bound) && sound(weight) && (weight / words_bound).is_finite();
         let (weight, words_scale) = if is_sound { (weight, weight / words_bound) } else { (0.0, 0.0) };
-        Self { weight, words_scale, outcome: Outcome::Open }
+        Self { weight, words_scale, outcome: TextOutcome::Open }
     }
 
-    /// Sets the query's outcome, which is [`Outcome::of`] its text.
+    /// Sets the query's outcome, which is [`TextOutcome::of`] its text.
     #[must_use]
-    pub fn asking_for(self, outcome: Outcome) -> Self {
+    pub fn with_query_outcome(self, outcome: TextOutcome) -> Self {
         Self { outcome, ..self }
     }
 
@@ -196,7 +196,7 @@ impl Fusion {
 
     /// Returns [`Fusion::score`], minus [`OPPOSED_PENALTY`] if the candidate's outcome is the opposite of the query's.
     #[must_use]
-    pub fn score_with(&self, similarity: f32, words: f32, outcome: Outcome) -> f32 {
+    pub fn score_with(&self, similarity: f32, words: f32, outcome: TextOutcome) -> f32 {
         let penalty = if self.outcome.is_opposed(outcome) { OPPOSED_PENALTY } else { 0.0 };
         self.score(similarity, words) - penalty
     }
@@ -222,9 +222,9 @@ mod tests {
             ("pod is not ready", "pod is ready", 0.898, 0.58, "pod not ready: containers with unready status", 0.762, 0.56),
             ("connection refused", "Successfully connected to database", 0.793, 0.23, "connect to 192.0.2.1:5432 failed: refused", 0.696, 0.37),
         ] {
-            let fusion = Fusion::new(1.0).asking_for(Outcome::of(asked));
-            let opposite_score = fusion.score_with(cosine, words, Outcome::of(opposite));
-            let wanted_score = fusion.score_with(wanted_cosine, wanted_words, Outcome::of(wanted));
+            let fusion = Fusion::new(1.0).with_query_outcome(TextOutcome::of(asked));
+            let opposite_score = fusion.score_with(cosine, words, TextOutcome::of(opposite));
+            let wanted_score = fusion.score_with(wanted_cosine, wanted_words, TextOutcome::of(wanted));
             assert!(wanted_score > opposite_score, "{asked}: {wanted} has {wanted_score}, {opposite} has {opposite_score}");
         }
     }
@@ -244,7 +244,7 @@ mod tests {
         for bound in odd {
             for words in odd {
                 for similarity in [-1.0, 0.0, 1.0, f32::NAN] {
-                    let score = Fusion::new(bound).asking_for(Outcome::Success).score_with(similarity, words, Outcome::Failure);
+                    let score = Fusion::new(bound).with_query_outcome(TextOutcome::Success).score_with(similarity, words, TextOutcome::Failure);
                     assert!((-1.0 - OPPOSED_PENALTY..=1.0).contains(&score), "{score} of {bound} {words} {similarity}");
                 }
             }
@@ -256,23 +256,23 @@ mod tests {
         let fusion = Fusion::with_weight(10.0, 0.5);
         assert_eq!(fusion.words_part(5.0), 0.25);
         assert_eq!(fusion.words_part(99.0), 0.5);
-        assert_eq!(fusion.score_with(1.0, 10.0, Outcome::Failure), 1.0);
+        assert_eq!(fusion.score_with(1.0, 10.0, TextOutcome::Failure), 1.0);
     }
 
     #[test]
     fn outcomes_are_read_from_plain_words() {
         assert!(FAILURE.is_sorted() && SUCCESS.is_sorted());
-        assert!(FAILURE.iter().chain(&SUCCESS).all(|word| Outcome::of(&word.to_uppercase()) != Outcome::Open));
+        assert!(FAILURE.iter().chain(&SUCCESS).all(|word| TextOutcome::of(&word.to_uppercase()) != TextOutcome::Open));
         for (text, outcome) in [
-            ("", Outcome::Open),
-            ("GET /index.html 200", Outcome::Open),
-            ("Auth event: login_FAILED", Outcome::Failure),
-            ("probe is not ready", Outcome::Failure),
-            ("Finished in 3 ms", Outcome::Success),
-            ("readyState größe", Outcome::Open),
+            ("", TextOutcome::Open),
+            ("GET /index.html 200", TextOutcome::Open),
+            ("Auth event: login_FAILED", TextOutcome::Failure),
+            ("probe is not ready", TextOutcome::Failure),
+            ("Finished in 3 ms", TextOutcome::Success),
+            ("readyState größe", TextOutcome::Open),
         ] {
-            assert_eq!(Outcome::of(text), outcome, "{text:?}");
+            assert_eq!(TextOutcome::of(text), outcome, "{text:?}");
         }
-        assert!(Outcome::Success.is_opposed(Outcome::Failure) && !Outcome::Open.is_opposed(Outcome::Failure));
+        assert!(TextOutcome::Success.is_opposed(TextOutcome::Failure) && !TextOutcome::Open.is_opposed(TextOutcome::Failure));
     }
 }

@@ -1,8 +1,8 @@
 //! Vector indexes over rows: exact scan and HNSW behind one staged trait.
 //!
 //! - [`Vectors`]: validated vectors in memory. They can be searched exactly, written as an index, or merged from several indexes.
-//! - [`write()`]: serializes a set as an index ([`write_exact`], [`write_hnsw`]); [`Open`] and [`open_bytes`] open one.
-//! - [`VectorIndex`]: starts a [`Search`], which requests byte ranges until it is [done](Step::Done); the caller fetches them.
+//! - [`write()`]: serializes a set as an index ([`write_exact`], [`write_hnsw`]); [`IndexOpener`] and [`open_bytes`] open one.
+//! - [`VectorIndex`]: starts a [`Search`], which requests byte ranges until it is [done](VectorSearchStep::Done); the caller fetches them.
 //! - [`plan`](plan::plan): chooses a search strategy and gives the reason.
 //! - [`merge`]: combines several indexes into one set.
 //!
@@ -27,16 +27,16 @@ mod top;
 mod vectors;
 mod view;
 
-pub use error::{InputReason, VectorError};
+pub use error::{InvalidVectorReason, VectorError};
 pub use filter::Filter;
 pub use format::{ByteRange, IndexKind};
 pub use full::Precision;
 pub use graph::{BuildOptions, DEGREE_MAX};
 pub use index::{
-    ExactIndex, GRAPH_ROWS_MIN, HnswIndex, MergeInput, Open, OpenStep, Residence, VectorIndex, merge, open_bytes, write, write_exact, write_hnsw,
+    ExactIndex, GRAPH_ROWS_MIN, HnswIndex, MergeInput, IndexOpener, OpenStep, Residency, VectorIndex, merge, open_bytes, write, write_exact, write_hnsw,
 };
-pub use plan::{Plan, Strategy};
-pub use request::{Answer, Hit, Request, Work};
-pub use search::{CodeTable, Cutoff, Search, Shortlist, Step, run};
+pub use plan::{VectorPlan, Strategy};
+pub use request::{VectorSearchResult, Hit, VectorIndexRequest, VectorSearchStats};
+pub use search::{CodeTable, Cutoff, Search, Shortlist, VectorSearchStep, run};
 pub use space::{DIMENSION_MAX, Metric, SOURCE_BYTES_MAX, VectorSpace};
 pub use vectors::{ROWS_MAX, Vectors};

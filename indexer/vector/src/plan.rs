@@ -64,7 +64,7 @@ pub struct PlanInput {
 
 /// A search plan.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Plan {
+pub struct VectorPlan {
     /// The chosen strategy.
     pub strategy: Strategy,
     /// A human-readable reason.
@@ -122,9 +122,9 @@ fn graph_ns(input: &PlanInput) -> f64 {
 
 /// Chooses a strategy.
 #[must_use]
-pub fn plan(input: &PlanInput) -> Plan {
+pub fn plan(input: &PlanInput) -> VectorPlan {
     let PlanInput { rows, selected, .. } = *input;
-    let made = |strategy, ns: f64, reason: String| Plan { strategy, reason, estimate_us: (ns / 1e3).ceil() as u64 };
+    let made = |strategy, ns: f64, reason: String| VectorPlan { strategy, reason, estimate_us: (ns / 1e3).ceil() as u64 };
     if selected == 0 {
         return made(Strategy::Empty, 0.0, format!("the filter matches none of {rows} rows"));
     }

@@ -1,11 +1,11 @@
 //! Search requests and results.
 
 use crate::filter::Filter;
-use crate::plan::{Plan, Strategy};
+use crate::plan::{VectorPlan, Strategy};
 
 /// A search for the nearest rows, the rows within a distance, or the nearest of those.
 #[derive(Clone, Copy, Debug)]
-pub struct Request<'a> {
+pub struct VectorIndexRequest<'a> {
     /// The query vector, in the index's dimension.
     pub vector: &'a [f32],
     /// The rows that may be returned.
@@ -22,7 +22,7 @@ pub struct Request<'a> {
     pub strategy: Option<Strategy>,
 }
 
-impl<'a> Request<'a> {
+impl<'a> VectorIndexRequest<'a> {
     /// Creates an unfiltered request for the `limit` nearest rows.
     #[must_use]
     pub const fn nearest(vector: &'a [f32], limit: usize) -> Self {
@@ -41,20 +41,20 @@ pub struct Hit {
 
 /// The result of a search.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Answer {
+pub struct VectorSearchResult {
     /// Nearest first; ties put the later row first.
     pub hits: Vec<Hit>,
     /// The number of matching rows, if requested.
     pub count: Option<u64>,
     /// The plan that was used.
-    pub plan: Plan,
+    pub plan: VectorPlan,
     /// The work that was done.
-    pub work: Work,
+    pub work: VectorSearchStats,
 }
 
 /// Statistics about a search.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Work {
+pub struct VectorSearchStats {
     /// Rows whose codes were scanned sequentially.
     pub rows_scanned: u64,
     /// Rows visited in the graph.

@@ -1,6 +1,6 @@
 //! Vector spaces. Vectors are comparable only if they share a namespace, source, dimension and metric.
 
-use crate::error::{InputReason, VectorError};
+use crate::error::{InvalidVectorReason, VectorError};
 use siltstone_core::NamespaceId;
 use std::fmt;
 
@@ -118,25 +118,25 @@ impl VectorSpace {
     }
 
     /// Validates a vector and returns its length.
-    pub(crate) fn check(&self, vector: &[f32]) -> Result<f32, InputReason> {
+    pub(crate) fn check(&self, vector: &[f32]) -> Result<f32, InvalidVectorReason> {
         if vector.len() != self.dimension {
-            return Err(InputReason::Dimension { got: vector.len(), expected: self.dimension });
+            return Err(InvalidVectorReason::Dimension { got: vector.len(), expected: self.dimension });
         }
         if let Some(element) = vector.iter().position(|element| !element.is_finite()) {
-            return Err(InputReason::NotFinite { element });
+            return Err(InvalidVectorReason::NotFinite { element });
         }
         let squared: f64 = vector.iter().map(|element| f64::from(*element) * f64::from(*element)).sum();
         // Multiply by four, because the squared distance between two vectors must also be finite.
         if !(squared as f32 * 4.0).is_finite() {
-            return Err(InputReason::Length);
+            return Err(InvalidVectorReason::Length);
         }
         if self.metric == Metric::Cosine {
             if vector.iter().all(|element| *element == 0.0) {
-                return Err(InputReason::Zero);
+                return Err(InvalidVectorReason::Zero);
             }
             // A reciprocal must be finite.
             if squared < f64::from(f32::MIN_POSITIVE) {
-                return Err(InputReason::Length);
+                return Err(InvalidVectorReason::Length);
             }
         }
         Ok(squared.sqrt() as f32)

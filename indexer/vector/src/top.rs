@@ -32,12 +32,12 @@ impl Eq for Scored {}
 
 /// The `limit` best rows that were offered.
 #[derive(Clone, Debug)]
-pub(crate) struct Top {
+pub(crate) struct TopScoredRows {
     limit: usize,
     heap: BinaryHeap<Scored>,
 }
 
-impl Top {
+impl TopScoredRows {
     pub(crate) const fn new(limit: usize) -> Self {
         Self { limit, heap: BinaryHeap::new() }
     }

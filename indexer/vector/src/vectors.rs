@@ -1,7 +1,7 @@
 //! Validated and quantized vectors in memory. Indexes are written from them, and live rows are searched in them.
 
 use crate::codes::{CodedQuery, Codes};
-use crate::error::{InputReason, VectorError};
+use crate::error::{InvalidVectorReason, VectorError};
 use crate::full::{self, FullVectors, Precision};
 use crate::space::VectorSpace;
 
@@ -92,6 +92,6 @@ impl Vectors {
 /// Validates and quantizes a query vector.
 pub(crate) fn coded_query(space: &VectorSpace, vector: &[f32]) -> Result<CodedQuery, VectorError> {
     // Metrics other than cosine accept a zero query, for which their distances are well defined.
-    let length = space.check(vector).map_err(|reason: InputReason| VectorError::Query { reason })?;
+    let length = space.check(vector).map_err(|reason: InvalidVectorReason| VectorError::Query { reason })?;
     Ok(CodedQuery::new(space, vector, length))
 }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 /// Borrowed vectors. Parts that are `None` must be fetched.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct View<'a> {
+pub(crate) struct VectorsView<'a> {
     pub(crate) space: &'a VectorSpace,
     pub(crate) rows: u32,
     pub(crate) precision: Precision,
@@ -26,7 +26,7 @@ pub(crate) enum FullView<'a> {
     Stored,
 }
 
-impl<'a> View<'a> {
+impl<'a> VectorsView<'a> {
     pub(crate) fn of_vectors(set: &'a Vectors) -> Self {
         Self {
             space: set.space(),

@@ -4,7 +4,7 @@ use crate::common::{Random, ask, set};
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
 use siltstone_vector::{
-    BuildOptions, Filter, Metric, Open, OpenStep, Request, Residence, Strategy, VectorError, open_bytes, write_exact, write_hnsw,
+    BuildOptions, Filter, Metric, IndexOpener, OpenStep, VectorIndexRequest, Residency, Strategy, VectorError, open_bytes, write_exact, write_hnsw,
 };
 
 const DIMENSION: usize = 5;
@@ -18,14 +18,14 @@ fn sample() -> Vec<u8> {
 }
 
 /// Opens the index and runs every kind of query. Only corruption may cause an error.
-fn use_all(bytes: &Bytes, residence: Residence) -> Result<(), VectorError> {
+fn use_all(bytes: &Bytes, residence: Residency) -> Result<(), VectorError> {
     let index = open_bytes(bytes, residence)?;
     let rows = [1, 5, 30, 59, 70_000];
     for strategy in [None, Some(Strategy::GraphUnderBitmap), Some(Strategy::GraphThenCheck), Some(Strategy::ExactAll)] {
         for (filter, within, count) in
             [(Filter::All, None, false), (Filter::Rows(&rows), Some(2.0), false), (Filter::All, Some(2.0), strategy.is_none())]
         {
-            let request = Request { filter, within, count, strategy, ..Request::nearest(&[0.5, -0.5, 0.25, 1.0, 0.0], 7) };
+            let request = VectorIndexRequest { filter, within, count, strategy, ..VectorIndexRequest::nearest(&[0.5, -0.5, 0.25, 1.0, 0.0], 7) };
             match ask(index.as_ref(), bytes, &request) {
                 // The corruption may have removed the graph.
                 Err(VectorError::Request { .. } | VectorError::Query { .. }) | Ok(_) => {}
@@ -43,7 +43,7 @@ fn use_all(bytes: &Bytes, residence: Residence) -> Result<(), VectorError> {
 #[test]
 fn every_flipped_byte_is_found() {
     let sound = sample();
-    for residence in [Residence::ALL, Residence::CODES, Residence::HEAD] {
+    for residence in [Residency::ALL, Residency::CODES, Residency::HEAD] {
         use_all(&Bytes::from(sound.clone()), residence).expect("the sound index is read");
         for at in 0..sound.len() {
             let mut bytes = sound.clone();
@@ -58,12 +58,12 @@ fn every_flipped_byte_is_found() {
 fn every_cut_is_found() {
     let sound = sample();
     for length in 0..sound.len() {
-        let error = use_all(&Bytes::copy_from_slice(&sound[..length]), Residence::ALL).expect_err("a cut index");
+        let error = use_all(&Bytes::copy_from_slice(&sound[..length]), Residency::ALL).expect_err("a cut index");
         assert_eq!(error.kind(), ErrorKind::Corrupt, "{length} bytes: {error}");
     }
     let mut longer = sound;
     longer.push(0);
-    assert_eq!(use_all(&Bytes::from(longer), Residence::ALL).expect_err("a byte too many").kind(), ErrorKind::Corrupt);
+    assert_eq!(use_all(&Bytes::from(longer), Residency::ALL).expect_err("a byte too many").kind(), ErrorKind::Corrupt);
 }
 
 fn u32_at(bytes: &[u8], at: usize) -> usize {
@@ -106,7 +106,7 @@ fn wrong_content_under_sound_checksums_never_panics() {
             }
         }
         reseal(&mut bytes);
-        errors += usize::from(use_all(&Bytes::from(bytes), [Residence::ALL, Residence::HEAD][round % 2]).is_err());
+        errors += usize::from(use_all(&Bytes::from(bytes), [Residency::ALL, Residency::HEAD][round % 2]).is_err());
     }
     assert!(errors > rounds / 30, "{errors}");
 }
@@ -114,13 +114,13 @@ fn wrong_content_under_sound_checksums_never_panics() {
 #[test]
 fn bytes_that_were_not_named_are_refused() {
     let bytes = Bytes::from(write_exact(&set(DIMENSION, Metric::L2, &Random(7).vectors(200, DIMENSION))));
-    let mut open = Open::new(bytes.len() as u64, Residence::HEAD);
+    let mut open = IndexOpener::new(bytes.len() as u64, Residency::HEAD);
     assert!(matches!(open.advance(&[Bytes::new()]), Err(VectorError::Fetched { .. })));
-    let mut open = Open::new(bytes.len() as u64, Residence::HEAD);
+    let mut open = IndexOpener::new(bytes.len() as u64, Residency::HEAD);
     let Ok(OpenStep::Fetch(_)) = open.advance(&[]) else { panic!("the head is named") };
     assert!(matches!(open.advance(&[bytes.slice(0..3)]), Err(VectorError::Fetched { .. })));
-    let index = open_bytes(&bytes, Residence::HEAD).expect("an index");
-    let mut search = index.search(&Request::nearest(&[1.0; DIMENSION], 3)).expect("a search");
+    let index = open_bytes(&bytes, Residency::HEAD).expect("an index");
+    let mut search = index.search(&VectorIndexRequest::nearest(&[1.0; DIMENSION], 3)).expect("a search");
     search.advance(&[]).expect("ranges");
     assert!(matches!(search.advance(&[]), Err(VectorError::Fetched { .. })));
     assert!(matches!(search.advance(&[]), Err(VectorError::Fetched { .. })), "a search that failed is over");
@@ -132,8 +132,8 @@ fn bytes_that_were_not_named_are_refused() {
 fn an_index_of_no_rows_is_read_and_finds_none() {
     for bytes in [write_exact(&set(3, Metric::Cosine, &[])), write_hnsw(&set(3, Metric::Cosine, &[]), &BuildOptions::default())] {
         let bytes = Bytes::from(bytes);
-        let index = open_bytes(&bytes, Residence::HEAD).expect("an index");
-        let answer = ask(index.as_ref(), &bytes, &Request { count: true, ..Request::nearest(&[1.0, 0.0, 0.0], 3) }).expect("an answer");
+        let index = open_bytes(&bytes, Residency::HEAD).expect("an index");
+        let answer = ask(index.as_ref(), &bytes, &VectorIndexRequest { count: true, ..VectorIndexRequest::nearest(&[1.0, 0.0, 0.0], 3) }).expect("an answer");
         assert_eq!((answer.hits.len(), answer.count, answer.plan.strategy), (0, Some(0), Strategy::Empty));
     }
 }

@@ -6,13 +6,13 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use siltstone_core::bitmap::RowSet;
 use siltstone_vector::{
-    Answer, Filter, InputReason, Metric, Precision, Request, Residence, Strategy as Way, VectorError, Vectors, open_bytes, write_exact,
+    VectorSearchResult, Filter, InvalidVectorReason, Metric, Precision, VectorIndexRequest, Residency, Strategy as Way, VectorError, Vectors, open_bytes, write_exact,
 };
 
 const METRICS: [Metric; 3] = [Metric::Cosine, Metric::InnerProduct, Metric::L2];
 
 /// Checks a result row by row: the distances are right, no clearly nearer row is missing, and the count matches the oracle's.
-fn check(vectors: &[Vec<f32>], metric: Metric, request: &Request<'_>, chosen: Option<&[u32]>, answer: &Answer) {
+fn check(vectors: &[Vec<f32>], metric: Metric, request: &VectorIndexRequest<'_>, chosen: Option<&[u32]>, answer: &VectorSearchResult) {
     let rows: Vec<u32> = chosen.map_or_else(|| (0..vectors.len() as u32).collect(), <[u32]>::to_vec);
     let mut truth: Vec<(f64, u32)> = rows.iter().map(|row| (distance(metric, request.vector, &vectors[*row as usize]), *row)).collect();
     truth.sort_by(|a, b| a.0.total_cmp(&b.0).then(b.1.cmp(&a.1)));
@@ -47,7 +47,7 @@ fn every_way_to_ask_finds_what_the_referee_finds() {
             let vectors = random.vectors(count, dimension);
             let set = set(dimension, metric, &vectors);
             let bytes = Bytes::from(write_exact(&set));
-            let indexes = [Residence::ALL, Residence::CODES, Residence::HEAD].map(|residence| open_bytes(&bytes, residence).expect("an index"));
+            let indexes = [Residency::ALL, Residency::CODES, Residency::HEAD].map(|residence| open_bytes(&bytes, residence).expect("an index"));
             let filters =
                 [None, Some(rows_where(count as u32, |row| row % 2 == 1)), Some(rows_where(count as u32, |row| row % 97 == 5)), Some(vec![])];
             for chosen in &filters {
@@ -59,7 +59,7 @@ fn every_way_to_ask_finds_what_the_referee_finds() {
                         [(10, None, false), (10, Some(middle), true), (0, Some(middle), true), (5, None, true), (4_000, Some(middle), false)]
                     {
                         let filter = filter(chosen.as_deref());
-                        let request = Request { filter, within, count, ..Request::nearest(vector, limit) };
+                        let request = VectorIndexRequest { filter, within, count, ..VectorIndexRequest::nearest(vector, limit) };
                         let live = set.search(&request).expect("an answer");
                         check(&vectors, metric, &request, chosen.as_deref(), &live);
                         for index in &indexes {
@@ -78,7 +78,7 @@ fn codes_spare_most_full_vectors() {
     let mut random = Random(2);
     let vectors = random.vectors(20_000, 128);
     let set = set(128, Metric::Cosine, &vectors);
-    let answer = set.search(&Request::nearest(&vectors[17], 10)).expect("an answer");
+    let answer = set.search(&VectorIndexRequest::nearest(&vectors[17], 10)).expect("an answer");
     assert_eq!(answer.work.rows_scanned, 20_000);
     assert!(answer.work.rows_scored < 400, "{:?}", answer.work);
 }
@@ -86,7 +86,7 @@ fn codes_spare_most_full_vectors() {
 #[test]
 fn equal_vectors_come_latest_first() {
     let set = set(4, Metric::Cosine, &vec![vec![1.0, 2.0, 3.0, 4.0]; 500]);
-    let answer = set.search(&Request::nearest(&[1.0, 2.0, 3.0, 4.0], 3)).expect("an answer");
+    let answer = set.search(&VectorIndexRequest::nearest(&[1.0, 2.0, 3.0, 4.0], 3)).expect("an answer");
     assert_eq!(answer.hits.iter().map(|hit| hit.row).collect::<Vec<_>>(), [499, 498, 497]);
 }
 
@@ -98,8 +98,8 @@ fn a_set_of_rows_filters_as_its_list_does() {
     for step in [2, 300] {
         let chosen = rows_where(5_000, |row| row % step == 1);
         let rows = RowSet::from_sorted(chosen.iter().map(|row| u64::from(*row))).expect("rows");
-        let by_list = set.search(&Request { filter: Filter::Rows(&chosen), ..Request::nearest(&vectors[3], 20) }).expect("an answer");
-        let by_set = set.search(&Request { filter: Filter::Set(&rows), ..Request::nearest(&vectors[3], 20) }).expect("an answer");
+        let by_list = set.search(&VectorIndexRequest { filter: Filter::Rows(&chosen), ..VectorIndexRequest::nearest(&vectors[3], 20) }).expect("an answer");
+        let by_set = set.search(&VectorIndexRequest { filter: Filter::Set(&rows), ..VectorIndexRequest::nearest(&vectors[3], 20) }).expect("an answer");
         assert_eq!(by_list, by_set);
     }
 }
@@ -109,15 +109,15 @@ fn what_cannot_be_compared_is_refused_with_its_place() {
     let mut set = Vectors::new(common::space(3, Metric::Cosine));
     set.push(&[1.0, 0.0, 0.0]).expect("a vector");
     for (vector, expected) in [
-        (vec![1.0, 2.0], InputReason::Dimension { got: 2, expected: 3 }),
-        (vec![1.0, f32::NAN, 2.0], InputReason::NotFinite { element: 1 }),
-        (vec![1.0, 0.0, f32::NEG_INFINITY], InputReason::NotFinite { element: 2 }),
-        (vec![0.0, -0.0, 0.0], InputReason::Zero),
-        (vec![1e-30, 0.0, 0.0], InputReason::Length),
-        (vec![3e38, 3e38, 0.0], InputReason::Length),
+        (vec![1.0, 2.0], InvalidVectorReason::Dimension { got: 2, expected: 3 }),
+        (vec![1.0, f32::NAN, 2.0], InvalidVectorReason::NotFinite { element: 1 }),
+        (vec![1.0, 0.0, f32::NEG_INFINITY], InvalidVectorReason::NotFinite { element: 2 }),
+        (vec![0.0, -0.0, 0.0], InvalidVectorReason::Zero),
+        (vec![1e-30, 0.0, 0.0], InvalidVectorReason::Length),
+        (vec![3e38, 3e38, 0.0], InvalidVectorReason::Length),
     ] {
         assert_eq!(set.push(&vector), Err(VectorError::Input { row: 1, reason: expected }));
-        assert_eq!(set.search(&Request::nearest(&vector, 1)), Err(VectorError::Query { reason: expected }));
+        assert_eq!(set.search(&VectorIndexRequest::nearest(&vector, 1)), Err(VectorError::Query { reason: expected }));
     }
     assert_eq!((set.len(), set.push(&[0.0, 1.0, 0.0])), (1, Ok(1)));
     let mut set = Vectors::new(common::space(2, Metric::L2));
@@ -139,9 +139,9 @@ fn halves_are_kept_as_halves_and_anything_else_as_it_is() {
 #[test]
 fn a_graph_that_is_not_there_is_an_error() {
     let set = set(2, Metric::L2, &[vec![1.0, 2.0]]);
-    let request = Request { strategy: Some(Way::GraphUnderBitmap), ..Request::nearest(&[1.0, 1.0], 1) };
+    let request = VectorIndexRequest { strategy: Some(Way::GraphUnderBitmap), ..VectorIndexRequest::nearest(&[1.0, 1.0], 1) };
     assert!(matches!(set.search(&request), Err(VectorError::Request { .. })));
-    assert!(matches!(set.search(&Request { within: Some(f32::NAN), ..Request::nearest(&[1.0, 1.0], 1) }), Err(VectorError::Request { .. })));
+    assert!(matches!(set.search(&VectorIndexRequest { within: Some(f32::NAN), ..VectorIndexRequest::nearest(&[1.0, 1.0], 1) }), Err(VectorError::Request { .. })));
 }
 
 proptest! {
@@ -157,7 +157,7 @@ proptest! {
         let metric = METRICS[which];
         let set = set(dimension, metric, &vectors);
         let query = &vectors[count / 2];
-        let answer = set.search(&Request::nearest(query, limit)).expect("an answer");
+        let answer = set.search(&VectorIndexRequest::nearest(query, limit)).expect("an answer");
         let mut truth: Vec<f64> = vectors.iter().map(|vector| distance(metric, query, vector)).collect();
         truth.sort_by(f64::total_cmp);
         let size = match metric { Metric::Cosine => 1.0, Metric::InnerProduct => truth[0].abs(), Metric::L2 => f64::from(scale) * 12.0 };

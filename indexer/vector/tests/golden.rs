@@ -2,7 +2,7 @@
 
 use crate::common::{Random, ask, set};
 use bytes::Bytes;
-use siltstone_vector::{BuildOptions, IndexKind, Metric, Precision, Request, Residence, Strategy, Vectors, open_bytes, write_exact, write_hnsw};
+use siltstone_vector::{BuildOptions, IndexKind, Metric, Precision, VectorIndexRequest, Residency, Strategy, Vectors, open_bytes, write_exact, write_hnsw};
 use std::path::PathBuf;
 
 const DIMENSION: usize = 20;
@@ -21,17 +21,17 @@ fn read(name: &str, written: &[u8]) -> Bytes {
 }
 
 fn check(bytes: &Bytes, set: &Vectors, kind: IndexKind) {
-    let index = open_bytes(bytes, Residence::HEAD).expect("an index");
+    let index = open_bytes(bytes, Residency::HEAD).expect("an index");
     assert_eq!((index.space(), index.rows(), index.kind(), index.precision()), (set.space(), 150, kind, Precision::Single));
     for row in [0, 77, 149] {
         let fetched = index.vector_range(row).map(|range| bytes.slice(range.start as usize..range.end as usize));
         assert_eq!(Some(index.vector(row, fetched.as_ref()).expect("a vector")), set.vector(row));
         let query = set.vector(row).expect("a vector");
-        let request = Request::nearest(&query, 5);
+        let request = VectorIndexRequest::nearest(&query, 5);
         let expected = set.search(&request).expect("an answer");
         assert_eq!(ask(index.as_ref(), bytes, &request).expect("an answer").hits, expected.hits);
         if kind == IndexKind::Hnsw {
-            let forced = Request { strategy: Some(Strategy::GraphUnderBitmap), ..request };
+            let forced = VectorIndexRequest { strategy: Some(Strategy::GraphUnderBitmap), ..request };
             assert_eq!(ask(index.as_ref(), bytes, &forced).expect("an answer").hits, expected.hits);
         }
     }

@@ -5,7 +5,7 @@ use crate::common::{Random, ask, filter, set};
 use bytes::Bytes;
 use siltstone_embedder::{Embedder, StaticModel};
 use siltstone_testkit::{Line, halves, own_lines, real_lines, singles};
-use siltstone_vector::{BuildOptions, Metric, Request, Residence, Strategy, open_bytes, write_hnsw};
+use siltstone_vector::{BuildOptions, Metric, VectorIndexRequest, Residency, Strategy, open_bytes, write_hnsw};
 
 const LIMIT: usize = 10;
 /// The required recall.
@@ -61,7 +61,7 @@ fn check(corpus: &Corpus) {
     assert_eq!(lines.len(), vectors.len());
     let set = set(vectors[0].len(), Metric::Cosine, vectors);
     let bytes = Bytes::from(write_hnsw(&set, &BuildOptions { threads: 2, ..BuildOptions::default() }));
-    let index = open_bytes(&bytes, Residence::ALL).expect("an index");
+    let index = open_bytes(&bytes, Residency::ALL).expect("an index");
     println!("{} bytes a vector stored, {} in memory", bytes.len() / vectors.len(), index.memory_bytes() / vectors.len());
 
     let namespace = |line: &Line| line.namespace.clone();
@@ -84,14 +84,14 @@ fn check(corpus: &Corpus) {
         let step = if rows < vectors.len() / 50 { 4 } else { 1 };
         let asked = queries.iter().enumerate().step_by(step);
         for (number, query) in asked.clone() {
-            let request = Request { filter, ..Request::nearest(query, LIMIT) };
+            let request = VectorIndexRequest { filter, ..VectorIndexRequest::nearest(query, LIMIT) };
             let exact = set.search(&request).expect("an answer");
             let worst = exact.hits.last().expect("a hit").distance;
             if let Some(known) = known.as_ref().filter(|_| rows == vectors.len()) {
                 assert!((1.0 - worst - known[number]).abs() <= ROUNDED, "query {number}: {worst}");
             }
             for (strategy, hits) in [Some(Strategy::GraphUnderBitmap), None].into_iter().zip(&mut hits) {
-                let answer = ask(index.as_ref(), &bytes, &Request { strategy, ..request }).expect("an answer");
+                let answer = ask(index.as_ref(), &bytes, &VectorIndexRequest { strategy, ..request }).expect("an answer");
                 assert_eq!(answer.hits.len(), exact.hits.len());
                 *hits += answer.hits.iter().filter(|hit| hit.distance <= worst + TOLERANCE).count();
                 plan = Some(answer.plan);

@@ -1,7 +1,7 @@
 //! The `MetadataClient` trait.
 
 use crate::ClientError;
-use crate::lease::{LEASE, Renewal};
+use crate::lease::{LEASE, LeaseRenewal};
 use async_trait::async_trait;
 use siltstone_core::{CommitIndex, CommitToken, Epoch, Incarnation};
 use siltstone_format::{
@@ -36,8 +36,8 @@ pub trait MetadataClient: Send + Sync + 'static {
     ///
     /// # Errors
     /// After an error such as [`ClientError::Unavailable`], it is unknown whether the leases were renewed. Retry the call.
-    async fn renew(&self, epochs: &[Epoch]) -> Result<Renewal, ClientError> {
-        Ok(Renewal::of(&self.manifest(), epochs, LEASE))
+    async fn renew(&self, epochs: &[Epoch]) -> Result<LeaseRenewal, ClientError> {
+        Ok(LeaseRenewal::of(&self.manifest(), epochs, LEASE))
     }
 
     /// Returns the time since the group last confirmed that [`manifest`](Self::manifest) is current. The default is for an in-process group.

@@ -3,7 +3,7 @@
 //! Not handled here: reacting to an ended epoch (the holder registers again when it has work), and lease expiry (the leader tracks it).
 
 use crate::lease::{LEASE, RENEWALS_A_LEASE};
-use crate::{MetadataClient, Renewal};
+use crate::{MetadataClient, LeaseRenewal};
 use parking_lot::Mutex;
 use siltstone_core::Epoch;
 use std::collections::BTreeMap;
@@ -90,7 +90,7 @@ async fn renew_all(metadata: Arc<dyn MetadataClient>, held: Arc<Held>) {
         let renewed = timeout(third, metadata.renew(&epochs)).await;
         next = SOON.min(third);
         match renewed {
-            Ok(Ok(Renewal { over, lease })) => {
+            Ok(Ok(LeaseRenewal { over, lease })) => {
                 third = (lease / RENEWALS_A_LEASE).max(Duration::from_millis(1));
                 next = third;
                 let held = held.lock();

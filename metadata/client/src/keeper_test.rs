@@ -35,13 +35,13 @@ impl MetadataClient for Group {
         unreachable!("a keeper reads nothing")
     }
 
-    async fn renew(&self, epochs: &[Epoch]) -> Result<Renewal, ClientError> {
+    async fn renew(&self, epochs: &[Epoch]) -> Result<LeaseRenewal, ClientError> {
         if self.fails.load(Ordering::Acquire) {
             std::future::pending::<()>().await;
         }
         self.renewed.lock().push((self.begun.elapsed(), epochs.to_vec()));
         let over = self.over.lock().iter().filter(|epoch| epochs.contains(epoch)).copied().collect();
-        Ok(Renewal { over, lease: Duration::from_secs(3) })
+        Ok(LeaseRenewal { over, lease: Duration::from_secs(3) })
     }
 }
 

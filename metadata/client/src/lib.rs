@@ -19,5 +19,5 @@ mod typed;
 pub use client::MetadataClient;
 pub use error::ClientError;
 pub use keeper::{EpochKeeper, HeldEpoch};
-pub use lease::{LEASE, Renewal};
+pub use lease::{LEASE, LeaseRenewal};
 pub use typed::MetadataClientExt;

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 /// A fault to inject into a proposal.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
-pub enum Fault {
+pub enum ProposalFault {
     /// No fault.
     #[default]
     None,
@@ -38,7 +38,7 @@ pub struct LocalMetadata {
 struct State {
     machine: Machine,
     late: Vec<Command>,
-    faults: Box<dyn FnMut(&CommandBody) -> Fault + Send>,
+    faults: Box<dyn FnMut(&CommandBody) -> ProposalFault + Send>,
 }
 
 impl LocalMetadata {
@@ -55,11 +55,11 @@ impl LocalMetadata {
     #[must_use]
     pub fn with_machine(machine: Machine, clock: Arc<dyn Clock>) -> Self {
         let manifests = watch::Sender::new(machine.manifest().clone());
-        Self { clock, state: Mutex::new(State { machine, late: Vec::new(), faults: Box::new(|_| Fault::None) }), manifests }
+        Self { clock, state: Mutex::new(State { machine, late: Vec::new(), faults: Box::new(|_| ProposalFault::None) }), manifests }
     }
 
     /// Sets the function that selects the fault for each later proposal.
-    pub fn set_faults(&self, faults: impl FnMut(&CommandBody) -> Fault + Send + 'static) {
+    pub fn set_faults(&self, faults: impl FnMut(&CommandBody) -> ProposalFault + Send + 'static) {
         self.state.lock().faults = Box::new(faults);
     }
 
@@ -100,14 +100,14 @@ impl MetadataClient for LocalMetadata {
         let mut state = self.state.lock();
         state.deliver_late(&self.manifests);
         match (state.faults)(&command.body) {
-            Fault::None => Ok(state.apply(&command, &self.manifests)),
-            Fault::Refused => Err(ClientError::Unavailable { reason: "injected: the command is rejected".to_owned() }),
-            Fault::RequestLost => Err(unknown("injected: the command is lost")),
-            Fault::ReplyLost => {
+            ProposalFault::None => Ok(state.apply(&command, &self.manifests)),
+            ProposalFault::Refused => Err(ClientError::Unavailable { reason: "injected: the command is rejected".to_owned() }),
+            ProposalFault::RequestLost => Err(unknown("injected: the command is lost")),
+            ProposalFault::ReplyLost => {
                 state.apply(&command, &self.manifests);
                 Err(unknown("injected: the reply is lost"))
             }
-            Fault::Late => {
+            ProposalFault::Late => {
                 state.late.push(command);
                 Err(unknown("injected: the command is late"))
             }

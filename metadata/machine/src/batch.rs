@@ -1,6 +1,6 @@
 //! Commits flushed batches and closes chunks.
 
-use super::draft::{self, Touched, check_range, invalid};
+use super::draft::{self, TouchedNamespaces, check_range, invalid};
 use super::retire;
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, Epoch, NamespaceId, WriterId, address::CHUNK_ID_MAX};
 use siltstone_format::{
@@ -26,7 +26,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitBatch) -> Result<Reply
         return Err(Rejection::IdNotAllocated { id: batch.id.0 });
     }
 
-    let mut touched = Touched::default();
+    let mut touched = TouchedNamespaces::default();
     let mut decided = BTreeMap::<(NamespaceId, &ClientKey), SliceOutcome>::new();
     let mut outcomes = Vec::with_capacity(commit.slices.len());
     for slice in &commit.slices {
@@ -61,7 +61,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitBatch) -> Result<Reply
 
 pub(super) fn close(draft: &mut Manifest, epoch: Epoch, chunks: &[ChunkId]) -> Result<Reply, Rejection> {
     let mut owner = draft::epoch(draft, epoch)?;
-    let mut touched = Touched::default();
+    let mut touched = TouchedNamespaces::default();
     for &chunk in chunks {
         let Some(&namespace) = owner.open_chunks.get(&chunk) else { continue };
         owner.open_chunks.remove_mut(&chunk);

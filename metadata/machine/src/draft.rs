@@ -39,9 +39,9 @@ pub(super) fn put_epoch(draft: &mut Manifest, epoch: Epoch, record: EpochRecord)
 
 /// Copies of the namespaces that a command modifies, written back together.
 #[derive(Default)]
-pub(super) struct Touched(BTreeMap<NamespaceId, NamespaceManifest>);
+pub(super) struct TouchedNamespaces(BTreeMap<NamespaceId, NamespaceManifest>);
 
-impl Touched {
+impl TouchedNamespaces {
     pub(super) fn namespace(&mut self, draft: &Manifest, id: NamespaceId) -> Result<&mut NamespaceManifest, Rejection> {
         match self.0.entry(id) {
             Entry::Occupied(found) => Ok(found.into_mut()),

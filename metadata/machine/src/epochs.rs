@@ -4,7 +4,7 @@ use super::{batch::close_chunk, draft};
 use siltstone_core::{ChunkId, Epoch, WriterId};
 use siltstone_format::{
     command::{ALLOCATION_MAX, NAME_LEN_MAX, Rejection, Reply},
-    manifest::{Counters, EpochOwner, EpochRecord, IdBlocks, Manifest, Map},
+    manifest::{IdCounters, EpochOwner, EpochRecord, IdBlocks, Manifest, Map},
 };
 use std::sync::Arc;
 
@@ -70,7 +70,7 @@ fn begin(draft: &mut Manifest, owner: EpochOwner) -> Result<Epoch, Rejection> {
 /// Ends a live epoch. Its open chunks are closed at their current length, and its unused ids are never reused.
 pub(super) fn end(draft: &mut Manifest, epoch: Epoch) -> Result<(), Rejection> {
     let record = draft::epoch(draft, epoch)?;
-    let mut touched = draft::Touched::default();
+    let mut touched = draft::TouchedNamespaces::default();
     for (&chunk, &namespace) in &record.open_chunks {
         close_chunk(touched.namespace(draft, namespace)?, chunk);
     }
@@ -84,7 +84,7 @@ pub(super) fn end(draft: &mut Manifest, epoch: Epoch) -> Result<(), Rejection> {
 }
 
 /// Takes `count` ids from a counter, without passing the end of the incarnation's lane (RA-1).
-fn take(draft: &mut Manifest, count: u32, what: &str, counter: impl Fn(&mut Counters) -> &mut u64) -> Result<u64, Rejection> {
+fn take(draft: &mut Manifest, count: u32, what: &str, counter: impl Fn(&mut IdCounters) -> &mut u64) -> Result<u64, Rejection> {
     if count == 0 || count > ALLOCATION_MAX {
         return Err(draft::invalid(format!("{count} ids were requested; the count must be 1 to {ALLOCATION_MAX}")));
     }

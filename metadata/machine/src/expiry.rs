@@ -4,19 +4,19 @@
 //! The retention setting is compared by the log index of its last change and is never parsed, because binaries of different versions must reach
 //! the same state. Not handled here: computing the cutoff, and splitting packs so that they expire as a whole (`siltstone-indexer`, `expire`).
 
-use super::draft::{Touched, invalid};
+use super::draft::{TouchedNamespaces, invalid};
 use super::retire;
 use siltstone_core::{ChunkId, CommitIndex, ObjectId};
 use siltstone_format::{
-    command::{CommitExpiry, EXPIRY_AGE_MS_MIN, ExpiryPart, Rejection, Reply},
-    manifest::{Manifest, NamespaceManifest, Totals, retention_key},
+    command::{CommitExpiry, EXPIRY_AGE_MS_MIN, NamespaceExpiry, Rejection, Reply},
+    manifest::{Manifest, NamespaceManifest, ManifestTotals, retention_key},
 };
 use std::collections::BTreeSet;
 
 const NS_PER_MS: i64 = 1_000_000;
 
 pub(super) fn commit(draft: &mut Manifest, commit: &CommitExpiry) -> Result<Reply, Rejection> {
-    let mut touched = Touched::default();
+    let mut touched = TouchedNamespaces::default();
     let mut released = Vec::new();
     let mut seen = BTreeSet::new();
     for part in &commit.parts {
@@ -38,7 +38,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitExpiry) -> Result<Repl
 }
 
 /// RT-1: an in-flight command must not remove entries after the retention was extended, and recent entries are never removed.
-fn check_age(draft: &Manifest, namespace: &NamespaceManifest, part: &ExpiryPart) -> Result<(), Rejection> {
+fn check_age(draft: &Manifest, namespace: &NamespaceManifest, part: &NamespaceExpiry) -> Result<(), Rejection> {
     for (of, expected) in [(Some(&*namespace.name), part.own_retention), (None, part.common_retention)] {
         let key = retention_key(of);
         let changed_at = draft.settings.get(key.as_str()).map_or(CommitIndex(0), |setting| setting.changed_at);
@@ -51,7 +51,7 @@ fn check_age(draft: &Manifest, namespace: &NamespaceManifest, part: &ExpiryPart)
 }
 
 /// Removes the packs and returns the ids of their chunks.
-fn remove_packs(namespace: &mut NamespaceManifest, part: &ExpiryPart, released: &mut Vec<ObjectId>) -> Result<BTreeSet<ChunkId>, Rejection> {
+fn remove_packs(namespace: &mut NamespaceManifest, part: &NamespaceExpiry, released: &mut Vec<ObjectId>) -> Result<BTreeSet<ChunkId>, Rejection> {
     let mut removed = BTreeSet::new();
     for &id in &part.packs {
         let pack = namespace.packs.get(&id).cloned().ok_or(Rejection::PackConflict { pack: id })?;
@@ -61,7 +61,7 @@ fn remove_packs(namespace: &mut NamespaceManifest, part: &ExpiryPart, released: 
         }
         removed.extend(pack.chunks.iter().map(|chunk| chunk.chunk));
         namespace.packs.remove_mut(&id);
-        namespace.totals.subtract(&Totals::of_pack(&pack));
+        namespace.totals.subtract(&ManifestTotals::of_pack(&pack));
         released.push(pack.object);
     }
     if removed.is_empty() { Err(invalid("an expiry must list at least one pack")) } else { Ok(removed) }
@@ -69,7 +69,7 @@ fn remove_packs(namespace: &mut NamespaceManifest, part: &ExpiryPart, released: 
 
 fn remove_segments(
     namespace: &mut NamespaceManifest,
-    part: &ExpiryPart,
+    part: &NamespaceExpiry,
     removed: &BTreeSet<ChunkId>,
     released: &mut Vec<ObjectId>,
 ) -> Result<(), Rejection> {
@@ -79,7 +79,7 @@ fn remove_segments(
             return Err(invalid(format!("segment {id} is removed, but its chunk {chunk} is not")));
         }
         namespace.segments.remove_mut(&id);
-        namespace.totals.subtract(&Totals::of_segment(&segment));
+        namespace.totals.subtract(&ManifestTotals::of_segment(&segment));
         released.push(segment.object);
     }
     check_none_stays(namespace.segments.values().flat_map(|segment| segment.chunks.iter()), removed)
@@ -87,7 +87,7 @@ fn remove_segments(
 
 fn remove_indexes(
     namespace: &mut NamespaceManifest,
-    part: &ExpiryPart,
+    part: &NamespaceExpiry,
     removed: &BTreeSet<ChunkId>,
     released: &mut Vec<ObjectId>,
 ) -> Result<(), Rejection> {
@@ -110,7 +110,7 @@ fn check_none_stays(mut staying: impl Iterator<Item = ChunkId>, removed: &BTreeS
 /// A namespace without rows has no patterns. Until then, pattern vectors are retained: they are small, and most patterns recur.
 fn remove_vectors(namespace: &mut NamespaceManifest, released: &mut Vec<ObjectId>) {
     for set in std::mem::take(&mut namespace.vectors).values() {
-        namespace.totals.subtract(&Totals::of_vectors(set));
+        namespace.totals.subtract(&ManifestTotals::of_vectors(set));
         released.push(set.object);
     }
 }

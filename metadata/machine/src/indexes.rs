@@ -1,11 +1,11 @@
 //! Declares vector fields, and adds and merges vector indexes by compare-and-swap. A chunk has at most one index per field, and a merge never
 //! loses a chunk.
 
-use super::draft::{Touched, invalid};
+use super::draft::{TouchedNamespaces, invalid};
 use super::parts;
 use siltstone_core::{ChunkId, NamespaceId, ObjectId};
 use siltstone_format::{
-    command::{CommitIndexes, IndexPart, Rejection, Reply},
+    command::{CommitIndexes, NamespaceIndexChange, Rejection, Reply},
     manifest::{Manifest, NamespaceManifest, VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX, VectorFieldRecord},
     vectors::DIMENSION_MAX,
 };
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 /// The first declaration wins. The reply contains the effective dimension.
 pub(super) fn declare(draft: &mut Manifest, namespace: NamespaceId, field: &str, dimension: u16) -> Result<Reply, Rejection> {
-    let mut touched = Touched::default();
+    let mut touched = TouchedNamespaces::default();
     let manifest = touched.namespace(draft, namespace)?;
     if let Some(known) = manifest.vector_fields.get(field) {
         return Ok(Reply::VectorField { dimension: known.dimension });
@@ -50,7 +50,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitIndexes) -> Result<Rep
     )
 }
 
-fn replace(namespace: &mut NamespaceManifest, part: &IndexPart, released: &mut Vec<ObjectId>) -> Result<(), Rejection> {
+fn replace(namespace: &mut NamespaceManifest, part: &NamespaceIndexChange, released: &mut Vec<ObjectId>) -> Result<(), Rejection> {
     let mut before = BTreeSet::<(String, ChunkId)>::new();
     let mut vectors = BTreeMap::<String, u64>::new();
     for &id in &part.indexes_in {

@@ -9,7 +9,7 @@ mod draft;
 mod epochs;
 mod expiry;
 mod indexes;
-mod life;
+mod incarnation;
 mod merge;
 mod models;
 mod namespaces;
@@ -19,7 +19,7 @@ mod seal;
 mod settings;
 mod vectors;
 
-pub use life::LifeError;
+pub use incarnation::IncarnationError;
 
 use siltstone_core::{CommitIndex, Incarnation};
 use siltstone_format::{

@@ -4,8 +4,8 @@ use super::draft::invalid;
 use super::parts;
 use siltstone_core::{ChunkId, ObjectId};
 use siltstone_format::{
-    command::{CommitMerge, MergePart, Rejection, Reply},
-    manifest::{Manifest, NamespaceManifest, PackChunk, PackRecord, SegmentRecord, Totals},
+    command::{CommitMerge, NamespaceMerge, Rejection, Reply},
+    manifest::{Manifest, NamespaceManifest, PackChunk, PackRecord, SegmentRecord, ManifestTotals},
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitMerge) -> Result<Reply
     )
 }
 
-fn replace_packs(namespace: &mut NamespaceManifest, part: &MergePart, released: &mut Vec<ObjectId>) -> Result<(), Rejection> {
+fn replace_packs(namespace: &mut NamespaceManifest, part: &NamespaceMerge, released: &mut Vec<ObjectId>) -> Result<(), Rejection> {
     let mut gone = Vec::<Arc<PackRecord>>::new();
     for &id in &part.packs_in {
         gone.push(namespace.packs.get(&id).cloned().ok_or(Rejection::PackConflict { pack: id })?);
@@ -48,7 +48,7 @@ fn replace_packs(namespace: &mut NamespaceManifest, part: &MergePart, released: 
         return Err(invalid("AK-1, AK-2: the new packs must contain exactly the chunks of the replaced ones"));
     }
     for pack in gone {
-        namespace.totals.subtract(&Totals::of_pack(&pack));
+        namespace.totals.subtract(&ManifestTotals::of_pack(&pack));
         released.push(pack.object);
     }
     for pack in &part.packs_out {
@@ -58,7 +58,7 @@ fn replace_packs(namespace: &mut NamespaceManifest, part: &MergePart, released: 
     Ok(())
 }
 
-fn replace_segments(namespace: &mut NamespaceManifest, part: &MergePart, released: &mut Vec<ObjectId>) -> Result<(), Rejection> {
+fn replace_segments(namespace: &mut NamespaceManifest, part: &NamespaceMerge, released: &mut Vec<ObjectId>) -> Result<(), Rejection> {
     let mut gone = Vec::<Arc<SegmentRecord>>::new();
     for &id in &part.segments_in {
         gone.push(namespace.segments.get(&id).cloned().ok_or(Rejection::SegmentConflict { segment: id })?);
@@ -66,7 +66,7 @@ fn replace_segments(namespace: &mut NamespaceManifest, part: &MergePart, release
     }
     check_cover(namespace, part, &gone)?;
     for segment in gone {
-        namespace.totals.subtract(&Totals::of_segment(&segment));
+        namespace.totals.subtract(&ManifestTotals::of_segment(&segment));
         released.push(segment.object);
     }
     for segment in &part.segments_out {
@@ -78,7 +78,7 @@ fn replace_segments(namespace: &mut NamespaceManifest, part: &MergePart, release
 
 /// Checks that every covered chunk stays covered, that none is covered twice, and that each segment's row count matches its chunks. `namespace`
 /// already has the input segments removed and the packs replaced.
-fn check_cover(namespace: &NamespaceManifest, part: &MergePart, gone: &[Arc<SegmentRecord>]) -> Result<(), Rejection> {
+fn check_cover(namespace: &NamespaceManifest, part: &NamespaceMerge, gone: &[Arc<SegmentRecord>]) -> Result<(), Rejection> {
     if gone.is_empty() && part.segments_out.is_empty() {
         return Ok(());
     }
@@ -111,7 +111,7 @@ fn check_cover(namespace: &NamespaceManifest, part: &MergePart, gone: &[Arc<Segm
     check_new_cover(namespace, part, version, &after)
 }
 
-fn check_new_cover(namespace: &NamespaceManifest, part: &MergePart, version: u32, after: &BTreeSet<ChunkId>) -> Result<(), Rejection> {
+fn check_new_cover(namespace: &NamespaceManifest, part: &NamespaceMerge, version: u32, after: &BTreeSet<ChunkId>) -> Result<(), Rejection> {
     let stays = namespace.segments.values().filter(|segment| segment.definition_version >= version);
     if let Some(chunk) = stays.flat_map(|segment| segment.chunks.iter()).find(|chunk| after.contains(chunk)) {
         return Err(Rejection::CoverConflict { chunk });

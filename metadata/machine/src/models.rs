@@ -1,11 +1,11 @@
 //! Adds, activates and removes models. At most one model is serving, and its vectors are never dropped.
 
-use super::draft::{Touched, invalid};
+use super::draft::{TouchedNamespaces, invalid};
 use super::retire;
 use siltstone_core::{ModelId, NamespaceId, VectorSetId};
 use siltstone_format::{
     command::{Rejection, Reply},
-    manifest::{Manifest, ModelRecord, ModelState, NamespaceManifest, Totals},
+    manifest::{Manifest, ModelRecord, ModelState, NamespaceManifest, ManifestTotals},
     vectors::DIMENSION_MAX,
 };
 use std::sync::Arc;
@@ -62,7 +62,7 @@ pub(super) fn remove(draft: &mut Manifest, model: &ModelId) -> Result<Reply, Rej
         Some(_) => {}
     }
     draft.models.remove_mut(model);
-    let mut touched = Touched::default();
+    let mut touched = TouchedNamespaces::default();
     let mut released = Vec::new();
     let of_model = |namespace: &NamespaceManifest| -> Vec<VectorSetId> {
         namespace.vectors.values().filter(|set| set.model == *model).map(|set| set.id).collect()
@@ -73,7 +73,7 @@ pub(super) fn remove(draft: &mut Manifest, model: &ModelId) -> Result<Reply, Rej
         for id in sets {
             let Some(set) = namespace.vectors.get(&id).cloned() else { continue };
             namespace.vectors.remove_mut(&id);
-            namespace.totals.subtract(&Totals::of_vectors(&set));
+            namespace.totals.subtract(&ManifestTotals::of_vectors(&set));
             released.push(set.object);
         }
     }

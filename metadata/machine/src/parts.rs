@@ -1,6 +1,6 @@
 //! Logic shared by all commands that commit an object and its parts.
 
-use super::draft::{self, Touched, check_footer, check_range, invalid};
+use super::draft::{self, TouchedNamespaces, check_footer, check_range, invalid};
 use super::retire;
 use siltstone_core::{BatchId, Epoch, NamespaceId, ObjectId};
 use siltstone_format::{
@@ -68,7 +68,7 @@ pub(super) fn take_index(owner: &mut EpochRecord, object: &ObjectRecord, index: 
 
 /// The references that a commit releases.
 #[derive(Default)]
-pub(super) struct Released {
+pub(super) struct ReleasedRefs {
     /// Batches, listed once per slice.
     pub(super) batches: Vec<BatchId>,
     /// Objects, listed once per part.
@@ -86,15 +86,15 @@ pub(super) fn commit<P, F>(
     mut apply: F,
 ) -> Result<Reply, Rejection>
 where
-    F: FnMut(&P, &mut EpochRecord, &mut NamespaceManifest, &mut Released) -> Result<usize, Rejection>,
+    F: FnMut(&P, &mut EpochRecord, &mut NamespaceManifest, &mut ReleasedRefs) -> Result<usize, Rejection>,
 {
     if is_repeat(draft, epoch, object)? {
         return Ok(Reply::Done);
     }
     let mut owner = draft::epoch(draft, epoch)?;
     take_object(&mut owner, epoch, object)?;
-    let mut touched = Touched::default();
-    let mut released = Released::default();
+    let mut touched = TouchedNamespaces::default();
+    let mut released = ReleasedRefs::default();
     let mut seen = BTreeSet::new();
     let mut count = 0;
     for part in parts {

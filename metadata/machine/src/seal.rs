@@ -4,8 +4,8 @@ use super::draft::invalid;
 use super::parts;
 use siltstone_core::ChunkId;
 use siltstone_format::{
-    command::{CommitSeal, Rejection, Reply, SealPart},
-    manifest::{ChunkState, Manifest, NamespaceManifest, PackChunk, Totals},
+    command::{CommitSeal, Rejection, Reply, NamespaceSeal},
+    manifest::{ChunkState, Manifest, NamespaceManifest, PackChunk, ManifestTotals},
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitSeal) -> Result<Reply,
             for chunk in sealed.keys() {
                 let record = namespace.chunks.get(chunk).expect("the chunk was just checked").clone();
                 released.batches.extend(record.slices.iter().map(|slice| slice.batch));
-                namespace.totals.subtract(&Totals::of_chunk(&record));
+                namespace.totals.subtract(&ManifestTotals::of_chunk(&record));
                 namespace.chunks.remove_mut(chunk);
             }
             put_parts(namespace, part);
@@ -37,7 +37,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitSeal) -> Result<Reply,
     )
 }
 
-fn put_parts(namespace: &mut NamespaceManifest, part: &SealPart) {
+fn put_parts(namespace: &mut NamespaceManifest, part: &NamespaceSeal) {
     for pack in &part.packs {
         namespace.totals.add_pack(pack);
         namespace.packs.insert_mut(pack.id, Arc::new(pack.clone()));
@@ -49,7 +49,7 @@ fn put_parts(namespace: &mut NamespaceManifest, part: &SealPart) {
 }
 
 /// Checks that the inputs match the manifest, and that the packs and segments contain each input exactly once and nothing else (NS-1, AK-2).
-fn check(namespace: &NamespaceManifest, part: &SealPart) -> Result<BTreeMap<ChunkId, PackChunk>, Rejection> {
+fn check(namespace: &NamespaceManifest, part: &NamespaceSeal) -> Result<BTreeMap<ChunkId, PackChunk>, Rejection> {
     let mut inputs = BTreeMap::new();
     for input in &part.inputs {
         let chunk = input.chunk;

@@ -4,8 +4,8 @@ use super::draft::invalid;
 use super::parts;
 use siltstone_core::{ModelId, ObjectId};
 use siltstone_format::{
-    command::{CommitVectors, Rejection, Reply, VectorPart},
-    manifest::{Manifest, Map, ModelRecord, NamespaceManifest, Totals, VectorSetRecord},
+    command::{CommitVectors, Rejection, Reply, NamespaceVectorChange},
+    manifest::{Manifest, Map, ModelRecord, NamespaceManifest, ManifestTotals, VectorSetRecord},
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,13 +38,13 @@ fn check_model(models: &Map<ModelId, Arc<ModelRecord>>, set: &VectorSetRecord) -
     }
 }
 
-fn replace(namespace: &mut NamespaceManifest, part: &VectorPart, released: &mut Vec<ObjectId>) -> Result<(), Rejection> {
+fn replace(namespace: &mut NamespaceManifest, part: &NamespaceVectorChange, released: &mut Vec<ObjectId>) -> Result<(), Rejection> {
     // A merge may drop duplicates, but never has fewer patterns than its largest input.
     let mut largest = BTreeMap::<ModelId, u32>::new();
     for &id in &part.sets_in {
         let set = namespace.vectors.get(&id).cloned().ok_or(Rejection::VectorConflict { set: id })?;
         namespace.vectors.remove_mut(&id);
-        namespace.totals.subtract(&Totals::of_vectors(&set));
+        namespace.totals.subtract(&ManifestTotals::of_vectors(&set));
         released.push(set.object);
         let most = largest.entry(set.model.clone()).or_default();
         *most = set.patterns.max(*most);

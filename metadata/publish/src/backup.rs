@@ -47,7 +47,7 @@ impl BackupError {
 }
 
 /// Requests a backup. From now on, nothing that it may reference is deleted. The publisher writes its root; [`backups_of`] shows when.
-pub async fn ask_backup(client: &dyn MetadataClient, name: &str) -> Result<CommitIndex, BackupError> {
+pub async fn request_backup(client: &dyn MetadataClient, name: &str) -> Result<CommitIndex, BackupError> {
     if !is_backup_name(name) {
         return Err(BackupError::Name { name: name.to_owned() });
     }

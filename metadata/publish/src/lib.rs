@@ -3,7 +3,7 @@
 //! - `owner`: one incarnation of a group owns a store at a time ([`claim_first`], [`claim_after`], [`check_owner`]).
 //! - `publisher`: uploads roots and shards, and garbage-collects unneeded ones ([`Publisher`]).
 //! - `load`: loads a manifest from a published root, fully ([`load_backup`]) or partially ([`PublishedSnapshot`]).
-//! - `backup`: backups of a running group ([`ask_backup`]). They can also be listed from the store alone ([`list_backups`]).
+//! - `backup`: backups of a running group ([`request_backup`]). They can also be listed from the store alone ([`list_backups`]).
 //!
 //! Not handled here: Raft, and the meaning of a manifest.
 
@@ -14,7 +14,7 @@ mod load;
 mod owner;
 mod publisher;
 
-pub use backup::{BackupError, ask_backup, backups_of, remove_backup};
+pub use backup::{BackupError, request_backup, backups_of, remove_backup};
 pub use load::{BackupInfo, BackupSize, LoadError, RootKey, list_backups, load_backup, newest_change};
-pub use owner::{Claim, Owner, OwnerError, check_claimed, check_owner, claim_after, claim_first, claim_next, find_owner, fresh_incarnation};
-pub use publisher::{Lead, PUBLISHER_JOB, PublishConfig, PublishError, PublishInsight, PublishState, Publisher};
+pub use owner::{StoreClaim, StoreOwner, OwnerError, check_claimed, check_owner, claim_after, claim_first, claim_next, find_owner, fresh_incarnation};
+pub use publisher::{PublisherLeadership, PUBLISHER_JOB, PublishConfig, PublishError, PublishMonitor, PublishState, Publisher};

@@ -1,6 +1,6 @@
 //! Runs blocking disk I/O on threads, or inline in a simulation.
 
-use siltstone_wal::{Recovery, Stepper, Wal, WalError, WalParts};
+use siltstone_wal::{WalRecovery, Stepper, Wal, WalError, WalParts};
 use std::io;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -42,7 +42,7 @@ impl Blocking {
     }
 
     /// Opens the log with its writer thread or stepper.
-    pub(crate) fn open_log(&self, mut parts: WalParts) -> Result<(Wal, Recovery), WalError> {
+    pub(crate) fn open_log(&self, mut parts: WalParts) -> Result<(Wal, WalRecovery), WalError> {
         let Self::Inline(log) = self else { return Wal::open_with(parts) };
         let (origin, on_work) = (Instant::now(), log.on_work.clone());
         parts.clock = Arc::new(move || origin.elapsed());

@@ -30,15 +30,15 @@ pub use blocking::{Blocking, SteppedLog};
 pub use config::{NodeConfig, NodeParts, OnFatal};
 pub use error::{FatalError, StartError};
 pub use feed::{Delta, Deltas, FeedError};
-pub use membership::{MembershipError, Phase};
+pub use membership::{MembershipError, BootstrapPhase};
 pub use metrics::{NodeMetrics, NodeMetricsSnapshot, PROPOSAL_BUCKETS_MS};
 pub use network::{Candidate, Hello, NoPeers, Peer, PeerError, PeerRequest, PeerResponse, PreVote, SnapshotRequest, Transport, TransportError};
 pub use network::{InProcessNetwork, MemberTransport, WireLogId, WireRequest, WireResponse, WireVote};
-pub use node::{GroupStatus, MemberStatus, MetadataNode, Role};
+pub use node::{GroupStatus, MemberStatus, MetadataNode, RaftRole};
 pub use recovery::{DirectoryBuilder, DirectoryError, FirstMember, SurvivingMember, check_empty, earlier_attempt, read_surviving_member};
 pub use sabotage::Sabotage;
 #[cfg(siltstone_sabotage)]
 pub use sabotage::sabotage;
-pub use siltstone_machine::{LifeError, Machine};
+pub use siltstone_machine::{IncarnationError, Machine};
 pub use storage::{describe_record, describe_snapshot};
 pub use types::{Applied, Proposal, RaftTypes, SnapshotBytes};

@@ -5,7 +5,7 @@ use crate::support::create;
 use crate::support::stepped::{DIR, Files, disk_with, files, run, shown, shown_as, start_one, text, until_snapshot};
 use crate::support::values::Values;
 use siltstone_core::ErrorKind;
-use siltstone_format::{envelope::Kind, manifest::Manifest, snapshot::SnapshotRoot};
+use siltstone_format::{envelope::EnvelopeKind, manifest::Manifest, snapshot::SnapshotRoot};
 use siltstone_metadata_client::MetadataClient;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -170,7 +170,7 @@ fn sample_v1() -> Sample {
 
     // (term, leader, index), as stored. The only member has id 3, as in the golden file.
     let (last, members) = ((1_u64, 3_u64, version), (vec![BTreeSet::from([3_u64])], BTreeMap::from([(3_u64, "")])));
-    let kind = |what, magic: &[u8; 4]| Kind { what, magic: *magic, version: 1 };
+    let kind = |what, magic: &[u8; 4]| EnvelopeKind { what, magic: *magic, version: 1 };
     let header = kind("snapshot file", b"SLrs").encode(&(Some(last), Some((1_u64, 3_u64, 0_u64)), members, "id")).unwrap();
     let snapshot = [header, machine].concat();
     let pointer = kind("snapshot pointer", b"SLrq").encode(&("x.snapshot", snapshot.len() as u64, Some(version))).unwrap();

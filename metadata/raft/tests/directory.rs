@@ -3,7 +3,7 @@
 use crate::support::stepped::{DIR, files};
 use crate::support::{create, names, parts, single_config, start_single};
 use siltstone_core::{ErrorKind, Incarnation};
-use siltstone_disk::{Disk, Fault, FaultKind, LossyDisk, create_dir_durable};
+use siltstone_disk::{Disk, DiskFault, DiskFaultKind, LossyDisk, create_dir_durable};
 use siltstone_metadata_client::MetadataClient;
 use siltstone_raft::{DirectoryBuilder, DirectoryError, FirstMember, NoPeers, StartError, check_empty, earlier_attempt, read_surviving_member};
 use siltstone_raft::{Machine, MetadataNode, NodeConfig};
@@ -12,11 +12,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-const FAULTS: [Fault; 4] = [
-    Fault { kind: FaultKind::Io, takes_effect: false },
-    Fault { kind: FaultKind::Io, takes_effect: true },
-    Fault { kind: FaultKind::NoSpace, takes_effect: false },
-    Fault { kind: FaultKind::NoSpace, takes_effect: true },
+const FAULTS: [DiskFault; 4] = [
+    DiskFault { kind: DiskFaultKind::Io, takes_effect: false },
+    DiskFault { kind: DiskFaultKind::Io, takes_effect: true },
+    DiskFault { kind: DiskFaultKind::NoSpace, takes_effect: false },
+    DiskFault { kind: DiskFaultKind::NoSpace, takes_effect: true },
 ];
 
 fn member(node_id: u64) -> FirstMember {
@@ -121,7 +121,7 @@ async fn an_error_at_any_operation_leaves_a_directory_that_is_refused_or_whole()
             let what = format!("{fault:?} at operation {nth}: {made:?}");
             let kind = made.as_ref().err().map(DirectoryError::kind);
             failed += usize::from(made.is_err());
-            let expected = if fault.kind == FaultKind::Io { ErrorKind::Unavailable } else { ErrorKind::Exhausted };
+            let expected = if fault.kind == DiskFaultKind::Io { ErrorKind::Unavailable } else { ErrorKind::Exhausted };
             assert!(kind.is_none_or(|kind| kind == expected), "{what}");
             for seed in 0..2 {
                 let is_whole = check_left(&disk.crash_image(nth * 7 + seed), &machine, &format!("{what}, power loss {seed}")).await;

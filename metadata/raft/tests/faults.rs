@@ -6,7 +6,7 @@ use crate::support::leader::{entries, follower_config, machine, snapshot};
 use crate::support::stepped::{Files, Steps, config, disk_with, files, run, shown, start, start_one, state, text, until_snapshot};
 use openraft::raft::AppendEntriesResponse;
 use siltstone_core::{ErrorKind, Incarnation};
-use siltstone_disk::{Fault, FaultKind, LossyDisk};
+use siltstone_disk::{DiskFault, DiskFaultKind, LossyDisk};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_raft::MetadataNode;
@@ -14,11 +14,11 @@ use siltstone_raft::{NoPeers, PeerResponse};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-const FAULTS: [Fault; 4] = [
-    Fault { kind: FaultKind::Io, takes_effect: false },
-    Fault { kind: FaultKind::Io, takes_effect: true },
-    Fault { kind: FaultKind::NoSpace, takes_effect: false },
-    Fault { kind: FaultKind::NoSpace, takes_effect: true },
+const FAULTS: [DiskFault; 4] = [
+    DiskFault { kind: DiskFaultKind::Io, takes_effect: false },
+    DiskFault { kind: DiskFaultKind::Io, takes_effect: true },
+    DiskFault { kind: DiskFaultKind::NoSpace, takes_effect: false },
+    DiskFault { kind: DiskFaultKind::NoSpace, takes_effect: true },
 ];
 
 /// How often the member exited, failed to start, or continued.

@@ -241,7 +241,7 @@ async fn all_members_say_why_their_leader_takes_in_nothing_more() {
 async fn a_leader_with_a_wrong_store_gives_the_lead_to_another_and_stands_no_more() {
     let group = Group::start().await;
     let unfit = group.leader(None).await;
-    group.nodes[&unfit].refuse_proposals("this is another group's store");
+    group.nodes[&unfit].reject_proposals("this is another group's store");
     let second = group.leader(Some(unfit)).await;
     create(&group.nodes[&second], "after").await.unwrap();
     // It does not campaign when a departing leader asks it to.
@@ -257,7 +257,7 @@ async fn a_leader_with_a_wrong_store_gives_the_lead_to_another_and_stands_no_mor
     assert_eq!(group.nodes[&unfit].not_ready().await.as_deref(), Some("this is another group's store"));
 
     // Without a better candidate, the leader stays and serves reads.
-    group.nodes.values().for_each(|node| node.refuse_proposals("this is another group's store"));
+    group.nodes.values().for_each(|node| node.reject_proposals("this is another group's store"));
     let silences = || group.nodes.values().map(|node| node.metrics().snapshot().silences).sum::<u64>();
     let (leader, before) = (group.leader(None).await, silences());
     tokio::time::sleep(Duration::from_secs(1)).await;

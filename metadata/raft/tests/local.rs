@@ -5,7 +5,7 @@
 use siltstone_core::{BatchId, ChunkId, CommitIndex, CommitToken, Epoch, ErrorKind, Incarnation, ManualClock, NamespaceId, WriterId};
 use siltstone_format::command::{ClientKey, CommandBody, CommitBatch, Rejection, SliceCommit, SliceOutcome};
 use siltstone_format::manifest::{BatchRecord, CheckedRange};
-use siltstone_metadata_client::local::{Fault, LocalMetadata};
+use siltstone_metadata_client::local::{ProposalFault, LocalMetadata};
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use std::sync::Arc;
 
@@ -63,12 +63,12 @@ async fn a_commit_whose_reply_is_lost_is_repeated_without_harm() {
     let group = local();
     let (epoch, namespace, chunk, id) = writer(&group).await;
     let command = commit(epoch, id, namespace, chunk, 0);
-    for fault in [Fault::Refused, Fault::RequestLost, Fault::ReplyLost, Fault::ReplyLost] {
+    for fault in [ProposalFault::Refused, ProposalFault::RequestLost, ProposalFault::ReplyLost, ProposalFault::ReplyLost] {
         group.set_faults(move |_| fault);
         let error = group.commit_batch(command.clone()).await.unwrap_err();
-        assert_eq!(error.kind(), if fault == Fault::Refused { ErrorKind::Unavailable } else { ErrorKind::Unknown });
+        assert_eq!(error.kind(), if fault == ProposalFault::Refused { ErrorKind::Unavailable } else { ErrorKind::Unknown });
     }
-    group.set_faults(|_| Fault::None);
+    group.set_faults(|_| ProposalFault::None);
     let (_, outcomes) = group.commit_batch(command).await.unwrap();
     assert_eq!(outcomes, [SliceOutcome::Accepted]);
     assert_eq!((group.manifest().totals.rows, group.manifest().batches.size()), (3, 1));
@@ -80,9 +80,9 @@ async fn a_flush_of_nothing_but_duplicates_is_repeated_with_the_same_outcome() {
     let (epoch, namespace, chunk, id) = writer(&group).await;
     group.commit_batch(commit(epoch, id, namespace, chunk, 0)).await.unwrap();
     let again = commit(epoch, id + 1, namespace, chunk, 3);
-    group.set_faults(|_| Fault::ReplyLost);
+    group.set_faults(|_| ProposalFault::ReplyLost);
     group.commit_batch(again.clone()).await.unwrap_err();
-    group.set_faults(|_| Fault::None);
+    group.set_faults(|_| ProposalFault::None);
     assert!(group.manifest().retired_batches.get(BatchId(id + 1)).is_some(), "it names nothing");
     assert_eq!(group.commit_batch(again).await.unwrap().1, [SliceOutcome::Duplicate]);
     assert_eq!(group.manifest().totals.rows, 3);
@@ -92,7 +92,7 @@ async fn a_flush_of_nothing_but_duplicates_is_repeated_with_the_same_outcome() {
 async fn a_late_command_of_a_fenced_epoch_changes_nothing() {
     let group = local();
     let (epoch, namespace, chunk, id) = writer(&group).await;
-    group.set_faults(|body| if matches!(body, CommandBody::CommitBatch(_)) { Fault::Late } else { Fault::None });
+    group.set_faults(|body| if matches!(body, CommandBody::CommitBatch(_)) { ProposalFault::Late } else { ProposalFault::None });
     group.commit_batch(commit(epoch, id, namespace, chunk, 0)).await.unwrap_err();
     assert_eq!(group.manifest().totals.rows, 0);
     group.deliver_late();

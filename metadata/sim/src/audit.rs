@@ -1,6 +1,6 @@
 //! Checks WA-1 directly: if all machines lost power now, would a quorum of disks still hold each acknowledged command?
 
-use crate::checks::Failure;
+use crate::checks::InvariantViolation;
 use crate::event;
 use crate::rng::{Rng, Stream};
 use crate::world::World;
@@ -27,13 +27,13 @@ pub async fn run(world: Arc<World>) {
 }
 
 /// Runs one audit.
-pub fn look(world: &World, rng: &mut Rng) -> Result<(), Failure> {
+pub fn look(world: &World, rng: &mut Rng) -> Result<(), InvariantViolation> {
     let Some(last) = world.acknowledged.lock().last() else { return Ok(()) };
     let mut logs = BTreeMap::new();
     for (id, member) in &world.members {
         let Some(image) = member.disk_image(rng.next()) else { continue };
         let log = Log::read(image);
-        logs.insert(*id, log.map_err(|error| Failure::new("WA-1", format!("after a crash the log of member {id} would not open: {error}")))?);
+        logs.insert(*id, log.map_err(|error| InvariantViolation::new("WA-1", format!("after a crash the log of member {id} would not open: {error}")))?);
     }
     event!(world.trace, "audit up to {last}: {}", logs.values().map(|log| log.next.to_string()).collect::<Vec<_>>().join(" "));
     let (acknowledged, log) = (world.acknowledged.lock(), world.log.lock());
@@ -42,7 +42,7 @@ pub fn look(world: &World, rng: &mut Rng) -> Result<(), Failure> {
         let is_majority = |voters: &BTreeSet<u64>| holders.iter().filter(|id| voters.contains(id)).count() > voters.len() / 2;
         if !log.newest_voters().any(|sets| sets.iter().all(is_majority)) {
             let what = format!("position {index} is acknowledged, and after a crash of all members only {holders:?} would hold it");
-            return Err(Failure::new("WA-1", what));
+            return Err(InvariantViolation::new("WA-1", what));
         }
     }
     Ok(())

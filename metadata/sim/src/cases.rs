@@ -1,7 +1,7 @@
 //! Named scenarios: topologies and faults that are known to break Raft implementations, with their required outcomes. The seed picks the details.
 
 use crate::audit;
-use crate::checks::Failure;
+use crate::checks::InvariantViolation;
 use crate::event;
 use crate::faults::{Faults, calm};
 use crate::plan::Plan;
@@ -127,7 +127,7 @@ impl Case {
             world.require(spend_budget(world).await);
             return;
         }
-        let mut stage = Stage { world: world.clone(), rng: Rng::new(world.seed, Stream::Faults, 1), client: Client::new(world, 1_000) };
+        let mut stage = CaseContext { world: world.clone(), rng: Rng::new(world.seed, Stream::Faults, 1), client: Client::new(world, 1_000) };
         if self == Self::Leases {
             stage.leases().await;
             return;
@@ -159,13 +159,13 @@ impl Case {
 }
 
 /// The context of a running case.
-struct Stage {
+struct CaseContext {
     world: Arc<World>,
     rng: Rng,
     client: Client,
 }
 
-impl Stage {
+impl CaseContext {
     async fn begin(&mut self) {
         self.set_disks(0..=3);
         self.commit_within(BOOT_MS, "after the start").await;
@@ -177,7 +177,7 @@ impl Stage {
         tokio::time::sleep(Duration::from_millis(500 + self.rng.below(2_000))).await;
         let leader = self.world.leader();
         if leader.is_none() {
-            self.world.fail(Failure::new("LV-1", "a group without faults has no leader"));
+            self.world.fail(InvariantViolation::new("LV-1", "a group without faults has no leader"));
         }
         leader
     }
@@ -200,7 +200,7 @@ impl Stage {
         };
         match tokio::time::timeout(Duration::from_millis(limit_ms), committed).await {
             Ok(()) => event!(self.world.trace, "committed {} ms {when}", self.world.trace.now_ms() - begin_ms),
-            Err(_) => self.world.fail(Failure::new("LV-1", format!("nothing was committed within {limit_ms} ms {when}"))),
+            Err(_) => self.world.fail(InvariantViolation::new("LV-1", format!("nothing was committed within {limit_ms} ms {when}"))),
         }
     }
 
@@ -212,7 +212,7 @@ impl Stage {
             }
         };
         if tokio::time::timeout(Duration::from_millis(limit_ms), other_leads).await.is_err() {
-            self.world.fail(Failure::new("LV-1", format!("member {old} has no successor within {limit_ms} ms {when}")));
+            self.world.fail(InvariantViolation::new("LV-1", format!("member {old} has no successor within {limit_ms} ms {when}")));
         }
     }
 
@@ -255,7 +255,7 @@ impl Stage {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
         if self.world.log.lock().leaders() != leaders {
-            self.world.fail(Failure::new("LV-1", format!("a disk of member {victim} that takes 100 ms caused an election; member {leader} led")));
+            self.world.fail(InvariantViolation::new("LV-1", format!("a disk of member {victim} that takes 100 ms caused an election; member {leader} led")));
         }
     }
 
@@ -310,7 +310,7 @@ impl Stage {
         self.world.net.heal();
         tokio::time::sleep(Duration::from_secs(5)).await;
         if self.world.log.lock().leaders() != leaders {
-            self.world.fail(Failure::new("LV-1", format!("member {victim} came back and caused an election; member {leader} led")));
+            self.world.fail(InvariantViolation::new("LV-1", format!("member {victim} came back and caused an election; member {leader} led")));
         }
     }
 
@@ -326,7 +326,7 @@ impl Stage {
         let is_over = load.is_finished();
         let acknowledged = load.await.unwrap_or(0);
         if is_over || acknowledged < 400 {
-            self.world.fail(Failure::new("LV-1", format!("{acknowledged} of 500 commands under steady load were acknowledged")));
+            self.world.fail(InvariantViolation::new("LV-1", format!("{acknowledged} of 500 commands under steady load were acknowledged")));
         }
     }
 
@@ -345,7 +345,7 @@ impl Stage {
             }
         };
         if tokio::time::timeout(limit, over).await.is_err() {
-            world.fail(Failure::new("LE-1", format!("epoch {silent} is not renewed, but is still live after {} ms", limit.as_millis())));
+            world.fail(InvariantViolation::new("LE-1", format!("epoch {silent} is not renewed, but is still live after {} ms", limit.as_millis())));
         }
         holders.iter().for_each(tokio::task::JoinHandle::abort);
     }

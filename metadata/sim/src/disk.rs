@@ -3,7 +3,7 @@
 //! Operations take no time, because the disk trait is blocking. Latency is added between the write and the sync of a WAL batch, so slow snapshot
 //! files are not simulated.
 
-use crate::life::Life;
+use crate::sim_process::SimProcess;
 use crate::rng::Rng;
 use parking_lot::Mutex;
 use siltstone_disk::{DirEntry, Disk, DiskFile, LossyDisk};
@@ -15,7 +15,7 @@ use tokio::sync::watch;
 
 /// A disk's sync latency.
 #[derive(Debug)]
-pub struct DiskPace {
+pub struct DiskLatency {
     rng: Mutex<Rng>,
     latency_ms: watch::Sender<Latency>,
 }
@@ -27,7 +27,7 @@ enum Latency {
     Stuck,
 }
 
-impl DiskPace {
+impl DiskLatency {
     /// Creates a disk latency in this range.
     #[must_use]
     pub fn new(rng: Rng, latency_ms: RangeInclusive<u64>) -> Self {
@@ -67,7 +67,7 @@ impl DiskPace {
 #[derive(Clone)]
 pub struct SimDisk {
     disk: LossyDisk,
-    life: Arc<Life>,
+    life: Arc<SimProcess>,
     /// Syncs report success but do nothing. No protocol survives this fault.
     lies: bool,
 }
@@ -75,7 +75,7 @@ pub struct SimDisk {
 impl SimDisk {
     /// Creates the disk for one process.
     #[must_use]
-    pub const fn new(disk: LossyDisk, life: Arc<Life>, lies: bool) -> Self {
+    pub const fn new(disk: LossyDisk, life: Arc<SimProcess>, lies: bool) -> Self {
         Self { disk, life, lies }
     }
 

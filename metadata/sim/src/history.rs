@@ -1,6 +1,6 @@
 //! The clients' calls and responses per object, for checking LN-1.
 
-use crate::checks::Failure;
+use crate::checks::InvariantViolation;
 use crate::linear::{JobCall, JobModel, JobReturn, Model, Operation, SettingCall, SettingModel, SettingReturn, Verdict, check};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -49,7 +49,7 @@ impl<C, R> Histories<C, R> {
         }
     }
 
-    fn check<M>(&self, model: &M, is_void: impl Fn(&C) -> bool) -> Result<(), Failure>
+    fn check<M>(&self, model: &M, is_void: impl Fn(&C) -> bool) -> Result<(), InvariantViolation>
     where
         M: Model<Call = C, Return = R>,
         C: Clone + Debug,
@@ -62,7 +62,7 @@ impl<C, R> Histories<C, R> {
             match check(model, &history, STEPS_MAX) {
                 Verdict::Linearizable => {}
                 Verdict::Undecided => {
-                    return Err(Failure::new(
+                    return Err(InvariantViolation::new(
                         "LN-1",
                         format!("the history of {object}, {} calls, was not decided in {STEPS_MAX} steps", history.len()),
                     ));
@@ -75,7 +75,7 @@ impl<C, R> Histories<C, R> {
                         shown(last),
                         shown(&next)
                     );
-                    return Err(Failure::new("LN-1", what));
+                    return Err(InvariantViolation::new("LN-1", what));
                 }
             }
         }
@@ -106,7 +106,7 @@ pub struct History {
 
 impl History {
     /// Checks that all histories are linearizable.
-    pub fn check(&self) -> Result<(), Failure> {
+    pub fn check(&self) -> Result<(), InvariantViolation> {
         self.jobs.check(&JobModel, |call| matches!(call, JobCall::Read | JobCall::Allocate(_)))?;
         self.settings.without_unseen_values().check(&SettingModel, |call| matches!(call, SettingCall::Read))
     }

@@ -18,7 +18,7 @@ pub mod clock;
 pub mod disk;
 pub mod faults;
 pub mod history;
-pub mod life;
+pub mod sim_process;
 pub mod linear;
 mod member;
 pub mod net;
@@ -33,6 +33,6 @@ pub mod workload;
 pub mod world;
 
 pub use cases::Case;
-pub use checks::Failure;
-pub use run::{Options, Outcome, run};
+pub use checks::InvariantViolation;
+pub use run::{RunOptions, RunOutcome, run};
 pub use sabotage::Sabotage;

@@ -1,7 +1,7 @@
 //! `sim`: runs simulation seeds and reports failures.
 
 use siltstone_sim::sweep::sweep;
-use siltstone_sim::{Case, Options, Outcome, Sabotage, run};
+use siltstone_sim::{Case, RunOptions, RunOutcome, Sabotage, run};
 use std::ops::Range;
 use std::process::ExitCode;
 use std::time::Instant;
@@ -24,14 +24,14 @@ const EVENTS_SHOWN: usize = 60;
 struct Arguments {
     seeds: Range<u64>,
     cases: Vec<Case>,
-    options: Options,
+    options: RunOptions,
     is_twice: bool,
     failures_max: usize,
 }
 
 fn parse(mut words: impl Iterator<Item = String>) -> Result<Arguments, String> {
     let seeds = std::env::var("SILTSTONE_SIM_SEEDS").map_or(Ok(200), |count| number(&count))?;
-    let mut arguments = Arguments { seeds: 0..seeds, cases: vec![Case::Random], options: Options::default(), is_twice: false, failures_max: 1 };
+    let mut arguments = Arguments { seeds: 0..seeds, cases: vec![Case::Random], options: RunOptions::default(), is_twice: false, failures_max: 1 };
     while let Some(word) = words.next() {
         let mut value = || words.next().ok_or_else(|| format!("{word} needs a value"));
         match word.as_str() {
@@ -73,15 +73,15 @@ fn main() -> ExitCode {
     };
     let mut is_sound = true;
     for case in &arguments.cases {
-        let options = Options { case: *case, ..arguments.options };
+        let options = RunOptions { case: *case, ..arguments.options };
         is_sound &= if arguments.is_twice { run_twice(arguments.seeds.start, options) } else { run_many(&arguments, options) };
     }
     if is_sound { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn run_twice(seed: u64, options: Options) -> bool {
+fn run_twice(seed: u64, options: RunOptions) -> bool {
     let first = run(seed, options);
-    let second = run(seed, Options { trace: false, ..options });
+    let second = run(seed, RunOptions { trace: false, ..options });
     println!("seed {seed}: {} events in {} virtual ms, hash {:016x}", first.events, first.virtual_ms, first.hash);
     if first.hash != second.hash {
         println!("the same seed again: {} events, hash {:016x}: the run is not deterministic", second.events, second.hash);
@@ -90,7 +90,7 @@ fn run_twice(seed: u64, options: Options) -> bool {
     first.failure.is_none() && first.hash == second.hash
 }
 
-fn run_many(arguments: &Arguments, options: Options) -> bool {
+fn run_many(arguments: &Arguments, options: RunOptions) -> bool {
     let (begin, mut said) = (Instant::now(), Instant::now());
     let sum = sweep(arguments.seeds.clone(), options, arguments.failures_max, |outcome, sum| {
         report(outcome, options);
@@ -114,7 +114,7 @@ fn run_many(arguments: &Arguments, options: Options) -> bool {
     sum.failed.is_empty()
 }
 
-fn report(outcome: &Outcome, options: Options) {
+fn report(outcome: &RunOutcome, options: RunOptions) {
     let Some(failure) = &outcome.failure else { return };
     if !options.trace {
         for line in &outcome.recent[outcome.recent.len().saturating_sub(EVENTS_SHOWN)..] {

@@ -1,13 +1,13 @@
 //! Starts members, crashes them, and restarts them from their disks.
 
-use crate::checks::Failure;
+use crate::checks::InvariantViolation;
 use crate::disk::SimDisk;
 use crate::event;
-use crate::life::Life;
+use crate::sim_process::SimProcess;
 use crate::rng::{Rng, Stream};
 use crate::sabotage::Sabotage;
 use crate::transport::SimTransport;
-use crate::world::{Member, Standing, World};
+use crate::world::{Member, MembershipStatus, World};
 use siltstone_core::Incarnation;
 use siltstone_disk::LossyDisk;
 use siltstone_format::command::COMMAND_VERSION;
@@ -44,26 +44,26 @@ impl Member {
     }
 
     /// Returns its membership status.
-    pub fn standing(&self) -> Standing {
+    pub fn standing(&self) -> MembershipStatus {
         self.state.lock().standing
     }
 
     /// Starts the member, so that it can join.
     pub fn enter(&self) {
-        self.state.lock().standing = Standing::Inside;
+        self.state.lock().standing = MembershipStatus::Inside;
         self.set_may_run(true);
     }
 
     /// Marks the member as removed and stops it permanently.
     pub fn remove(&self) {
-        self.state.lock().standing = Standing::Removed;
+        self.state.lock().standing = MembershipStatus::Removed;
         self.set_may_run(false);
         self.crash("it was removed");
     }
 
     /// Marks the member as removed without stopping it. It is not restarted after it exits.
     pub fn forget(&self) {
-        self.state.lock().standing = Standing::Removed;
+        self.state.lock().standing = MembershipStatus::Removed;
         self.set_may_run(false);
     }
 
@@ -78,10 +78,10 @@ impl Member {
         (state.lives > 0).then(|| state.disk.crash_image(seed))
     }
 
-    fn begin_life(&self) -> (Arc<Life>, LossyDisk) {
+    fn begin_life(&self) -> (Arc<SimProcess>, LossyDisk) {
         let mut state = self.state.lock();
         state.lives += 1;
-        let life = Arc::new(Life::new(self.id, state.lives));
+        let life = Arc::new(SimProcess::new(self.id, state.lives));
         state.life = Some(life.clone());
         (life, state.disk.clone())
     }
@@ -128,7 +128,7 @@ async fn keep(world: Arc<World>, member: Arc<Member>) {
 }
 
 /// Starts the member in a process. Returns the log's stepper, if the log was opened.
-async fn live(world: &Arc<World>, member: &Arc<Member>, life: &Arc<Life>, disk: LossyDisk, seed: u64) -> Option<Stepper> {
+async fn live(world: &Arc<World>, member: &Arc<Member>, life: &Arc<SimProcess>, disk: LossyDisk, seed: u64) -> Option<Stepper> {
     let driver = Arc::new(parking_lot::Mutex::new(None));
     let config = NodeConfig { command_version_max: member.version.load(Ordering::Relaxed), ..world.plan.config(member.id) };
     let start = MetadataNode::start(config, parts(world, member, life, disk, seed, &driver));
@@ -143,7 +143,7 @@ async fn live(world: &Arc<World>, member: &Arc<Member>, life: &Arc<Life>, disk: 
             world.observe();
         }
         Some(Err(error)) if !life.is_over() => {
-            world.fail(Failure::new("LV-1", format!("member {} failed to start: {}", member.id, siltstone_core::with_causes(&error))));
+            world.fail(InvariantViolation::new("LV-1", format!("member {} failed to start: {}", member.id, siltstone_core::with_causes(&error))));
             life.die("it does not start");
         }
         _ => {}
@@ -154,7 +154,7 @@ async fn live(world: &Arc<World>, member: &Arc<Member>, life: &Arc<Life>, disk: 
 fn parts(
     world: &Arc<World>,
     member: &Arc<Member>,
-    life: &Arc<Life>,
+    life: &Arc<SimProcess>,
     disk: LossyDisk,
     seed: u64,
     driver: &Arc<parking_lot::Mutex<Option<Stepper>>>,
@@ -167,7 +167,7 @@ fn parts(
             }
             let is_due = matches!(error, FatalError::Stalled { .. } | FatalError::Removed { .. });
             if let Some(world) = world.upgrade().filter(|_| !is_due) {
-                world.fail(Failure::new("LV-1", format!("member {} exited without a fault: {error}", life.member)));
+                world.fail(InvariantViolation::new("LV-1", format!("member {} exited without a fault: {error}", life.member)));
             }
             life.die("it ends itself");
         })
@@ -193,7 +193,7 @@ fn parts(
 }
 
 /// Writes the log's queued operations, with the disk's latency between write and sync.
-async fn write_log(world: std::sync::Weak<World>, member: Arc<Member>, life: Arc<Life>, stepper: Stepper, work: Arc<Notify>) {
+async fn write_log(world: std::sync::Weak<World>, member: Arc<Member>, life: Arc<SimProcess>, stepper: Stepper, work: Arc<Notify>) {
     loop {
         let is_begun = stepper.begin();
         if life.is_over() {

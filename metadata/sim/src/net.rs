@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 /// The network conditions.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Weather {
+pub struct NetworkConditions {
     /// The message delay in milliseconds.
     pub delay_ms: RangeInclusive<u64>,
     /// Messages per thousand that take `late_ms` instead, which reorders them.
@@ -20,7 +20,7 @@ pub struct Weather {
     pub twice_permille: u64,
 }
 
-impl Weather {
+impl NetworkConditions {
     /// Returns healthy conditions.
     #[must_use]
     pub const fn calm() -> Self {
@@ -37,7 +37,7 @@ pub struct Net {
 #[derive(Debug)]
 struct State {
     rng: Rng,
-    weather: Weather,
+    weather: NetworkConditions,
     /// Cut links, one entry per direction.
     cuts: BTreeSet<(u64, u64)>,
     messages: u64,
@@ -47,7 +47,7 @@ impl Net {
     /// Creates a healthy network.
     #[must_use]
     pub const fn new(rng: Rng) -> Self {
-        Self { state: Mutex::new(State { rng, weather: Weather::calm(), cuts: BTreeSet::new(), messages: 0 }) }
+        Self { state: Mutex::new(State { rng, weather: NetworkConditions::calm(), cuts: BTreeSet::new(), messages: 0 }) }
     }
 
     /// The number of the next message.
@@ -58,7 +58,7 @@ impl Net {
     }
 
     /// Sets the network conditions.
-    pub fn set_weather(&self, weather: Weather) {
+    pub fn set_conditions(&self, weather: NetworkConditions) {
         self.state.lock().weather = weather;
     }
 

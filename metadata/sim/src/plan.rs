@@ -1,7 +1,7 @@
 //! The parameters of a run, drawn from the seed before it starts. Each run enables only some kinds of faults ("swarm testing", Groce et al.
 //! 2012), because all of them together would mask each other.
 
-use crate::net::Weather;
+use crate::net::NetworkConditions;
 use crate::rng::{Rng, Stream};
 use siltstone_raft::NodeConfig;
 use std::collections::{BTreeMap, BTreeSet};
@@ -83,7 +83,7 @@ pub struct Plan {
     /// The time between faults.
     pub gap_ms: RangeInclusive<u64>,
     /// The network between faults.
-    pub weather: Weather,
+    pub weather: NetworkConditions,
     /// How long syncs take between faults.
     pub disk_ms: RangeInclusive<u64>,
     /// How long a member stays down after a crash.
@@ -108,7 +108,7 @@ impl Plan {
             faults.push(*rng.pick(&FaultKind::ALL));
         }
         let disk = [0..=1, 0..=5, 1..=30, 20..=100];
-        let weather = Weather {
+        let weather = NetworkConditions {
             delay_ms: rng.pick(&[0..=1, 0..=5, 1..=30]).clone(),
             late_permille: *rng.pick(&[0, 0, 20]),
             late_ms: 50..=600,

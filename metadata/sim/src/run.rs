@@ -2,7 +2,7 @@
 
 use crate::audit;
 use crate::cases::Case;
-use crate::checks::Failure;
+use crate::checks::InvariantViolation;
 use crate::event;
 use crate::faults::calm;
 use crate::member;
@@ -27,7 +27,7 @@ const CALM_CATCH_UP: Duration = Duration::from_secs(15);
 
 /// The options of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Options {
+pub struct RunOptions {
     /// The number of members. Default: drawn from the seed.
     pub members: Option<u64>,
     /// The scenario.
@@ -40,11 +40,11 @@ pub struct Options {
 
 /// The result of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Outcome {
+pub struct RunOutcome {
     /// The seed.
     pub seed: u64,
     /// The failure, if any.
-    pub failure: Option<Failure>,
+    pub failure: Option<InvariantViolation>,
     /// The hash of all events.
     pub hash: u64,
     /// The number of events.
@@ -64,14 +64,14 @@ pub struct Outcome {
 /// # Panics
 /// If the runtime cannot be created.
 #[must_use]
-pub fn run(seed: u64, options: Options) -> Outcome {
+pub fn run(seed: u64, options: RunOptions) -> RunOutcome {
     let mut builder = Builder::new_current_thread();
     builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
     let runtime = builder.build().expect("a runtime without I/O needs nothing");
     runtime.block_on(play(seed, options))
 }
 
-async fn play(seed: u64, options: Options) -> Outcome {
+async fn play(seed: u64, options: RunOptions) -> RunOutcome {
     siltstone_raft::sabotage(options.sabotage.in_the_group());
     let plan = options.case.plan(Plan::of(seed, options.members.or(options.case.members())));
     let world = World::new(seed, plan, options.sabotage, options.trace);
@@ -81,7 +81,7 @@ async fn play(seed: u64, options: Options) -> Outcome {
         () = world.failed() => {}
         outcome = script(&world, options.case) => world.require(outcome),
     }
-    let outcome = Outcome {
+    let outcome = RunOutcome {
         seed,
         failure: world.failure(),
         hash: world.trace.hash(),
@@ -95,7 +95,7 @@ async fn play(seed: u64, options: Options) -> Outcome {
     outcome
 }
 
-async fn script(world: &Arc<World>, case: Case) -> Result<(), Failure> {
+async fn script(world: &Arc<World>, case: Case) -> Result<(), InvariantViolation> {
     member::spawn_all(world);
     let auditor = tokio::spawn(audit::run(world.clone()));
     let clients: Vec<_> = (0..world.plan.clients).map(|number| tokio::spawn(Client::new(world, number).run())).collect();
@@ -115,7 +115,7 @@ async fn script(world: &Arc<World>, case: Case) -> Result<(), Failure> {
 }
 
 /// LV-1: without faults the group commits, and all members catch up.
-async fn recover(world: &Arc<World>, client: &mut Client) -> Result<(), Failure> {
+async fn recover(world: &Arc<World>, client: &mut Client) -> Result<(), InvariantViolation> {
     // A member's metrics may briefly lag behind what a client has seen.
     let committed = async {
         while !client.probe().await || world.log.lock().committed_last().is_none() {
@@ -125,8 +125,8 @@ async fn recover(world: &Arc<World>, client: &mut Client) -> Result<(), Failure>
     let limit = CALM_COMMIT;
     tokio::time::timeout(limit, committed)
         .await
-        .map_err(|_| Failure::new("LV-1", format!("nothing was committed within {} s after the last fault", limit.as_secs())))?;
-    let Some(target) = world.log.lock().committed_last() else { return Err(Failure::new("LV-1", "nothing was ever committed")) };
+        .map_err(|_| InvariantViolation::new("LV-1", format!("nothing was committed within {} s after the last fault", limit.as_secs())))?;
+    let Some(target) = world.log.lock().committed_last() else { return Err(InvariantViolation::new("LV-1", "nothing was ever committed")) };
     let caught_up = async {
         while !is_caught_up(world, target.index) {
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -137,7 +137,7 @@ async fn recover(world: &Arc<World>, client: &mut Client) -> Result<(), Failure>
         let applied =
             world.all_running().iter().map(|(life, _)| format!("{}: {:?}", life.member, life.seen.lock().applied_index)).collect::<Vec<_>>();
         let what = format!("not all members had applied position {} within {} s: {}", target.index, limit.as_secs(), applied.join(", "));
-        Failure::new("LV-1", what)
+        InvariantViolation::new("LV-1", what)
     })?;
     tokio::time::timeout(REMOVED_END, async {
         while removed_and_running(world).is_some() {
@@ -145,7 +145,7 @@ async fn recover(world: &Arc<World>, client: &mut Client) -> Result<(), Failure>
         }
     })
     .await
-    .map_err(|_| Failure::new("LV-1", format!("member {:?} was removed but is still running after {} s", removed_and_running(world), REMOVED_END.as_secs())))
+    .map_err(|_| InvariantViolation::new("LV-1", format!("member {:?} was removed but is still running after {} s", removed_and_running(world), REMOVED_END.as_secs())))
 }
 
 /// Returns a removed member that is still running, although a member that it knows could inform it.

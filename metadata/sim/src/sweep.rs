@@ -1,6 +1,6 @@
 //! Runs many seeds on all cores. Each run has its own thread, so runs do not interfere.
 
-use crate::run::{Options, Outcome, run};
+use crate::run::{RunOptions, RunOutcome, run};
 use std::num::NonZero;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -9,7 +9,7 @@ use std::thread;
 
 /// The totals of a sweep.
 #[derive(Clone, Debug, Default)]
-pub struct Sum {
+pub struct SweepTotals {
     /// Runs.
     pub runs: u64,
     /// Total events.
@@ -21,15 +21,15 @@ pub struct Sum {
     /// Total leaders.
     pub leaders: u64,
     /// The failed runs, sorted by seed.
-    pub failed: Vec<Outcome>,
+    pub failed: Vec<RunOutcome>,
 }
 
 /// Runs seeds until all are done or `failures_max` have failed. Calls `each` after every run.
-pub fn sweep(seeds: Range<u64>, options: Options, failures_max: usize, mut each: impl FnMut(&Outcome, &Sum)) -> Sum {
+pub fn sweep(seeds: Range<u64>, options: RunOptions, failures_max: usize, mut each: impl FnMut(&RunOutcome, &SweepTotals)) -> SweepTotals {
     let (next, is_enough) = (AtomicU64::new(seeds.start), AtomicBool::new(false));
     let threads = thread::available_parallelism().map_or(1, NonZero::get);
     let (sender, receiver) = mpsc::channel();
-    let mut sum = Sum::default();
+    let mut sum = SweepTotals::default();
     thread::scope(|scope| {
         for _ in 0..threads {
             let (sender, next, is_enough, end) = (sender.clone(), &next, &is_enough, seeds.end);

@@ -2,7 +2,7 @@
 
 use crate::checks::{LogId, SeenEntry};
 use crate::event;
-use crate::life::Life;
+use crate::sim_process::SimProcess;
 use crate::sabotage::Sabotage;
 use crate::world::World;
 use async_trait::async_trait;
@@ -20,7 +20,7 @@ const KEEP_ALIVE: Duration = Duration::from_secs(4);
 /// The transport of one simulated process.
 pub(crate) struct SimTransport {
     world: Weak<World>,
-    life: Arc<Life>,
+    life: Arc<SimProcess>,
 }
 
 type Answer = Result<PeerResponse, TransportError>;
@@ -28,7 +28,7 @@ type Answer = Result<PeerResponse, TransportError>;
 impl SimTransport {
     /// Creates the transport of a process.
     #[must_use]
-    pub(crate) fn new(world: &Arc<World>, life: Arc<Life>) -> Self {
+    pub(crate) fn new(world: &Arc<World>, life: Arc<SimProcess>) -> Self {
         Self { world: Arc::downgrade(world), life }
     }
 }
@@ -55,11 +55,11 @@ fn unreachable(to: &Peer, reason: &str) -> TransportError {
 }
 
 /// Sends a request, and sometimes a duplicate.
-fn send(world: &Arc<World>, life: &Arc<Life>, to: &Peer, request: PeerRequest) -> oneshot::Receiver<Answer> {
+fn send(world: &Arc<World>, life: &Arc<SimProcess>, to: &Peer, request: PeerRequest) -> oneshot::Receiver<Answer> {
     see(world, life, &request);
     let (sender, receiver) = oneshot::channel();
     let message = Message { world: world.clone(), from: life.clone(), to: to.clone(), number: world.net.number() };
-    event!(world.trace, "{message} {}", Shown(&request));
+    event!(world.trace, "{message} {}", RequestDisplay(&request));
     // Simulate a network-level retry. A request to campaign is not a Raft message and is never duplicated.
     let is_doubled = world.net.is_twice() && !matches!(request, PeerRequest::Campaign);
     if is_doubled {
@@ -71,9 +71,9 @@ fn send(world: &Arc<World>, life: &Arc<Life>, to: &Peer, request: PeerRequest) -
 }
 
 /// Records what a request reveals about the log and the sender's vote.
-fn see(world: &World, life: &Life, request: &PeerRequest) {
+fn see(world: &World, life: &SimProcess, request: &PeerRequest) {
     if let PeerRequest::Vote(request) = request {
-        world.log.lock().told_vote(life.member, (request.vote.leader_id.term, request.vote.leader_id.node_id));
+        world.log.lock().record_sent_vote(life.member, (request.vote.leader_id.term, request.vote.leader_id.node_id));
     }
     let PeerRequest::Append(append) = request else { return };
     let leader = append.vote.leader_id;
@@ -97,7 +97,7 @@ fn see(world: &World, life: &Life, request: &PeerRequest) {
 #[derive(Clone)]
 struct Message {
     world: Arc<World>,
-    from: Arc<Life>,
+    from: Arc<SimProcess>,
     to: Peer,
     number: u64,
 }
@@ -131,9 +131,9 @@ impl Message {
             if let Ok(PeerResponse::Vote(vote)) = &answered
                 && vote.vote_granted
             {
-                self.world.log.lock().told_vote(to, (vote.vote.leader_id.term, vote.vote.leader_id.node_id));
+                self.world.log.lock().record_sent_vote(to, (vote.vote.leader_id.term, vote.vote.leader_id.node_id));
             }
-            event!(self.world.trace, "{self} is answered {}", ShownAnswer(&answered));
+            event!(self.world.trace, "{self} is answered {}", ResponseDisplay(&answered));
             self.answer(answered, answer).await;
         }
     }
@@ -177,9 +177,9 @@ impl fmt::Display for Message {
 }
 
 /// Formats a request for the trace.
-struct Shown<'r>(&'r PeerRequest);
+struct RequestDisplay<'r>(&'r PeerRequest);
 
-impl fmt::Display for Shown<'_> {
+impl fmt::Display for RequestDisplay<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let index = |id: Option<u64>| id.map_or(-1, |index| i64::try_from(index).unwrap_or(i64::MAX));
         match self.0 {
@@ -201,9 +201,9 @@ impl fmt::Display for Shown<'_> {
 }
 
 /// Formats a response for the trace.
-struct ShownAnswer<'a>(&'a Answer);
+struct ResponseDisplay<'a>(&'a Answer);
 
-impl fmt::Display for ShownAnswer<'_> {
+impl fmt::Display for ResponseDisplay<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Ok(PeerResponse::Append(answer)) => write!(f, "{answer:?}"),

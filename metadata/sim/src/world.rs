@@ -1,11 +1,11 @@
 //! The state that a run's tasks share: members, network, observations, and the first failure.
 
-use crate::checks::{Acknowledged, Failure, LogCheck, LogId};
+use crate::checks::{Acknowledged, InvariantViolation, LogCheck, LogId};
 use crate::clock::SimClock;
-use crate::disk::DiskPace;
+use crate::disk::DiskLatency;
 use crate::event;
 use crate::history::History;
-use crate::life::Life;
+use crate::sim_process::SimProcess;
 use crate::net::Net;
 use crate::plan::Plan;
 use crate::rng::{Rng, Stream};
@@ -47,7 +47,7 @@ pub struct World {
     /// The members, by id.
     pub members: BTreeMap<u64, Arc<Member>>,
     moments: AtomicU64,
-    failure: watch::Sender<Option<Failure>>,
+    failure: watch::Sender<Option<InvariantViolation>>,
 }
 
 /// A simulated member, across restarts.
@@ -57,7 +57,7 @@ pub struct Member {
     /// Its wall clock.
     pub clock: Arc<SimClock>,
     /// Its disk's latency.
-    pub pace: DiskPace,
+    pub pace: DiskLatency,
     pub(crate) state: Mutex<MemberState>,
     /// Whether it is started again after a crash.
     pub(crate) may_run: watch::Sender<bool>,
@@ -67,7 +67,7 @@ pub struct Member {
 
 /// A member's membership status.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Standing {
+pub enum MembershipStatus {
     /// It may join later.
     Outside,
     /// It is a member, or is joining.
@@ -77,9 +77,9 @@ pub enum Standing {
 }
 
 pub(crate) struct MemberState {
-    pub(crate) standing: Standing,
+    pub(crate) standing: MembershipStatus,
     pub(crate) disk: LossyDisk,
-    pub(crate) life: Option<Arc<Life>>,
+    pub(crate) life: Option<Arc<SimProcess>>,
     pub(crate) lives: u64,
 }
 
@@ -88,20 +88,20 @@ impl World {
     #[must_use]
     pub fn new(seed: u64, plan: Plan, sabotage: Sabotage, is_printed: bool) -> Arc<Self> {
         let start = Instant::now();
-        let member = |id: u64, standing: Standing| {
-            let pace = DiskPace::new(Rng::new(seed, Stream::Disk, id), plan.disk_ms.clone());
+        let member = |id: u64, standing: MembershipStatus| {
+            let pace = DiskLatency::new(Rng::new(seed, Stream::Disk, id), plan.disk_ms.clone());
             let state = MemberState { standing, disk: LossyDisk::new(), life: None, lives: 0 };
             Arc::new(Member {
                 id,
                 clock: Arc::new(SimClock::new(start)),
                 pace,
                 state: Mutex::new(state),
-                may_run: watch::Sender::new(standing == Standing::Inside),
+                may_run: watch::Sender::new(standing == MembershipStatus::Inside),
                 version: AtomicU16::new(if plan.old_ids.contains(&id) { 1 } else { COMMAND_VERSION }),
             })
         };
-        let first = plan.ids().into_iter().map(|id| (id, member(id, Standing::Inside)));
-        let spare = plan.spare_ids().into_iter().map(|id| (id, member(id, Standing::Outside)));
+        let first = plan.ids().into_iter().map(|id| (id, member(id, MembershipStatus::Inside)));
+        let spare = plan.spare_ids().into_iter().map(|id| (id, member(id, MembershipStatus::Outside)));
         let members = first.chain(spare).collect();
         let log = Mutex::new(LogCheck::new(plan.ids()));
         Arc::new(Self {
@@ -125,7 +125,7 @@ impl World {
     }
 
     /// Records a failure. Only the first one is kept.
-    pub fn fail(&self, failure: Failure) {
+    pub fn fail(&self, failure: InvariantViolation) {
         self.failure.send_if_modified(|first| {
             if first.is_some() {
                 return false;
@@ -137,14 +137,14 @@ impl World {
     }
 
     /// Records the result of a check if it is a failure.
-    pub fn require(&self, outcome: Result<(), Failure>) {
+    pub fn require(&self, outcome: Result<(), InvariantViolation>) {
         if let Err(failure) = outcome {
             self.fail(failure);
         }
     }
 
     /// The first failure, if there was one.
-    pub fn failure(&self) -> Option<Failure> {
+    pub fn failure(&self) -> Option<InvariantViolation> {
         self.failure.borrow().clone()
     }
 
@@ -159,18 +159,18 @@ impl World {
 
     /// Returns the ids of all current and joining members.
     pub fn ids(&self) -> Vec<u64> {
-        self.members.values().filter(|member| member.standing() == Standing::Inside).map(|member| member.id).collect()
+        self.members.values().filter(|member| member.standing() == MembershipStatus::Inside).map(|member| member.id).collect()
     }
 
     /// Returns a member's process and handle, if it is running.
-    pub fn running(&self, id: u64) -> Option<(Arc<Life>, MetadataNode)> {
+    pub fn running(&self, id: u64) -> Option<(Arc<SimProcess>, MetadataNode)> {
         let life = self.members.get(&id)?.state.lock().life.clone()?;
         let node = life.node()?;
         Some((life, node))
     }
 
     /// Returns all running members.
-    pub fn all_running(&self) -> Vec<(Arc<Life>, MetadataNode)> {
+    pub fn all_running(&self) -> Vec<(Arc<SimProcess>, MetadataNode)> {
         self.members.keys().filter_map(|id| self.running(*id)).collect()
     }
 
@@ -187,7 +187,7 @@ impl World {
         }
     }
 
-    fn observe_one(&self, life: &Life, node: &MetadataNode) {
+    fn observe_one(&self, life: &SimProcess, node: &MetadataNode) {
         let (leads, vote, applied, end) = {
             let metrics = node.raft().metrics();
             let metrics = metrics.borrow();
@@ -221,7 +221,7 @@ impl World {
         let manifest = manifest.borrow();
         let version = manifest.version.0;
         if version < seen.version {
-            self.fail(Failure::new("CP-1", format!("member {} went back from position {} to {version}", life.member, seen.version)));
+            self.fail(InvariantViolation::new("CP-1", format!("member {} went back from position {} to {version}", life.member, seen.version)));
         } else if version > seen.version {
             seen.version = version;
             if version.is_multiple_of(STATE_STEP) {
@@ -231,14 +231,14 @@ impl World {
                         hasher.write(&bytes);
                         self.require(self.log.lock().state(life.member, version, hasher.finish()));
                     }
-                    Err(error) => self.fail(Failure::new("CP-1", error.to_string())),
+                    Err(error) => self.fail(InvariantViolation::new("CP-1", error.to_string())),
                 }
             }
         }
         if let Some(reason) = end
             && !life.is_over()
         {
-            self.fail(Failure::new("LV-1", format!("member {} stopped without a fault: {reason}", life.member)));
+            self.fail(InvariantViolation::new("LV-1", format!("member {} stopped without a fault: {reason}", life.member)));
         }
     }
 }

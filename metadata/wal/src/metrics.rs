@@ -27,7 +27,7 @@ pub struct WalMetrics {
 
 /// A point-in-time copy of the counters.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct MetricsSnapshot {
+pub struct WalMetricsSnapshot {
     /// Syncs by latency: one non-cumulative count per bound of [`LATENCY_BUCKETS_MS`], plus an overflow bucket.
     pub sync_buckets: [u64; LATENCY_BUCKETS_MS.len() + 1],
     /// The sum of all sync latencies in microseconds.
@@ -48,7 +48,7 @@ pub struct MetricsSnapshot {
     pub segments_removed: u64,
 }
 
-impl MetricsSnapshot {
+impl WalMetricsSnapshot {
     /// Syncs that took longer than a bound of [`LATENCY_BUCKETS_MS`].
     #[must_use]
     pub fn syncs_longer_than_ms(&self, bound_ms: u64) -> u64 {
@@ -90,9 +90,9 @@ impl WalMetrics {
 
     /// Returns the current counters.
     #[must_use]
-    pub fn snapshot(&self) -> MetricsSnapshot {
+    pub fn snapshot(&self) -> WalMetricsSnapshot {
         let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        MetricsSnapshot {
+        WalMetricsSnapshot {
             sync_buckets: std::array::from_fn(|at| load(&self.sync_buckets[at])),
             sync_micros: load(&self.sync_micros),
             batches: load(&self.batches),

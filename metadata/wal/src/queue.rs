@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 /// A completion callback that reports whether an operation is durable. The log's driver calls it once, in operation order. It must return
 /// quickly, because it blocks further writes.
-pub type Done = Box<dyn FnOnce(Result<(), WalError>) + Send>;
+pub type CompletionCallback = Box<dyn FnOnce(Result<(), WalError>) + Send>;
 
 /// Operations without a callback are written once this many have accumulated. Otherwise they could fill the queue and never be flushed.
 const UNAWAITED_MAX: usize = 256;
@@ -40,7 +40,7 @@ impl Change {
 pub(crate) struct Operation {
     pub(crate) change: Change,
     /// Without a callback, the write is deferred until the next operation that has one.
-    pub(crate) done: Option<Done>,
+    pub(crate) done: Option<CompletionCallback>,
 }
 
 #[derive(Default)]

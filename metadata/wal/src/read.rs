@@ -50,7 +50,7 @@ impl ReadLog {
         self.log.slots.get(slot).cloned()
     }
 
-    /// Returns the file with a torn tail and the number of bytes skipped; see [`Recovery::cut`](crate::Recovery).
+    /// Returns the file with a torn tail and the number of bytes skipped; see [`WalRecovery::cut`](crate::WalRecovery).
     #[must_use]
     pub fn torn(&self) -> Option<&(PathBuf, u64)> {
         self.torn.as_ref()

@@ -6,8 +6,8 @@
 use crate::WalError;
 use crate::format::SegmentHeader;
 use crate::log::{Log, Slots};
-use crate::scan::{Replay, Scan, SegmentFile, mend_tail, scan};
-use crate::segment::{ActiveSegment, ClosedSegment, Place, Position, create_segment, is_leftover, segment_id, segment_path};
+use crate::scan::{Replay, Scan, SegmentFile, repair_tail, scan};
+use crate::segment::{ActiveSegment, ClosedSegment, SegmentContext, SegmentPosition, create_segment, is_leftover, segment_id, segment_path};
 use siltstone_disk::{Disk, DiskFile, create_dir_durable};
 use std::collections::VecDeque;
 use std::io;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 /// The result of opening a log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Recovery {
+pub struct WalRecovery {
     /// No log existed, so a new one was created.
     pub is_new: bool,
     /// Segment files that were read.
@@ -36,7 +36,7 @@ pub(crate) struct Recovered {
     pub(crate) next_sequence: u64,
     pub(crate) next_index: u64,
     pub(crate) slots: Slots,
-    pub(crate) recovery: Recovery,
+    pub(crate) recovery: WalRecovery,
 }
 
 /// All segments of a log, read and validated.
@@ -49,21 +49,21 @@ pub(crate) struct Segments {
     pub(crate) scan: Scan,
 }
 
-pub(crate) fn recover(place: &Place<'_>) -> Result<Recovered, WalError> {
-    let Place { disk, dir, metrics, .. } = place;
+pub(crate) fn recover(place: &SegmentContext<'_>) -> Result<Recovered, WalError> {
+    let SegmentContext { disk, dir, metrics, .. } = place;
     create_dir_durable(*disk, dir).map_err(|error| WalError::io("create log directory", dir, error))?;
     remove_leftovers(*disk, dir)?;
     let ids = segment_ids(*disk, dir)?;
     let Some(read) = read_segments(dir, &ids, |path| disk.open(path))? else { return create_first(place) };
     let Segments { log, next_sequence, closed, last: current, scan } = read;
-    let (cut, file_bytes) = mend_tail(&current, &scan, next_sequence, metrics)?;
+    let (cut, file_bytes) = repair_tail(&current, &scan, next_sequence, metrics)?;
     // A killed process may have left an unsynced directory entry, which the next power loss would drop.
     metrics.watch(|| disk.sync_dir(dir)).map_err(|error| WalError::io("sync log directory", dir, error))?;
 
     let span = log.span();
     let SegmentFile { file, path, id, .. } = current;
     let cut = cut.map(|bytes| (path.clone(), bytes));
-    let recovery = Recovery { is_new: false, segments: ids.len(), entries: span.next - span.first, cut };
+    let recovery = WalRecovery { is_new: false, segments: ids.len(), entries: span.next - span.first, cut };
     let as_len = |bytes: usize| u32::try_from(bytes).map_err(|_| WalError::corrupt(&path, 0, "the file is too long"));
     let active = ActiveSegment {
         id,
@@ -106,10 +106,10 @@ pub(crate) fn read_segments(dir: &Path, ids: &[u64], open: impl Fn(&Path) -> io:
     Ok(Some(Segments { log, next_sequence, closed, last, scan }))
 }
 
-fn create_first(place: &Place<'_>) -> Result<Recovered, WalError> {
-    let position = Position { id: 1, first_sequence: 1, next_index: 0 };
+fn create_first(place: &SegmentContext<'_>) -> Result<Recovered, WalError> {
+    let position = SegmentPosition { id: 1, first_sequence: 1, next_index: 0 };
     let (active, next_sequence) = create_segment(place, &position, &Slots::default(), None)?;
-    let recovery = Recovery { is_new: true, ..Recovery::default() };
+    let recovery = WalRecovery { is_new: true, ..WalRecovery::default() };
     let (log, slots) = (Log::starting_at(0), Slots::default());
     Ok(Recovered { log, active, closed: VecDeque::new(), next_sequence, next_index: 0, slots, recovery })
 }

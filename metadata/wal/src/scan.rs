@@ -128,7 +128,7 @@ impl Scan {
 ///
 /// The last write may exist only in the page cache, either because the process was killed before its sync, or because the sync failed and the
 /// kernel marked the pages clean. It is written again, because a sync alone would not help in the second case.
-pub(crate) fn mend_tail(file: &SegmentFile, scan: &Scan, next_sequence: u64, metrics: &WalMetrics) -> Result<(Option<u64>, u64), WalError> {
+pub(crate) fn repair_tail(file: &SegmentFile, scan: &Scan, next_sequence: u64, metrics: &WalMetrics) -> Result<(Option<u64>, u64), WalError> {
     let torn_end = scan.torn_end(file, next_sequence);
     let SegmentFile { file, path, bytes, .. } = file;
     let cut = torn_end - scan.end;

@@ -68,14 +68,14 @@ pub(crate) fn grown_bytes(end: u64, file_bytes: u64, config: &WalConfig) -> u64 
 }
 
 /// The position of a new segment in the log.
-pub(crate) struct Position {
+pub(crate) struct SegmentPosition {
     pub(crate) id: u64,
     pub(crate) first_sequence: u64,
     pub(crate) next_index: u64,
 }
 
 /// The context for creating segments.
-pub(crate) struct Place<'a> {
+pub(crate) struct SegmentContext<'a> {
     pub(crate) disk: &'a dyn Disk,
     pub(crate) dir: &'a Path,
     pub(crate) config: &'a WalConfig,
@@ -89,12 +89,12 @@ pub(crate) struct Place<'a> {
 ///
 /// Returns the segment and the next sequence number.
 pub(crate) fn create_segment(
-    place: &Place<'_>,
-    position: &Position,
+    place: &SegmentContext<'_>,
+    position: &SegmentPosition,
     slots: &Slots,
     spare: Option<PathBuf>,
 ) -> Result<(ActiveSegment, u64), WalError> {
-    let Place { disk, dir, config, metrics } = place;
+    let SegmentContext { disk, dir, config, metrics } = place;
     let (mut bytes, salt, next_sequence) = encode_beginning(position, slots);
     let len = u32::try_from(bytes.len()).expect("a header and a few bounded payloads");
     let path = segment_path(dir, position.id);
@@ -121,7 +121,7 @@ pub(crate) fn create_segment(
 }
 
 /// Encodes a segment's header and prologue. Also returns the checksum salt and the next sequence number.
-fn encode_beginning(position: &Position, slots: &Slots) -> (Vec<u8>, u32, u64) {
+fn encode_beginning(position: &SegmentPosition, slots: &Slots) -> (Vec<u8>, u32, u64) {
     let mut carried: Vec<(RecordKind, u64, &[u8])> = Vec::new();
     if let Some((index, note)) = &slots.purged {
         carried.push((RecordKind::Purge, *index, note));

@@ -3,9 +3,9 @@
 use crate::format::NUMBER_MAX;
 use crate::log::{LogSpan, Slot};
 use crate::metrics::WalMetrics;
-use crate::queue::{Change, Done, Operation};
-use crate::recover::{Recovery, recover};
-use crate::segment::Place;
+use crate::queue::{Change, CompletionCallback, Operation};
+use crate::recover::{WalRecovery, recover};
+use crate::segment::SegmentContext;
 use crate::shared::{OnWork, Shared, State};
 use crate::stepper::Stepper;
 use crate::writer::Writer;
@@ -43,7 +43,7 @@ impl Wal {
     ///
     /// # Errors
     /// [`WalError::Corrupt`] if stored bytes are corrupt, [`WalError::Io`] if a file operation fails.
-    pub fn open<F>(disk: Arc<dyn Disk>, dir: &Path, config: WalConfig, on_fatal: F) -> Result<(Self, Recovery), WalError>
+    pub fn open<F>(disk: Arc<dyn Disk>, dir: &Path, config: WalConfig, on_fatal: F) -> Result<(Self, WalRecovery), WalError>
     where
         F: FnOnce(&WalError) + Send + 'static,
     {
@@ -51,7 +51,7 @@ impl Wal {
     }
 
     /// Like [`Wal::open`], with explicit dependencies.
-    pub fn open_with(parts: WalParts) -> Result<(Self, Recovery), WalError> {
+    pub fn open_with(parts: WalParts) -> Result<(Self, WalRecovery), WalError> {
         let dir = parts.dir.clone();
         let (writer, mut wal, recovery) = Self::recovered(parts, None)?;
         let thread = thread::Builder::new()
@@ -65,7 +65,7 @@ impl Wal {
     /// Like [`Wal::open_with`], but without a thread: nothing is written until the [`Stepper`] is called. For simulations that control time.
     ///
     /// `on_work` is called on the caller's thread whenever there is something to write. It must not block, and may be called spuriously.
-    pub fn open_stepped<F>(parts: WalParts, on_work: F) -> Result<(Self, Stepper, Recovery), WalError>
+    pub fn open_stepped<F>(parts: WalParts, on_work: F) -> Result<(Self, Stepper, WalRecovery), WalError>
     where
         F: Fn() + Send + Sync + 'static,
     {
@@ -76,10 +76,10 @@ impl Wal {
     }
 
     /// Recovers the log without starting a driver.
-    fn recovered(parts: WalParts, on_work: Option<OnWork>) -> Result<(Writer, Self, Recovery), WalError> {
+    fn recovered(parts: WalParts, on_work: Option<OnWork>) -> Result<(Writer, Self, WalRecovery), WalError> {
         let WalParts { disk, dir, config, on_fatal, clock } = parts;
         let metrics = Arc::new(WalMetrics::new(clock));
-        let mut recovered = recover(&Place { disk: disk.as_ref(), dir: &dir, config: &config, metrics: &metrics })?;
+        let mut recovered = recover(&SegmentContext { disk: disk.as_ref(), dir: &dir, config: &config, metrics: &metrics })?;
         let recovery = recovered.recovery.clone();
         let log = std::mem::take(&mut recovered.log);
         let shared = Arc::new(Shared::new(State::new(log, on_fatal), on_work));
@@ -91,7 +91,7 @@ impl Wal {
     ///
     /// # Errors
     /// [`WalError::QueueFull`], [`WalError::OutOfOrder`] and [`WalError::TooLarge`] change nothing, and `done` is dropped.
-    pub fn append(&self, first_index: u64, payloads: Vec<Bytes>, done: Done) -> Result<(), WalError> {
+    pub fn append(&self, first_index: u64, payloads: Vec<Bytes>, done: CompletionCallback) -> Result<(), WalError> {
         for payload in &payloads {
             self.check_len(payload)?;
         }
@@ -118,7 +118,7 @@ impl Wal {
     ///
     /// # Errors
     /// If the log has failed or is closed, or the value is too large. `done` is then dropped.
-    pub fn set(&self, slot: Slot, value: Bytes, done: Option<Done>) -> Result<(), WalError> {
+    pub fn set(&self, slot: Slot, value: Bytes, done: Option<CompletionCallback>) -> Result<(), WalError> {
         self.check_len(&value)?;
         let mut state = self.usable()?;
         state.log.slots.set(slot, value.clone());
@@ -130,7 +130,7 @@ impl Wal {
     ///
     /// # Errors
     /// [`WalError::OutOfSpan`] when `index` is purged or past the end.
-    pub fn truncate_from(&self, index: u64, done: Done) -> Result<(), WalError> {
+    pub fn truncate_from(&self, index: u64, done: CompletionCallback) -> Result<(), WalError> {
         let mut state = self.usable()?;
         let LogSpan { first, next } = state.log.span();
         if index < first || index > next {
@@ -149,7 +149,7 @@ impl Wal {
     ///
     /// # Errors
     /// If the log has failed or is closed, or the note is too large. `done` is then dropped.
-    pub fn purge_to(&self, index: u64, note: Bytes, done: Option<Done>) -> Result<(), WalError> {
+    pub fn purge_to(&self, index: u64, note: Bytes, done: Option<CompletionCallback>) -> Result<(), WalError> {
         self.check_len(&note)?;
         let mut state = self.usable()?;
         if index > NUMBER_MAX {
@@ -211,7 +211,7 @@ impl Wal {
     /// The error of the change or of its write.
     pub fn blocking<F>(change: F) -> Result<(), WalError>
     where
-        F: FnOnce(Done) -> Result<(), WalError>,
+        F: FnOnce(CompletionCallback) -> Result<(), WalError>,
     {
         let (sender, receiver) = mpsc::channel();
         change(Box::new(move |outcome| {
@@ -243,7 +243,7 @@ impl Wal {
         self.shared.usable()
     }
 
-    fn submit(&self, mut state: MutexGuard<'_, State>, change: Change, done: Option<Done>) {
+    fn submit(&self, mut state: MutexGuard<'_, State>, change: Change, done: Option<CompletionCallback>) {
         state.queue.push(Operation { change, done });
         let wakes = state.has_work();
         drop(state);

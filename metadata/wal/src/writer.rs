@@ -7,7 +7,7 @@ use crate::log::Slots;
 use crate::metrics::WalMetrics;
 use crate::queue::{Change, Operation};
 use crate::recover::Recovered;
-use crate::segment::{ActiveSegment, ClosedSegment, Place, Position, create_segment, grown_bytes, spare_path};
+use crate::segment::{ActiveSegment, ClosedSegment, SegmentContext, SegmentPosition, create_segment, grown_bytes, spare_path};
 use crate::shared::Shared;
 use siltstone_disk::Disk;
 use std::collections::VecDeque;
@@ -182,9 +182,9 @@ impl Writer {
 
     /// Starts a new segment. The current one is fully durable, because its last batch was synced.
     fn rotate(&mut self) -> Result<(), WalError> {
-        let position = Position { id: self.active.id + 1, first_sequence: self.next_sequence, next_index: self.next_index };
+        let position = SegmentPosition { id: self.active.id + 1, first_sequence: self.next_sequence, next_index: self.next_index };
         let spare = self.spares.pop();
-        let place = Place { disk: self.disk.as_ref(), dir: &self.dir, config: &self.config, metrics: &self.metrics };
+        let place = SegmentContext { disk: self.disk.as_ref(), dir: &self.dir, config: &self.config, metrics: &self.metrics };
         let (active, next_sequence) = create_segment(&place, &position, &self.slots, spare)?;
         let full = std::mem::replace(&mut self.active, active);
         let ActiveSegment { path, id, file_bytes, entry_index_max, .. } = full;

@@ -3,16 +3,16 @@
 
 use crate::support::{Contents, Step, config, dir, prefixes, rounds, run_stepped, script, script_from, submit, try_open_stepped};
 use siltstone_core::ErrorKind;
-use siltstone_disk::{Fault, FaultKind, LossyDisk};
+use siltstone_disk::{DiskFault, DiskFaultKind, LossyDisk};
 use siltstone_wal::{Stepper, Wal, WalError, WalParts};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-const FAULTS: [Fault; 4] = [
-    Fault { kind: FaultKind::Io, takes_effect: false },
-    Fault { kind: FaultKind::Io, takes_effect: true },
-    Fault { kind: FaultKind::NoSpace, takes_effect: false },
-    Fault { kind: FaultKind::NoSpace, takes_effect: true },
+const FAULTS: [DiskFault; 4] = [
+    DiskFault { kind: DiskFaultKind::Io, takes_effect: false },
+    DiskFault { kind: DiskFaultKind::Io, takes_effect: true },
+    DiskFault { kind: DiskFaultKind::NoSpace, takes_effect: false },
+    DiskFault { kind: DiskFaultKind::NoSpace, takes_effect: true },
 ];
 
 /// The result of running a script.
@@ -74,7 +74,7 @@ fn check_restart(disk: &LossyDisk, legal: &[Contents], what: &str) -> Contents {
 }
 
 /// Returns how many faults hit the run, hit the opening, and had no effect.
-fn sweep(steps: &[Step], fault: Fault) -> [usize; 3] {
+fn sweep(steps: &[Step], fault: DiskFault) -> [usize; 3] {
     let prefixes = prefixes(steps);
     let mut counts = [0; 3];
     for nth in 1.. {
@@ -87,7 +87,7 @@ fn sweep(steps: &[Step], fault: Fault) -> [usize; 3] {
             return counts;
         }
         if let Some(error) = &outcome.refused {
-            let expected = if fault.kind == FaultKind::Io { ErrorKind::Unavailable } else { ErrorKind::Exhausted };
+            let expected = if fault.kind == DiskFaultKind::Io { ErrorKind::Unavailable } else { ErrorKind::Exhausted };
             assert_eq!(error.kind(), expected, "{what}: {error}");
             assert_eq!(outcome.fatal, 0, "{what}: nothing was open yet");
             counts[1] += 1;

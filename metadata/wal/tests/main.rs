@@ -8,6 +8,6 @@ mod damage;
 mod dump;
 mod faults;
 mod golden;
-mod lives;
+mod restarts;
 mod stepped;
 mod support;

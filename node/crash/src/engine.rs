@@ -1,13 +1,13 @@
 //! An in-process node, called without a network.
 
 use crate::ledger::{Acknowledged, Request};
-use crate::look::{Answer, Look, LookRequest, SeenRow};
+use crate::observation::{QueryObservation, NamespaceObservation, ObservationRequest, SeenRow};
 use crate::question::Question;
-use crate::target::{Figures, Target};
+use crate::target::{TargetStats, Target};
 use async_trait::async_trait;
 use siltstone_core::{CallerScope, CommitToken, NamespaceSet, Principal};
 use siltstone_indexer::Indexer;
-use siltstone_ingest::{Arrival, RequestKey};
+use siltstone_ingest::{IncomingEntry, RequestKey};
 use siltstone_query::{ParseOptions, TimeRange};
 use siltstone_search::query::{self, Order};
 use siltstone_search::view::NamespaceView;
@@ -39,14 +39,14 @@ impl Engine {
 impl Target for Engine {
     async fn write(&self, request: &Request) -> Result<Acknowledged, String> {
         let key = RequestKey { producer: request.producer.clone(), sequence: request.sequence, is_in_order: true };
-        let arrivals: Vec<_> = request.entries.iter().map(|entry| Arrival::from(entry.clone())).collect();
+        let arrivals: Vec<_> = request.entries.iter().map(|entry| IncomingEntry::from(entry.clone())).collect();
         let ingest = self.indexer.ingest().map_err(|error| error.to_string())?;
         let receipt = ingest.write(&self.scope, Some(key), arrivals).await.map_err(|error| error.to_string())?;
         let refused = receipt.refusals.len() as u64;
         Ok(Acknowledged { accepted: receipt.accepted, duplicates: receipt.duplicates, refused, token: receipt.token })
     }
 
-    async fn look(&self, request: LookRequest) -> Result<Look, String> {
+    async fn look(&self, request: ObservationRequest) -> Result<NamespaceObservation, String> {
         let view = self.view(&request.namespace, request.min_commit).await?;
         tokio::task::spawn_blocking(move || look_at(&view, request)).await.map_err(|error| format!("read failed: {error}"))?
     }
@@ -56,14 +56,14 @@ impl Target for Engine {
         tokio::task::spawn_blocking(move || count(&view, &Question::All)).await.map_err(|error| format!("count failed: {error}"))?
     }
 
-    async fn figures(&self) -> Result<Figures, String> {
+    async fn figures(&self) -> Result<TargetStats, String> {
         let manifest = self.indexer.views().metadata().manifest();
         // An object records the epoch of the job that wrote it.
         let made_by = |job: &str| match manifest.jobs.get(job) {
             Some(epoch) => manifest.objects.values().filter(|object| object.record.epoch == *epoch).count() as u64,
             None => 0,
         };
-        Ok(Figures { seals: made_by("seal"), merges: made_by("merge"), problems: self.indexer.problems().latest() })
+        Ok(TargetStats { seals: made_by("seal"), merges: made_by("merge"), problems: self.indexer.problems().latest() })
     }
 
     fn is_one_view(&self) -> bool {
@@ -85,14 +85,14 @@ fn search(view: &[NamespaceView], question: &Question) -> Result<Vec<SeenRow>, S
     Ok(found.into_iter().map(|row| SeenRow { address: row.address.as_u64(), entry: row.entry }).collect())
 }
 
-fn look_at(view: &[NamespaceView], request: LookRequest) -> Result<Look, String> {
+fn look_at(view: &[NamespaceView], request: ObservationRequest) -> Result<NamespaceObservation, String> {
     let rows = search(view, &Question::All)?;
     let count_all = count(view, &Question::All)?;
     let mut answers = Vec::with_capacity(request.questions.len());
     for question in request.questions {
         let count = count(view, &question)?;
         let addresses = if count <= ROWS_FETCHED_MAX { Some(search(view, &question)?.into_iter().map(|row| row.address).collect()) } else { None };
-        answers.push(Answer { question, count, addresses });
+        answers.push(QueryObservation { question, count, addresses });
     }
-    Ok(Look { namespace: request.namespace, rows, count: count_all, answers })
+    Ok(NamespaceObservation { namespace: request.namespace, rows, count: count_all, answers })
 }

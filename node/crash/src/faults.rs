@@ -3,20 +3,20 @@
 //! [`crate::power`] injects faults into the disk; this module injects them into calls: commands arrive after their epoch was fenced (EP-1), puts
 //! that were reported as failed took effect, and outcomes remain unknown beyond the retry timeout. Everything is in memory.
 
-use crate::group::TroubledGroup;
+use crate::group::FaultyMetadataGroup;
 use crate::harness::{judged, runtime, wait_until_gone, within};
 use crate::ledger::{Ledger, LedgerConfig};
-use crate::look::Violation;
+use crate::observation::Violation;
 use crate::panics;
 use crate::rng::Rng;
 use crate::summary::{Failure, Summary};
 use crate::traffic::{SharedLedger, write_some};
-use crate::visitor::{GC_KEEP_MS, Visitor};
+use crate::visitor::{GC_KEEP_MS, NodeDriver};
 use parking_lot::Mutex;
 use siltstone_core::{Incarnation, ManualClock};
-use siltstone_indexer::{Indexer, IndexerConfig, Patience, Roles};
+use siltstone_indexer::{Indexer, IndexerConfig, RetryPolicy, Roles};
 use siltstone_metadata_client::local::LocalMetadata;
-use siltstone_store::{Effect, Fault, FaultRule, FaultyStore, MemoryStore, ObjectStore, Operation};
+use siltstone_store::{FaultEffect, StoreFault, FaultRule, FaultyStore, MemoryStore, ObjectStore, StoreOperation};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::runtime::Handle;
@@ -62,14 +62,14 @@ struct Campaign {
     rng: Rng,
     lives: u64,
     requests: u64,
-    group: Arc<TroubledGroup>,
+    group: Arc<FaultyMetadataGroup>,
     objects: Arc<dyn ObjectStore>,
     clock: Arc<ManualClock>,
     ledger: SharedLedger,
 }
 
-struct Life {
-    visitor: Visitor,
+struct RunningIndexer {
+    visitor: NodeDriver,
     store: Arc<FaultyStore>,
     /// Dangles once every part of the indexer has been dropped.
     handle: Weak<FaultyStore>,
@@ -84,7 +84,7 @@ impl Campaign {
             rng: Rng::new(seed),
             lives: config.lives_per_campaign,
             requests: config.requests,
-            group: Arc::new(TroubledGroup::new(group, seed, runtime)),
+            group: Arc::new(FaultyMetadataGroup::new(group, seed, runtime)),
             objects: Arc::new(MemoryStore::new()),
             clock,
             ledger: Arc::new(Mutex::new(Ledger::new(seed, LedgerConfig::default()))),
@@ -110,7 +110,7 @@ impl Campaign {
     }
 
     async fn live(&mut self, summary: &mut Summary) -> Result<(), Violation> {
-        self.group.set_troubles(self.rng.below(200));
+        self.group.set_fault_rate(self.rng.below(200));
         let Ok(life) = self.start().await else { return Ok(()) };
         self.inject(&life.store);
         let clients = 1 + usize::try_from(self.rng.below(8)).expect("below 8");
@@ -129,30 +129,30 @@ impl Campaign {
     /// Injects store faults, each at a random operation of its kind.
     fn inject(&mut self, store: &FaultyStore) {
         for _ in 0..self.rng.below(6) {
-            let fault = Fault::Other { detail: "injected".to_owned() };
-            let operation = *self.rng.choose(&[Operation::Put, Operation::Put, Operation::GetRange, Operation::List, Operation::Delete]);
+            let fault = StoreFault::Other { detail: "injected".to_owned() };
+            let operation = *self.rng.choose(&[StoreOperation::Put, StoreOperation::Put, StoreOperation::GetRange, StoreOperation::List, StoreOperation::Delete]);
             let effect = match self.rng.below(4) {
-                0 => Effect::Fail(fault),
-                1 | 2 => Effect::FailAfter(fault),
-                _ => Effect::Delay(Duration::from_millis(self.rng.below(40))),
+                0 => FaultEffect::Fail(fault),
+                1 | 2 => FaultEffect::FailAfter(fault),
+                _ => FaultEffect::Delay(Duration::from_millis(self.rng.below(40))),
             };
             store.inject(FaultRule::new(effect).on(operation).nth(1 + self.rng.below(30)));
         }
     }
 
     async fn live_to_the_end(&mut self, summary: &mut Summary) -> Result<(), Violation> {
-        self.group.set_troubles(0);
+        self.group.set_fault_rate(0);
         self.group.wait_for_late().await;
         let broken = |failure: String| Violation::new("AK-1", format!("failed to start with no faults injected: {failure}"));
         let life = self.start().await.map_err(broken)?;
         life.visitor.settle_everything(summary).await?;
         end(life).await?;
         let life = self.start().await.map_err(broken)?;
-        life.visitor.find_it_again(self.objects.as_ref(), summary).await?;
+        life.visitor.verify_after_restart(self.objects.as_ref(), summary).await?;
         end(life).await
     }
 
-    async fn start(&mut self) -> Result<Life, String> {
+    async fn start(&mut self) -> Result<RunningIndexer, String> {
         if self.rng.once_in(4) {
             // A machine's clock may step back while a process is down.
             self.clock.advance_ns(-i64::try_from(self.rng.below(8_000_000_000)).expect("eight seconds"));
@@ -160,21 +160,21 @@ impl Campaign {
         let store = Arc::new(FaultyStore::new(self.objects.clone()));
         let handle = Arc::downgrade(&store);
         let patience_ms = *self.rng.choose(&[0, 30, 200]);
-        let config = eager(Patience { unknown_outcome_ms_max: patience_ms, retry_ms: 2, failure_ms: 5 });
+        let config = eager(RetryPolicy { unknown_outcome_ms_max: patience_ms, retry_ms: 2, failure_ms: 5 });
         let indexer =
             Indexer::start(Roles::ALL, config, store.clone(), self.group.clone(), self.clock.clone()).await.map_err(|error| error.to_string())?;
-        Ok(Life { visitor: Visitor::new(&indexer, &self.ledger, &self.clock), store, handle })
+        Ok(RunningIndexer { visitor: NodeDriver::new(&indexer, &self.ledger, &self.clock), store, handle })
     }
 }
 
 /// Stops an indexer and checks that no part of it keeps running.
-async fn end(life: Life) -> Result<(), Violation> {
-    let Life { visitor, store, handle } = life;
+async fn end(life: RunningIndexer) -> Result<(), Violation> {
+    let RunningIndexer { visitor, store, handle } = life;
     drop((visitor, store));
     wait_until_gone(|| handle.strong_count()).await
 }
 
-fn eager(patience: Patience) -> IndexerConfig {
+fn eager(patience: RetryPolicy) -> IndexerConfig {
     let mut config = IndexerConfig::default();
     config.ingest.auto_create_namespaces = true;
     config.ingest.writer.flush_interval_ms = 1;

@@ -21,7 +21,7 @@ const LATE_MS_MAX: u64 = 60;
 const SLOW_MS_MAX: u64 = 15;
 
 /// A metadata group with fault injection.
-pub(crate) struct TroubledGroup {
+pub(crate) struct FaultyMetadataGroup {
     inner: Arc<LocalMetadata>,
     rng: Mutex<Rng>,
     /// The fault rate per thousand commands.
@@ -31,7 +31,7 @@ pub(crate) struct TroubledGroup {
     runtime: Handle,
 }
 
-enum Trouble {
+enum CommandFault {
     None,
     Refused,
     RequestLost,
@@ -40,14 +40,14 @@ enum Trouble {
     Slow(Duration),
 }
 
-impl TroubledGroup {
+impl FaultyMetadataGroup {
     pub(crate) fn new(inner: LocalMetadata, seed: u64, runtime: Handle) -> Self {
         let (rng, troubles) = (Mutex::new(Rng::new(seed)), AtomicU64::new(0));
         Self { inner: Arc::new(inner), rng, troubles, late: Arc::default(), runtime }
     }
 
     /// Sets the fault rate per thousand commands.
-    pub(crate) fn set_troubles(&self, of_thousand: u64) {
+    pub(crate) fn set_fault_rate(&self, of_thousand: u64) {
         self.troubles.store(of_thousand, Ordering::SeqCst);
     }
 
@@ -58,35 +58,35 @@ impl TroubledGroup {
         }
     }
 
-    fn draw(&self) -> Trouble {
+    fn draw(&self) -> CommandFault {
         let mut rng = self.rng.lock();
         if rng.below(1_000) >= self.troubles.load(Ordering::SeqCst) {
-            return Trouble::None;
+            return CommandFault::None;
         }
         match rng.below(6) {
-            0 => Trouble::Refused,
-            1 => Trouble::RequestLost,
-            2 => Trouble::ReplyLost,
-            3 | 4 => Trouble::Late(Duration::from_millis(rng.below(LATE_MS_MAX))),
-            _ => Trouble::Slow(Duration::from_millis(rng.below(SLOW_MS_MAX))),
+            0 => CommandFault::Refused,
+            1 => CommandFault::RequestLost,
+            2 => CommandFault::ReplyLost,
+            3 | 4 => CommandFault::Late(Duration::from_millis(rng.below(LATE_MS_MAX))),
+            _ => CommandFault::Slow(Duration::from_millis(rng.below(SLOW_MS_MAX))),
         }
     }
 }
 
 #[async_trait]
-impl MetadataClient for TroubledGroup {
+impl MetadataClient for FaultyMetadataGroup {
     async fn propose(&self, body: CommandBody) -> Result<(CommitToken, Reply), ClientError> {
         let unknown = |what: &str| Err(ClientError::UnknownOutcome { reason: format!("injected: {what}") });
         match self.draw() {
-            Trouble::None => self.inner.propose(body).await,
-            Trouble::Refused => Err(ClientError::Unavailable { reason: "injected: the command is rejected".to_owned() }),
-            Trouble::RequestLost => unknown("the command is lost"),
-            Trouble::ReplyLost => {
+            CommandFault::None => self.inner.propose(body).await,
+            CommandFault::Refused => Err(ClientError::Unavailable { reason: "injected: the command is rejected".to_owned() }),
+            CommandFault::RequestLost => unknown("the command is lost"),
+            CommandFault::ReplyLost => {
                 // The reply is discarded.
                 let _ = self.inner.propose(body).await;
                 unknown("the reply is lost")
             }
-            Trouble::Late(by) => {
+            CommandFault::Late(by) => {
                 let (inner, late) = (self.inner.clone(), self.late.clone());
                 late.fetch_add(1, Ordering::SeqCst);
                 self.runtime.spawn(async move {
@@ -96,7 +96,7 @@ impl MetadataClient for TroubledGroup {
                 });
                 unknown("the command is late")
             }
-            Trouble::Slow(by) => {
+            CommandFault::Slow(by) => {
                 tokio::time::sleep(by).await;
                 self.inner.propose(body).await
             }

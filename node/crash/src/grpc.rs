@@ -1,9 +1,9 @@
 //! A server in another process, called through the gRPC client.
 
 use crate::ledger::{Acknowledged, Request};
-use crate::look::{Answer, Look, LookRequest, SeenRow};
+use crate::observation::{QueryObservation, NamespaceObservation, ObservationRequest, SeenRow};
 use crate::question::Question;
-use crate::target::{Figures, Target};
+use crate::target::{TargetStats, Target};
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use siltstone_client::{Client, ClientConfig};
@@ -75,8 +75,8 @@ impl Target for Grpc {
         })
     }
 
-    async fn look(&self, request: LookRequest) -> Result<Look, String> {
-        let LookRequest { namespace, questions, min_commit } = request;
+    async fn look(&self, request: ObservationRequest) -> Result<NamespaceObservation, String> {
+        let ObservationRequest { namespace, questions, min_commit } = request;
         let rows = self.search(spec(&namespace, &Question::All, min_commit)).await?;
         let count = self.count_of(spec(&namespace, &Question::All, min_commit)).await?;
         let mut answers = Vec::with_capacity(questions.len());
@@ -87,16 +87,16 @@ impl Target for Grpc {
                 let rows = self.search(spec(&namespace, &question, min_commit)).await?;
                 addresses = Some(rows.into_iter().map(|row| row.address).collect());
             }
-            answers.push(Answer { question, count, addresses });
+            answers.push(QueryObservation { question, count, addresses });
         }
-        Ok(Look { namespace, rows, count, answers })
+        Ok(NamespaceObservation { namespace, rows, count, answers })
     }
 
     async fn count(&self, namespace: &str, min_commit: Option<CommitToken>) -> Result<u64, String> {
         self.count_of(spec(namespace, &Question::All, min_commit)).await
     }
 
-    async fn figures(&self) -> Result<Figures, String> {
+    async fn figures(&self) -> Result<TargetStats, String> {
         let status = self.client.admin().status(StatusRequest {}).await.map_err(words)?.into_inner();
         let sum = |figure: fn(&siltstone_proto::v1::NamespaceStatus) -> u64| status.namespaces.iter().map(figure).sum();
         let (chunks_sealed, segments) = (sum(|namespace| namespace.chunks_sealed), sum(|namespace| namespace.segments));
@@ -104,7 +104,7 @@ impl Target for Grpc {
         seen.seals += u64::from(chunks_sealed > seen.chunks_sealed);
         seen.merges += u64::from(segments < seen.segments);
         (seen.chunks_sealed, seen.segments) = (chunks_sealed, segments);
-        Ok(Figures { seals: seen.seals, merges: seen.merges, problems: status.problems })
+        Ok(TargetStats { seals: seen.seals, merges: seen.merges, problems: status.problems })
     }
 
     fn is_one_view(&self) -> bool {

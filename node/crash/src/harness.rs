@@ -1,6 +1,6 @@
 //! Shared by all runs: the runtime, timeouts, and leak checks after a node has stopped.
 
-use crate::look::Violation;
+use crate::observation::Violation;
 use crate::panics;
 use crate::summary::Failure;
 use crate::traffic::SharedLedger;

@@ -5,12 +5,12 @@
 use crate::grpc::Grpc;
 use crate::harness::{judged, runtime, wait_until_gone};
 use crate::ledger::{Ledger, LedgerConfig};
-use crate::look::Violation;
+use crate::observation::Violation;
 use crate::process::Process;
 use crate::rng::Rng;
 use crate::summary::{Failure, Summary};
-use crate::target::{Figures, Target};
-use crate::traffic::{SharedLedger, glance, look_at_all, write_all_unknown, write_some};
+use crate::target::{TargetStats, Target};
+use crate::traffic::{SharedLedger, glance, observe_all_namespaces, write_all_unknown, write_some};
 use parking_lot::Mutex;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -128,7 +128,7 @@ impl Campaign<'_> {
         let (back, addr) = ready(process).await?;
         process = back;
         let server = Arc::new(connect(&process, &addr).await?);
-        let looked = look_at_all(server.as_ref(), &self.ledger).await;
+        let looked = observe_all_namespaces(server.as_ref(), &self.ledger).await;
         looked.map_err(|failure| format!("{failure}\n{}", process.complaints()))?;
         summary.looks += 3;
         let (End::Kill { micros } | End::Stop { micros } | End::KillAtStart { micros }) = end;
@@ -160,7 +160,7 @@ impl Campaign<'_> {
         let mut rng = Rng::new(self.rng.next());
         let ledger = self.ledger.clone();
         let reads = async {
-            let mut before = Figures::default();
+            let mut before = TargetStats::default();
             loop {
                 tokio::time::sleep(GLANCE_PAUSE).await;
                 let namespace = *rng.choose(ledger.lock().namespaces());
@@ -192,9 +192,9 @@ impl Campaign<'_> {
             if let Some(failure) = write_all_unknown(&server, &self.ledger).await.into_iter().next() {
                 return Err(format!("the final requests failed: {failure}\n{}", process.complaints()));
             }
-            look_at_all(server.as_ref(), &self.ledger).await?;
+            observe_all_namespaces(server.as_ref(), &self.ledger).await?;
             server.settle().await?;
-            look_at_all(server.as_ref(), &self.ledger).await?;
+            observe_all_namespaces(server.as_ref(), &self.ledger).await?;
             summary.looks += 6;
             let problems = server.figures().await?.problems;
             if !problems.is_empty() {

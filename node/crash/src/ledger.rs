@@ -4,7 +4,7 @@
 //! oldest unacknowledged one, and a request with an unknown outcome is resent unchanged until it is acknowledged. Pure: it never waits and does
 //! no I/O.
 
-use crate::look::{Look, Violation};
+use crate::observation::{NamespaceObservation, Violation};
 use crate::question::Question;
 use crate::rng::Rng;
 use crate::workload::{NAMESPACES, entries_of};
@@ -99,7 +99,7 @@ pub struct Ledger {
 
 /// The moment at which a read began.
 #[derive(Clone, Copy, Debug)]
-pub struct LookBegin {
+pub struct ObservationStart {
     event: u64,
     /// The latest acknowledged token. The read requests a view that covers it.
     pub min_commit: Option<CommitToken>,
@@ -244,8 +244,8 @@ impl Ledger {
 
     /// Starts a read, which must see everything acknowledged so far.
     #[must_use]
-    pub fn begin_look(&self) -> LookBegin {
-        LookBegin { event: self.events, min_commit: self.newest }
+    pub fn begin_observation(&self) -> ObservationStart {
+        ObservationStart { event: self.events, min_commit: self.newest }
     }
 
     /// Returns random queries about the entries sent so far.
@@ -254,7 +254,7 @@ impl Ledger {
     }
 
     /// Checks a read of one namespace, and records the row addresses that it saw.
-    pub fn check(&mut self, begin: LookBegin, look: &Look) {
+    pub fn check(&mut self, begin: ObservationStart, look: &NamespaceObservation) {
         let name = &look.namespace;
         let mut seen: FxHashMap<usize, u64> = FxHashMap::default();
         for row in &look.rows {
@@ -272,7 +272,7 @@ impl Ledger {
         self.violations.extend(look.contradictions());
     }
 
-    fn check_row(&mut self, number: usize, at: &str, row: &crate::look::SeenRow) {
+    fn check_row(&mut self, number: usize, at: &str, row: &crate::observation::SeenRow) {
         let (batch, known_address) = self.entries[number];
         let batch = &self.batches[batch];
         let sent = &batch.entries[number - batch.numbers.start];
@@ -290,7 +290,7 @@ impl Ledger {
     }
 
     /// Checks that batches are atomic, and that those that were acknowledged or seen before are present.
-    fn check_batches(&mut self, begin: LookBegin, name: &str, seen: &FxHashMap<usize, u64>) {
+    fn check_batches(&mut self, begin: ObservationStart, name: &str, seen: &FxHashMap<usize, u64>) {
         let mut violations = Vec::new();
         for (at, batch) in self.batches.iter().enumerate() {
             let here = || batch.numbers.clone().zip(batch.entries.iter()).filter(|(_, entry)| entry.namespace == name).map(|(number, _)| number);

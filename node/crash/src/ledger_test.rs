@@ -1,5 +1,5 @@
 use super::*;
-use crate::look::{Answer, SeenRow};
+use crate::observation::{QueryObservation, SeenRow};
 use siltstone_core::{CommitIndex, Incarnation};
 
 fn ledger() -> Ledger {
@@ -22,15 +22,15 @@ fn filled(count: u64) -> Ledger {
 }
 
 /// Returns what a correct database would show.
-fn honest_look(ledger: &Ledger, namespace: &str) -> Look {
+fn honest_look(ledger: &Ledger, namespace: &str) -> NamespaceObservation {
     let entries = ledger.batches.iter().flat_map(|batch| batch.numbers.clone().zip(batch.entries.iter()));
     let of_namespace = entries.filter(|(_, entry)| entry.namespace == namespace);
     let rows: Vec<SeenRow> = of_namespace.map(|(number, entry)| SeenRow { address: 5_000 + number as u64, entry: entry.clone() }).collect();
-    Look { namespace: namespace.to_owned(), count: rows.len() as u64, rows, answers: Vec::new() }
+    NamespaceObservation { namespace: namespace.to_owned(), count: rows.len() as u64, rows, answers: Vec::new() }
 }
 
-fn ids(ledger: &mut Ledger, look: &Look) -> Vec<&'static str> {
-    let begin = ledger.begin_look();
+fn ids(ledger: &mut Ledger, look: &NamespaceObservation) -> Vec<&'static str> {
+    let begin = ledger.begin_observation();
     ledger.check(begin, look);
     ledger.take_violations().into_iter().map(|violation| violation.invariant).collect()
 }
@@ -73,7 +73,7 @@ fn an_honest_database_breaks_nothing() {
 #[test]
 fn every_kind_of_loss_is_found() {
     let honest = honest_look(&filled(40), "shop");
-    let found = |change: &dyn Fn(&mut Look)| {
+    let found = |change: &dyn Fn(&mut NamespaceObservation)| {
         let mut ledger = filled(40);
         assert_eq!(ids(&mut ledger, &honest), Vec::<&str>::new());
         let mut look = honest.clone();
@@ -85,7 +85,7 @@ fn every_kind_of_loss_is_found() {
     assert!(found(&|look| look.rows[3].entry.body.push(b'!')).contains(&"AK-2"), "a row that nobody sent");
     assert!(found(&|look| look.rows[3].entry.pod.push('x')).contains(&"AK-1"), "a row that has changed");
     assert!(found(&|look| look.rows[3].address = 1).contains(&"RA-1"), "a row that has moved");
-    let twice = |look: &mut Look| {
+    let twice = |look: &mut NamespaceObservation| {
         let row = SeenRow { address: 2, ..look.rows[3].clone() };
         look.rows.push(row);
     };
@@ -113,11 +113,11 @@ fn counts_that_do_not_agree_with_rows_are_found() {
     let mut ledger = filled(40);
     let honest = honest_look(&ledger, "bank");
     let question = crate::question::Question::Own(ledger.by_body[&honest.rows[0].entry.body]);
-    let answered = |count, addresses| Look { answers: vec![Answer { question: question.clone(), count, addresses }], ..honest.clone() };
+    let answered = |count, addresses| NamespaceObservation { answers: vec![QueryObservation { question: question.clone(), count, addresses }], ..honest.clone() };
     assert_eq!(ids(&mut ledger, &answered(1, Some(vec![honest.rows[0].address]))), Vec::<&str>::new());
     assert_eq!(ids(&mut ledger, &answered(2, None)), ["CT-1"]);
     assert_eq!(ids(&mut ledger, &answered(1, Some(vec![honest.rows[1].address]))), ["CT-1"]);
-    assert_eq!(ids(&mut ledger, &Look { count: 1, ..honest.clone() }), ["CT-1"]);
+    assert_eq!(ids(&mut ledger, &NamespaceObservation { count: 1, ..honest.clone() }), ["CT-1"]);
 }
 
 #[test]

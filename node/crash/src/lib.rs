@@ -5,7 +5,7 @@
 //! mechanisms themselves (`siltstone_disk::LossyDisk`, signals).
 
 mod engine;
-mod fate;
+mod ending;
 pub mod faults;
 mod group;
 mod grpc;
@@ -13,7 +13,7 @@ mod harness;
 pub mod kill;
 pub mod ledger;
 mod leftovers;
-pub mod look;
+pub mod observation;
 mod lying;
 mod panics;
 pub mod power;
@@ -26,8 +26,8 @@ mod traffic;
 mod visitor;
 mod workload;
 
-pub use fate::Fate;
+pub use ending::NodeEnding;
 pub use question::Question;
 pub use rng::Rng;
 pub use summary::{Failure, Summary};
-pub use target::{Figures, Target};
+pub use target::{TargetStats, Target};

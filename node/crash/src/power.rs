@@ -4,17 +4,17 @@
 //! is acknowledged, sealed, merged and collected, and nothing may be left over. Thread scheduling is not controlled: a seed reproduces the
 //! script, but not the timing.
 
-use crate::fate::Fate;
+use crate::ending::NodeEnding;
 use crate::harness::{judged, runtime, wait_until_gone, within};
 use crate::ledger::{Ledger, LedgerConfig};
 use crate::leftovers::files;
-use crate::look::Violation;
+use crate::observation::Violation;
 use crate::lying::LyingDisk;
 use crate::panics;
 use crate::rng::Rng;
 use crate::summary::{Failure, Summary};
 use crate::traffic::{SharedLedger, write_some};
-use crate::visitor::{GC_KEEP_MS, Visitor};
+use crate::visitor::{GC_KEEP_MS, NodeDriver};
 use parking_lot::Mutex;
 use siltstone_core::ManualClock;
 use siltstone_disk::{Disk, LossyDisk};
@@ -79,9 +79,9 @@ struct Campaign {
 }
 
 /// A running node, and the signals that show that it is failing.
-struct Life {
+struct RunningNode {
     node: Node,
-    visitor: Visitor,
+    visitor: NodeDriver,
     /// The node's disk handle. Dangles once every part of the node has been dropped.
     handle: Weak<dyn Disk>,
     is_fatal: Arc<AtomicBool>,
@@ -104,7 +104,7 @@ impl Campaign {
 
     async fn run(mut self, summary: &mut Summary) -> Result<(), Failure> {
         for life in 0..self.lives {
-            let fate = Fate::draw(&mut self.rng, self.requests);
+            let fate = NodeEnding::draw(&mut self.rng, self.requests);
             let outcome = within("a lifetime", self.live(fate, summary)).await;
             self.judge(outcome, life)?;
             summary.ended(fate.name());
@@ -122,18 +122,18 @@ impl Campaign {
     }
 
     /// Runs one lifetime: start, read, write until the fault occurs, stop. The next one sees whatever the disk retained.
-    async fn live(&mut self, fate: Fate, summary: &mut Summary) -> Result<(), Violation> {
+    async fn live(&mut self, fate: NodeEnding, summary: &mut Summary) -> Result<(), Violation> {
         match fate {
-            Fate::PowerLossAtStart { after } => self.disk.arm_crash_after(after),
-            Fate::SyncError { nth } => self.disk.fail_sync(nth),
-            Fate::NoSpace { bytes } => self.disk.set_space_left(Some(bytes)),
-            Fate::PowerLoss { .. } | Fate::Kill | Fate::Stop => {}
+            NodeEnding::PowerLossAtStart { after } => self.disk.arm_crash_after(after),
+            NodeEnding::SyncError { nth } => self.disk.fail_sync(nth),
+            NodeEnding::NoSpace { bytes } => self.disk.set_space_left(Some(bytes)),
+            NodeEnding::PowerLoss { .. } | NodeEnding::Kill | NodeEnding::Stop => {}
         }
         let failures = match self.start().await {
             Ok(life) => {
                 let mut failures = Vec::new();
                 failures.extend(life.visitor.look(summary).await.err());
-                if let Fate::PowerLoss { after } = fate {
+                if let NodeEnding::PowerLoss { after } = fate {
                     self.disk.arm_crash_after(after);
                 }
                 failures.extend(self.busy(&life, fate, summary).await);
@@ -163,7 +163,7 @@ impl Campaign {
     }
 
     /// Runs writers, a reader and the clock until all requests are sent or the node dies. Returns the failures.
-    async fn busy(&mut self, life: &Life, fate: Fate, summary: &mut Summary) -> Vec<String> {
+    async fn busy(&mut self, life: &RunningNode, fate: NodeEnding, summary: &mut Summary) -> Vec<String> {
         let clients = 1 + usize::try_from(self.rng.below(8)).expect("below 8");
         let (disk, is_fatal, rng) = (self.disk.clone(), life.is_fatal.clone(), Rng::new(self.rng.next()));
         let dead = async move {
@@ -174,7 +174,7 @@ impl Campaign {
             tokio::time::sleep(Duration::from_millis(2)).await;
         };
         // Kill the process in the middle of its work.
-        let kill_after = Duration::from_micros(if fate == Fate::Kill { self.rng.below(60_000) } else { u64::MAX / 2_000 });
+        let kill_after = Duration::from_micros(if fate == NodeEnding::Kill { self.rng.below(60_000) } else { u64::MAX / 2_000 });
         let visits = life.visitor.visit(rng, false, summary);
         tokio::select! {
             failures = write_some(&life.visitor.engine, &self.ledger, clients, self.requests) => failures,
@@ -191,7 +191,7 @@ impl Campaign {
         life.visitor.settle_everything(summary).await?;
         self.end(life).await?;
         let life = self.start().await.map_err(broken)?;
-        life.visitor.find_it_again(life.node.store().as_ref(), summary).await?;
+        life.visitor.verify_after_restart(life.node.store().as_ref(), summary).await?;
         let left_over = files(&self.disk, Path::new(DATA).join("objects").as_path()).map_err(broken)?;
         if !left_over.is_empty() {
             return Err(Violation::new("MF-1", format!("leftover files that are not objects: {}", left_over.join(", "))));
@@ -199,7 +199,7 @@ impl Campaign {
         self.end(life).await
     }
 
-    async fn start(&mut self) -> Result<Life, String> {
+    async fn start(&mut self) -> Result<RunningNode, String> {
         if self.rng.once_in(4) {
             // A machine's clock may step back while a process is down.
             self.clock.advance_ns(-i64::try_from(self.rng.below(8_000_000_000)).expect("eight seconds"));
@@ -216,13 +216,13 @@ impl Campaign {
             on_wait: Arc::new(drop),
         };
         let node = Node::start(eager(self.rng.once_in(8)), parts).await.map_err(|error| error.to_string())?;
-        let visitor = Visitor::new(node.indexer(), &self.ledger, &self.clock);
-        Ok(Life { node, visitor, handle, is_fatal })
+        let visitor = NodeDriver::new(node.indexer(), &self.ledger, &self.clock);
+        Ok(RunningNode { node, visitor, handle, is_fatal })
     }
 
     /// Stops a node and checks that no part of it keeps running.
-    async fn end(&self, life: Life) -> Result<(), Violation> {
-        let Life { node, visitor, handle, .. } = life;
+    async fn end(&self, life: RunningNode) -> Result<(), Violation> {
+        let RunningNode { node, visitor, handle, .. } = life;
         drop(visitor);
         node.shutdown().await;
         wait_until_gone(|| handle.strong_count()).await

@@ -1,8 +1,8 @@
 //! Run summaries and failure reports.
 
 use crate::ledger::Totals;
-use crate::look::Violation;
-use crate::target::Figures;
+use crate::observation::Violation;
+use crate::target::TargetStats;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -51,7 +51,7 @@ impl Summary {
     }
 
     /// Adds the difference between two readings of a database's counters.
-    pub const fn moved(&mut self, before: &Figures, after: &Figures) {
+    pub const fn moved(&mut self, before: &TargetStats, after: &TargetStats) {
         self.seals += after.seals.saturating_sub(before.seals);
         self.merges += after.merges.saturating_sub(before.merges);
     }

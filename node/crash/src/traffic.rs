@@ -1,7 +1,7 @@
 //! Concurrent writers and readers.
 
 use crate::ledger::Ledger;
-use crate::look::{LookRequest, Violation};
+use crate::observation::{ObservationRequest, Violation};
 use crate::target::Target;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -94,7 +94,7 @@ where
     }
     let (begin, acknowledged) = {
         let ledger = ledger.lock();
-        (ledger.begin_look(), ledger.bounds(namespace).0 as u64)
+        (ledger.begin_observation(), ledger.bounds(namespace).0 as u64)
     };
     let count = target.count(namespace, begin.min_commit).await?;
     let sent = ledger.lock().bounds(namespace).1 as u64;
@@ -112,15 +112,15 @@ where
 {
     let (begin, questions) = {
         let mut ledger = ledger.lock();
-        (ledger.begin_look(), ledger.questions())
+        (ledger.begin_observation(), ledger.questions())
     };
-    let look = target.look(LookRequest { namespace: namespace.to_owned(), questions, min_commit: begin.min_commit }).await?;
+    let look = target.look(ObservationRequest { namespace: namespace.to_owned(), questions, min_commit: begin.min_commit }).await?;
     ledger.lock().check(begin, &look);
     Ok(())
 }
 
 /// Checks every namespace.
-pub(crate) async fn look_at_all<T>(target: &T, ledger: &SharedLedger) -> Result<(), String>
+pub(crate) async fn observe_all_namespaces<T>(target: &T, ledger: &SharedLedger) -> Result<(), String>
 where
     T: Target,
 {

@@ -2,11 +2,11 @@
 
 use crate::engine::Engine;
 use crate::leftovers;
-use crate::look::Violation;
+use crate::observation::Violation;
 use crate::rng::Rng;
 use crate::summary::Summary;
-use crate::target::{Figures, Target};
-use crate::traffic::{SharedLedger, glance, look_at_all, write_all_unknown};
+use crate::target::{TargetStats, Target};
+use crate::traffic::{SharedLedger, glance, observe_all_namespaces, write_all_unknown};
 use siltstone_core::ManualClock;
 use siltstone_indexer::Indexer;
 use siltstone_store::ObjectStore;
@@ -18,14 +18,14 @@ pub(crate) const GC_KEEP_MS: i64 = 10_000;
 
 /// A node under test.
 #[derive(Clone)]
-pub(crate) struct Visitor {
+pub(crate) struct NodeDriver {
     pub(crate) indexer: Indexer,
     pub(crate) engine: Arc<Engine>,
     pub(crate) ledger: SharedLedger,
     pub(crate) clock: Arc<ManualClock>,
 }
 
-impl Visitor {
+impl NodeDriver {
     pub(crate) fn new(indexer: &Indexer, ledger: &SharedLedger, clock: &Arc<ManualClock>) -> Self {
         let engine = Arc::new(Engine::new(indexer.clone()));
         Self { indexer: indexer.clone(), engine, ledger: ledger.clone(), clock: clock.clone() }
@@ -34,7 +34,7 @@ impl Visitor {
     /// Alternates between reading and advancing the clock, so that nothing is collected during a read. Returns the first failure, or runs forever
     /// if failures are tolerated.
     pub(crate) async fn visit(&self, mut rng: Rng, tolerates_failures: bool, summary: &mut Summary) -> String {
-        let mut before = Figures::default();
+        let mut before = TargetStats::default();
         loop {
             tokio::time::sleep(Duration::from_millis(rng.below(8))).await;
             if let Err(failure) = self.act(&mut rng, summary).await
@@ -75,7 +75,7 @@ impl Visitor {
     /// Checks every namespace.
     pub(crate) async fn look(&self, summary: &mut Summary) -> Result<(), String> {
         summary.looks += self.ledger.lock().namespaces().len() as u64;
-        look_at_all(self.engine.as_ref(), &self.ledger).await
+        observe_all_namespaces(self.engine.as_ref(), &self.ledger).await
     }
 
     /// With no faults injected, acknowledges, seals, merges and collects everything, and checks all data after each step.
@@ -104,9 +104,9 @@ impl Visitor {
         collector.collect(true).await.map(|_| ()).map_err(|error| broken(error.to_string()))
     }
 
-    /// Checks that a node restarted after [`Visitor::settle_everything`] finds the same data and nothing else. Every earlier epoch is fenced, so
+    /// Checks that a node restarted after [`NodeDriver::settle_everything`] finds the same data and nothing else. Every earlier epoch is fenced, so
     /// unreferenced objects are garbage.
-    pub(crate) async fn find_it_again(&self, store: &dyn ObjectStore, summary: &mut Summary) -> Result<(), Violation> {
+    pub(crate) async fn verify_after_restart(&self, store: &dyn ObjectStore, summary: &mut Summary) -> Result<(), Violation> {
         let broken = |what: &str, failure: String| Violation::new("AK-1", format!("{what}: {failure}"));
         self.move_clock(2 * GC_KEEP_MS);
         self.collect().await?;

@@ -13,7 +13,7 @@ const SLACK: u64 = 8;
 
 /// A consumer of memory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Use {
+enum MemoryConsumer {
     /// Request bodies, until the response is sent.
     Requests,
     /// Entries waiting to be flushed, as rows and as batches.
@@ -37,17 +37,17 @@ enum Use {
 }
 
 /// Each consumer, its share, and the roles that need it.
-const SHARES: [(Use, u64, &[Role]); 10] = [
-    (Use::Requests, 14, &[Role::Ingest]),
-    (Use::Rows, 10, &[Role::Ingest]),
-    (Use::Live, 10, &[Role::Ingest, Role::Build, Role::Search, Role::Embed]),
-    (Use::Chunks, 9, &[Role::Build, Role::Search]),
-    (Use::Segments, 11, &[Role::Search]),
-    (Use::Indexes, 8, &[Role::Build, Role::Search, Role::Gpu]),
-    (Use::VectorSets, 3, &[Role::Search, Role::Embed]),
-    (Use::Building, 13, &[Role::Build, Role::Embed]),
-    (Use::Queries, 16, &[Role::Search]),
-    (Use::DiskCache, 6, &[Role::Build, Role::Search, Role::Embed]),
+const SHARES: [(MemoryConsumer, u64, &[Role]); 10] = [
+    (MemoryConsumer::Requests, 14, &[Role::Ingest]),
+    (MemoryConsumer::Rows, 10, &[Role::Ingest]),
+    (MemoryConsumer::Live, 10, &[Role::Ingest, Role::Build, Role::Search, Role::Embed]),
+    (MemoryConsumer::Chunks, 9, &[Role::Build, Role::Search]),
+    (MemoryConsumer::Segments, 11, &[Role::Search]),
+    (MemoryConsumer::Indexes, 8, &[Role::Build, Role::Search, Role::Gpu]),
+    (MemoryConsumer::VectorSets, 3, &[Role::Search, Role::Embed]),
+    (MemoryConsumer::Building, 13, &[Role::Build, Role::Embed]),
+    (MemoryConsumer::Queries, 16, &[Role::Search]),
+    (MemoryConsumer::DiskCache, 6, &[Role::Build, Role::Search, Role::Embed]),
 ];
 
 /// The memory shares for a set of roles.
@@ -69,7 +69,7 @@ impl Shares {
         roles.iter().any(|role| self.roles.has(*role))
     }
 
-    fn of(&self, wanted: Use) -> u64 {
+    fn of(&self, wanted: MemoryConsumer) -> u64 {
         let share = SHARES.iter().find(|(other, _, of)| *other == wanted && self.are_here(of)).map_or(0, |(_, share, _)| *share);
         self.bytes / self.sum * share
     }
@@ -82,32 +82,32 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     let IndexerConfig { requests, ingest, seal, merge, index, embed, view, live, cache, .. } = config;
 
     // Queries are also requests, but small ones.
-    let room = shares.of(Use::Requests).max(MESSAGE_BYTES_MIN);
+    let room = shares.of(MemoryConsumer::Requests).max(MESSAGE_BYTES_MIN);
     lower(&mut requests.bytes_max, room);
     // A request takes three times its size while it is parsed, and others must still fit alongside the largest.
     lower(&mut requests.message_bytes_max, (room / 4).max(MESSAGE_BYTES_MIN));
 
     // Pending rows are in memory twice: as columns, and in the batch being uploaded.
-    let rows = shares.of(Use::Rows);
+    let rows = shares.of(MemoryConsumer::Rows);
     lower(&mut ingest.memory_bytes_max, (rows / 2).max(MESSAGE_BYTES_MIN));
     lower(&mut ingest.writer.flush_bytes, rows / 16);
 
-    lower(&mut live.bytes_max, shares.of(Use::Live));
+    lower(&mut live.bytes_max, shares.of(MemoryConsumer::Live));
     // One part for rows, one for vectors, and a quarter each for patterns and timestamps.
-    lower(&mut view.chunk_bytes_max, shares.of(Use::Chunks) * 2 / 5);
-    lower(&mut view.segment_bytes_max, shares.of(Use::Segments));
+    lower(&mut view.chunk_bytes_max, shares.of(MemoryConsumer::Chunks) * 2 / 5);
+    lower(&mut view.segment_bytes_max, shares.of(MemoryConsumer::Segments));
     if roles.has(Role::Gpu) {
         // The only limit that is raised, because a worker's purpose is to hold indexes. The remainder is for indexes being loaded.
-        view.index_bytes_max = shares.of(Use::Indexes) / 5 * 4;
+        view.index_bytes_max = shares.of(MemoryConsumer::Indexes) / 5 * 4;
     }
-    lower(&mut view.index_bytes_max, shares.of(Use::Indexes));
-    lower(&mut view.vector_set_bytes_max, shares.of(Use::VectorSets));
+    lower(&mut view.index_bytes_max, shares.of(MemoryConsumer::Indexes));
+    lower(&mut view.vector_set_bytes_max, shares.of(MemoryConsumer::VectorSets));
 
-    lower(&mut cache.transfer_bytes_max, shares.of(Use::DiskCache) * 4 / 5);
-    lower(&mut cache.files_max, shares.of(Use::DiskCache) / 5 / CACHE_FILE_BYTES);
+    lower(&mut cache.transfer_bytes_max, shares.of(MemoryConsumer::DiskCache) * 4 / 5);
+    lower(&mut cache.files_max, shares.of(MemoryConsumer::DiskCache) / 5 / CACHE_FILE_BYTES);
 
     // Sealing, merging and indexing run concurrently.
-    let building = shares.of(Use::Building) / 3;
+    let building = shares.of(MemoryConsumer::Building) / 3;
     if building < BUILDING_BYTES_MAX {
         // The rows, plus the pack, segment and object built from them.
         lower(&mut seal.body_bytes_max, building / 3);
@@ -123,7 +123,7 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     let kept =
         [live.bytes_max, view.chunk_bytes_max * 5 / 2, view.segment_bytes_max, view.index_bytes_max, view.vector_set_bytes_max, cache_bytes(cache)];
     let taken = kept.iter().sum::<u64>() + requests.bytes_max as u64 + 2 * ingest.memory_bytes_max as u64 + 3 * building.min(BUILDING_BYTES_MAX);
-    let queries = shares.of(Use::Queries).max(shares.bytes.saturating_sub(taken));
+    let queries = shares.of(MemoryConsumer::Queries).max(shares.bytes.saturating_sub(taken));
     // A response is in memory as entries, as a message and as bytes, and several are built concurrently.
     lower(&mut view.answer_bytes_max, queries / 5);
     lower(&mut view.query_bytes_max, queries);

@@ -46,13 +46,13 @@ impl Reviews for Fake {
         Ok(name.map(|name| User { username: Some(name), ..User::default() }))
     }
 
-    async fn may(&self, user: &User, right: Right, namespace: &str) -> Result<bool, ReviewError> {
+    async fn may(&self, user: &User, right: Permission, namespace: &str) -> Result<bool, ReviewError> {
         let name = user.username.as_deref().unwrap_or_default();
         self.note(format!("may {name} {right:?} {namespace:?}")).await?;
         Ok(match name {
             "admin" => true,
-            "system:serviceaccount:logging:shipper" => right == Right::Write,
-            _ => right == Right::Read && namespace == "shop",
+            "system:serviceaccount:logging:shipper" => right == Permission::Write,
+            _ => right == Permission::Read && namespace == "shop",
         })
     }
 }
@@ -70,8 +70,8 @@ fn names(names: &[&str]) -> BTreeSet<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
 }
 
-async fn scope(access: &KubernetesAccess, token: &str, right: Right, asked: &[&str]) -> Result<CallerScope, AuthError> {
-    access.identify(&bearer(token)).await?.scope(right, Asked::Namespaces(&names(asked))).await
+async fn scope(access: &KubernetesAccess, token: &str, right: Permission, asked: &[&str]) -> Result<CallerScope, AuthError> {
+    access.identify(&bearer(token)).await?.scope(right, AccessTarget::Namespaces(&names(asked))).await
 }
 
 const ALICE: &str = "made-for-siltstone:alice";
@@ -79,10 +79,10 @@ const ALICE: &str = "made-for-siltstone:alice";
 #[tokio::test(start_paused = true)]
 async fn a_user_reads_the_namespaces_whose_pods_logs_it_may_get() {
     let (_, access) = access(true);
-    let alice = scope(&access, ALICE, Right::Read, &["shop", "bank"]).await.unwrap();
+    let alice = scope(&access, ALICE, Permission::Read, &["shop", "bank"]).await.unwrap();
     assert!(alice.may_read("shop") && !alice.may_read("bank"));
     assert!(!alice.may_write("shop") && !alice.may_administer("shop"), "one right is no other");
-    let alice = access.identify(&bearer(ALICE)).await.unwrap().scope(Right::Read, Asked::Everything).await.unwrap();
+    let alice = access.identify(&bearer(ALICE)).await.unwrap().scope(Permission::Read, AccessTarget::Everything).await.unwrap();
     assert!(!alice.may_read("shop"), "she has no right for everything");
 }
 
@@ -90,12 +90,12 @@ async fn a_user_reads_the_namespaces_whose_pods_logs_it_may_get() {
 async fn who_has_a_right_everywhere_is_asked_about_once() {
     let (fake, access) = access(true);
     let token = "made-for-siltstone:system:serviceaccount:logging:shipper";
-    let shipper = scope(&access, token, Right::Write, &["shop", "bank", "Not Kubernetes"]).await.unwrap();
+    let shipper = scope(&access, token, Permission::Write, &["shop", "bank", "Not Kubernetes"]).await.unwrap();
     assert!(shipper.may_write("shop") && shipper.may_write("Not Kubernetes") && !shipper.may_read("shop"));
     let user = "system:serviceaccount:logging:shipper";
     assert_eq!(fake.asked(), [format!("whose is {token} for siltstone"), format!("may {user} Write \"\"")]);
     // After a token renewal the principal stays the same, because exactly-once keys depend on it.
-    let renewed = scope(&access, &format!("{token}#2"), Right::Write, &["shop"]).await.unwrap();
+    let renewed = scope(&access, &format!("{token}#2"), Permission::Write, &["shop"]).await.unwrap();
     assert_eq!(renewed.principal(), shipper.principal());
     assert_eq!(renewed.principal().0, user);
 }
@@ -103,7 +103,7 @@ async fn who_has_a_right_everywhere_is_asked_about_once() {
 #[tokio::test(start_paused = true)]
 async fn names_that_kubernetes_cannot_know_are_not_asked_about() {
     let (fake, access) = access(true);
-    let alice = scope(&access, ALICE, Right::Read, &["", "*", "shop/../bank", "Shop"]).await.unwrap();
+    let alice = scope(&access, ALICE, Permission::Read, &["", "*", "shop/../bank", "Shop"]).await.unwrap();
     assert!(!["", "*", "shop/../bank", "Shop"].iter().any(|name| alice.may_read(name)));
     assert_eq!(fake.asked()[1..], ["may alice Read \"\""]);
 }
@@ -111,9 +111,9 @@ async fn names_that_kubernetes_cannot_know_are_not_asked_about() {
 #[tokio::test(start_paused = true)]
 async fn tokens_for_the_api_server_are_taken_only_where_that_is_set() {
     let (_, lenient) = access(true);
-    assert!(scope(&lenient, "kubectl:alice", Right::Read, &["shop"]).await.unwrap().may_read("shop"));
+    assert!(scope(&lenient, "kubectl:alice", Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
     let (fake, strict) = access(false);
-    assert!(matches!(scope(&strict, "kubectl:alice", Right::Read, &["shop"]).await, Err(AuthError::UnknownToken)));
+    assert!(matches!(scope(&strict, "kubectl:alice", Permission::Read, &["shop"]).await, Err(AuthError::UnknownToken)));
     assert_eq!(fake.asked(), ["whose is kubectl:alice for siltstone"]);
 }
 
@@ -134,7 +134,7 @@ async fn a_loop_of_one_wrong_token_is_one_question_a_minute() {
 #[tokio::test(start_paused = true)]
 async fn the_same_question_at_the_same_time_is_one_request() {
     let (fake, access) = access(true);
-    let many = futures::future::join_all((0..100).map(|_| scope(&access, ALICE, Right::Read, &["shop"]))).await;
+    let many = futures::future::join_all((0..100).map(|_| scope(&access, ALICE, Permission::Read, &["shop"]))).await;
     assert!(many.into_iter().all(|scope| scope.unwrap().may_read("shop")));
     assert_eq!(fake.asked().len(), 3, "whose the token is, all namespaces, this namespace");
 }
@@ -143,23 +143,23 @@ async fn the_same_question_at_the_same_time_is_one_request() {
 async fn while_the_api_server_is_away_answers_are_used_for_ten_minutes() {
     for trouble in [Trouble::Hangs, Trouble::RefusesConnections] {
         let (fake, access) = access(true);
-        scope(&access, ALICE, Right::Read, &["shop"]).await.unwrap();
+        scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap();
         *fake.trouble.lock() = Some(trouble);
         advance(Duration::from_secs(500)).await;
         let begun = tokio::time::Instant::now();
         for _ in 0..100 {
-            assert!(scope(&access, ALICE, Right::Read, &["shop"]).await.unwrap().may_read("shop"));
+            assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
         }
         assert!(begun.elapsed() <= Duration::from_secs(1), "known callers hardly notice: {:?}", begun.elapsed());
-        let error = scope(&access, "made-for-siltstone:bob", Right::Read, &["shop"]).await.unwrap_err();
+        let error = scope(&access, "made-for-siltstone:bob", Permission::Read, &["shop"]).await.unwrap_err();
         assert!(matches!(error, AuthError::Unavailable { .. }), "a new caller is told: {error}");
         advance(Duration::from_secs(100)).await;
-        let crowd = futures::future::join_all((0..100).map(|_| scope(&access, ALICE, Right::Read, &["shop"]))).await;
+        let crowd = futures::future::join_all((0..100).map(|_| scope(&access, ALICE, Permission::Read, &["shop"]))).await;
         assert!(crowd.into_iter().all(|scope| matches!(scope, Err(AuthError::Unavailable { .. }))), "after ten minutes nobody vouches for her");
         assert!(begun.elapsed() <= Duration::from_secs(110), "who waits for the same question shares its failure: {:?}", begun.elapsed());
         *fake.trouble.lock() = None;
         advance(Duration::from_secs(6)).await;
-        assert!(scope(&access, ALICE, Right::Read, &["shop"]).await.unwrap().may_read("shop"));
+        assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
     }
 }
 
@@ -171,29 +171,29 @@ async fn a_right_that_is_taken_away_is_gone_after_a_minute() {
         async fn token(&self, _: &str, _: Option<&str>) -> Result<Option<User>, ReviewError> {
             Ok(Some(User { username: Some("alice".to_owned()), ..User::default() }))
         }
-        async fn may(&self, _: &User, _: Right, _: &str) -> Result<bool, ReviewError> {
+        async fn may(&self, _: &User, _: Permission, _: &str) -> Result<bool, ReviewError> {
             Ok(*self.0.lock())
         }
     }
     let moody = Arc::new(Moody(Mutex::new(true)));
     let access = KubernetesAccess::new(Arc::clone(&moody) as Arc<dyn Reviews>, true);
-    assert!(scope(&access, ALICE, Right::Read, &["shop"]).await.unwrap().may_read("shop"));
+    assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
     *moody.0.lock() = false;
-    assert!(scope(&access, ALICE, Right::Read, &["shop"]).await.unwrap().may_read("shop"));
+    assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
     advance(Duration::from_secs(60)).await;
-    assert!(!scope(&access, ALICE, Right::Read, &["shop"]).await.unwrap().may_read("shop"));
+    assert!(!scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_steady_caller_never_waits_for_an_api_server_that_hangs() {
     let (fake, access) = access(true);
-    scope(&access, ALICE, Right::Read, &["shop"]).await.unwrap();
+    scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap();
     // Run for longer than a cached result is usable, so that results must be refreshed along the way.
     for second in 0..1_000 {
         *fake.trouble.lock() = (second % 400 < 200).then_some(Trouble::Hangs);
         sleep(Duration::from_secs(1)).await;
         let begun = tokio::time::Instant::now();
-        assert!(scope(&access, ALICE, Right::Read, &["shop"]).await.unwrap().may_read("shop"));
+        assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
         assert_eq!(begun.elapsed(), Duration::ZERO, "in second {second}");
     }
 }

@@ -11,7 +11,7 @@
 //!
 //! Siltstone has no rules of its own here: permissions are managed with ordinary Roles and RoleBindings.
 
-mod answers;
+mod review_cache;
 mod reviews;
 
 #[cfg(test)]
@@ -19,10 +19,10 @@ mod access_test;
 
 pub use reviews::{KubernetesReviews, ReviewError, Reviews, User};
 
-use answers::{Answers, ApiServer};
+use review_cache::{ReviewCache, ApiServer};
 use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt, stream};
-use siltstone_access::{Asked, AuthError, Authenticator, Caller, Credentials, Right};
+use siltstone_access::{AccessTarget, AuthError, Authenticator, Caller, Credentials, Permission};
 use siltstone_core::{CallerScope, NamespaceSet, Principal};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -46,8 +46,8 @@ struct Directory {
     api_tokens: bool,
     api_server: Arc<ApiServer>,
     /// Keyed by the token's hash, so that the cache, and any memory dump of it, contains no usable credentials.
-    users: Answers<blake3::Hash, Option<Arc<KnownUser>>>,
-    rights: Answers<(blake3::Hash, Right, String), bool>,
+    users: ReviewCache<blake3::Hash, Option<Arc<KnownUser>>>,
+    rights: ReviewCache<(blake3::Hash, Permission, String), bool>,
 }
 
 struct KnownUser {
@@ -63,7 +63,7 @@ impl KubernetesAccess {
     /// the audience [`AUDIENCE`] are accepted.
     #[must_use]
     pub fn new(reviews: Arc<dyn Reviews>, api_tokens: bool) -> Self {
-        let (users, rights) = (Answers::new(TOKENS_MAX), Answers::new(RIGHTS_MAX));
+        let (users, rights) = (ReviewCache::new(TOKENS_MAX), ReviewCache::new(RIGHTS_MAX));
         Self(Arc::new(Directory { reviews, api_tokens, api_server: Arc::default(), users, rights }))
     }
 }
@@ -88,7 +88,7 @@ impl Directory {
     }
 
     /// Whether a user has a permission in a namespace, or cluster-wide if `namespace` is "".
-    async fn may(&self, user: &Arc<KnownUser>, right: Right, namespace: &str) -> Result<bool, AuthError> {
+    async fn may(&self, user: &Arc<KnownUser>, right: Permission, namespace: &str) -> Result<bool, AuthError> {
         let question = (user.fingerprint, right, namespace.to_owned());
         let (reviews, user, namespace) = (Arc::clone(&self.reviews), Arc::clone(user), namespace.to_owned());
         self.rights.ask(&self.api_server, question, async move { reviews.may(&user.user, right, &namespace).await }).await
@@ -112,27 +112,27 @@ struct KubernetesCaller {
 
 #[async_trait]
 impl Caller for KubernetesCaller {
-    async fn scope(&self, right: Right, asked: Asked<'_>) -> Result<CallerScope, AuthError> {
+    async fn scope(&self, right: Permission, asked: AccessTarget<'_>) -> Result<CallerScope, AuthError> {
         let allowed = if self.directory.may(&self.user, right, "").await? {
             NamespaceSet::All
         } else {
             NamespaceSet::Only(match asked {
-                Asked::Everything => BTreeSet::new(),
-                Asked::Namespaces(names) => self.allowed(right, names).await?,
+                AccessTarget::Everything => BTreeSet::new(),
+                AccessTarget::Namespaces(names) => self.allowed(right, names).await?,
             })
         };
         let nothing = || NamespaceSet::Only(BTreeSet::new());
         let principal = self.user.principal.clone();
         Ok(match right {
-            Right::Read => CallerScope::from_authenticator(principal, allowed, nothing(), nothing()),
-            Right::Write => CallerScope::from_authenticator(principal, nothing(), allowed, nothing()),
-            Right::Administer => CallerScope::from_authenticator(principal, nothing(), nothing(), allowed),
+            Permission::Read => CallerScope::from_authenticator(principal, allowed, nothing(), nothing()),
+            Permission::Write => CallerScope::from_authenticator(principal, nothing(), allowed, nothing()),
+            Permission::Administer => CallerScope::from_authenticator(principal, nothing(), nothing(), allowed),
         })
     }
 }
 
 impl KubernetesCaller {
-    async fn allowed(&self, right: Right, names: &BTreeSet<String>) -> Result<BTreeSet<String>, AuthError> {
+    async fn allowed(&self, right: Permission, names: &BTreeSet<String>) -> Result<BTreeSet<String>, AuthError> {
         // Owned names: streams over borrowed ones are not Send.
         let asked: Vec<String> = names.iter().filter(|name| is_kubernetes_name(name)).cloned().collect();
         let answers = stream::iter(asked).map(async |name| {

@@ -5,7 +5,7 @@ use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInf
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SubjectAccessReview, SubjectAccessReviewSpec};
 use kube::api::PostParams;
 use kube::{Api, Client};
-use siltstone_access::Right;
+use siltstone_access::Permission;
 
 /// A user, as Kubernetes describes it.
 pub type User = UserInfo;
@@ -17,7 +17,7 @@ pub trait Reviews: Send + Sync + 'static {
     async fn token(&self, token: &str, audience: Option<&str>) -> Result<Option<User>, ReviewError>;
 
     /// Whether a user has a permission in a Kubernetes namespace, or cluster-wide if `namespace` is "".
-    async fn may(&self, user: &User, right: Right, namespace: &str) -> Result<bool, ReviewError>;
+    async fn may(&self, user: &User, right: Permission, namespace: &str) -> Result<bool, ReviewError>;
 }
 
 /// An error from a review request.
@@ -64,7 +64,7 @@ impl Reviews for KubernetesReviews {
         Ok(status.user.filter(|_| status.authenticated == Some(true) && made_for))
     }
 
-    async fn may(&self, user: &User, right: Right, namespace: &str) -> Result<bool, ReviewError> {
+    async fn may(&self, user: &User, right: Permission, namespace: &str) -> Result<bool, ReviewError> {
         let User { username, uid, groups, extra } = user.clone();
         let resource_attributes = Some(attributes(right, namespace));
         let spec = SubjectAccessReviewSpec { user: username, uid, groups, extra, resource_attributes, ..SubjectAccessReviewSpec::default() };
@@ -75,11 +75,11 @@ impl Reviews for KubernetesReviews {
 }
 
 /// Maps a Siltstone permission to the Kubernetes permission that it requires.
-fn attributes(right: Right, namespace: &str) -> ResourceAttributes {
+fn attributes(right: Permission, namespace: &str) -> ResourceAttributes {
     let (verb, group, resource, subresource) = match right {
-        Right::Read => ("get", "", "pods", Some("log")),
-        Right::Write => ("create", "siltstone.dev", "lognamespaces", Some("entries")),
-        Right::Administer => ("update", "siltstone.dev", "lognamespaces", None),
+        Permission::Read => ("get", "", "pods", Some("log")),
+        Permission::Write => ("create", "siltstone.dev", "lognamespaces", Some("entries")),
+        Permission::Administer => ("update", "siltstone.dev", "lognamespaces", None),
     };
     ResourceAttributes {
         verb: Some(verb.to_owned()),

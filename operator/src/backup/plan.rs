@@ -10,7 +10,7 @@ const SKEW: SignedDuration = SignedDuration::from_mins(1);
 
 /// The next action for a `SearchBackup`.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Next {
+pub(super) enum BackupAction {
     /// Request a backup with this name.
     Take(String),
     /// Remove a backup that exceeds the retention count.
@@ -51,33 +51,33 @@ fn is_time(text: &str) -> bool {
 }
 
 /// Returns the next action.
-pub(super) fn next(object: &str, spec: &SearchBackupSpec, created: Timestamp, known: &[Backup], now: Timestamp) -> Next {
+pub(super) fn next(object: &str, spec: &SearchBackupSpec, created: Timestamp, known: &[Backup], now: Timestamp) -> BackupAction {
     let own = own(object, spec, known);
     if let Some(backup) = own.iter().find(|backup| backup.token.is_none()) {
-        return Next::Wait(backup.name.clone());
+        return BackupAction::Wait(backup.name.clone());
     }
     let Some(schedule) = &spec.schedule else {
-        let Some(backup) = own.first() else { return Next::Take(object.to_owned()) };
+        let Some(backup) = own.first() else { return BackupAction::Take(object.to_owned()) };
         return if is_older(spec, created, backup) {
             let at = Timestamp::from_millisecond(backup.at_ms).unwrap_or_default();
-            Next::Failed(format!("backup {object} already exists, taken at {at}, and is retained; use a different name to take a new one"))
+            BackupAction::Failed(format!("backup {object} already exists, taken at {at}, and is retained; use a different name to take a new one"))
         } else {
-            Next::Rest(None)
+            BackupAction::Rest(None)
         };
     };
     let schedule = match Schedule::parse(schedule) {
         Ok(schedule) => schedule,
-        Err(error) => return Next::Failed(error.to_string()),
+        Err(error) => return BackupAction::Failed(error.to_string()),
     };
     // Of the missed times, only the latest is caught up.
     if let Some(due) = schedule.last(now).filter(|due| *due > created)
         && own.first().is_none_or(|newest| newest.name < name_at(object, due))
     {
-        return Next::Take(name_at(object, due));
+        return BackupAction::Take(name_at(object, due));
     }
     match own.get(spec.kept()) {
-        Some(_) => Next::Remove(own[own.len() - 1].name.clone()),
-        None => Next::Rest(schedule.next(now)),
+        Some(_) => BackupAction::Remove(own[own.len() - 1].name.clone()),
+        None => BackupAction::Rest(schedule.next(now)),
     }
 }
 
@@ -102,10 +102,10 @@ mod tests {
     fn a_backup_without_a_schedule_is_taken_once() {
         let (created, now) = (time("2026-12-24T17:00:00Z"), time("2026-12-24T18:00:00Z"));
         let next = |known: &[Backup]| next("monday", &spec(None, None), created, known, now);
-        assert_eq!(next(&[made("other", "2026-12-24T17:00:00Z")]), Next::Take("monday".to_owned()));
-        assert_eq!(next(&[Backup { name: "monday".to_owned(), ..Backup::default() }]), Next::Wait("monday".to_owned()));
-        assert_eq!(next(&[made("monday", "2026-12-24T17:00:01Z")]), Next::Rest(None));
-        assert!(matches!(next(&[made("monday", "2026-12-20T17:00:01Z")]), Next::Failed(message) if message.contains("2026-12-20")));
+        assert_eq!(next(&[made("other", "2026-12-24T17:00:00Z")]), BackupAction::Take("monday".to_owned()));
+        assert_eq!(next(&[Backup { name: "monday".to_owned(), ..Backup::default() }]), BackupAction::Wait("monday".to_owned()));
+        assert_eq!(next(&[made("monday", "2026-12-24T17:00:01Z")]), BackupAction::Rest(None));
+        assert!(matches!(next(&[made("monday", "2026-12-20T17:00:01Z")]), BackupAction::Failed(message) if message.contains("2026-12-20")));
         let is_older = |at| is_older(&spec(None, None), created, &made("monday", at));
         assert!(is_older("2026-12-20T17:00:01Z") && !is_older("2026-12-24T17:00:01Z"), "it does not go with an object that did not take it");
     }
@@ -117,20 +117,20 @@ mod tests {
         let at = |known: &[Backup], now: &str| next("nightly", &nightly, created, known, time(now));
         assert_eq!(
             at(&known, "2026-12-20T13:00:00Z"),
-            Next::Rest(Some(time("2026-12-21T02:00:00Z"))),
+            BackupAction::Rest(Some(time("2026-12-21T02:00:00Z"))),
             "what was due before it was made is not made up for"
         );
         for day in 21..25 {
             let name = format!("nightly-202612{day}T0200Z");
-            assert_eq!(at(&known, &format!("2026-12-{day}T02:00:20Z")), Next::Take(name.clone()));
+            assert_eq!(at(&known, &format!("2026-12-{day}T02:00:20Z")), BackupAction::Take(name.clone()));
             known.push(made(&name, &format!("2026-12-{day}T02:00:21Z")));
         }
-        assert_eq!(at(&known, "2026-12-24T02:01:00Z"), Next::Remove("nightly-20261221T0200Z".to_owned()));
+        assert_eq!(at(&known, "2026-12-24T02:01:00Z"), BackupAction::Remove("nightly-20261221T0200Z".to_owned()));
         known.remove(2);
-        assert_eq!(at(&known, "2026-12-24T02:01:00Z"), Next::Remove("nightly-20261222T0200Z".to_owned()));
+        assert_eq!(at(&known, "2026-12-24T02:01:00Z"), BackupAction::Remove("nightly-20261222T0200Z".to_owned()));
         known.remove(2);
-        assert_eq!(at(&known, "2026-12-24T02:01:00Z"), Next::Rest(Some(time("2026-12-25T02:00:00Z"))));
+        assert_eq!(at(&known, "2026-12-24T02:01:00Z"), BackupAction::Rest(Some(time("2026-12-25T02:00:00Z"))));
         // The operator was down for some days.
-        assert_eq!(at(&known, "2026-12-29T05:00:00Z"), Next::Take("nightly-20261229T0200Z".to_owned()));
+        assert_eq!(at(&known, "2026-12-29T05:00:00Z"), BackupAction::Take("nightly-20261229T0200Z".to_owned()));
     }
 }

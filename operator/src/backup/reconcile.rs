@@ -3,7 +3,7 @@
 //! A finalizer keeps the object until its backups are removed, because nothing else tracks them. It is dropped if the cluster no longer exists,
 //! or after two minutes, so that it never blocks the deletion of a namespace.
 
-use super::plan::{Next, is_older, next, own};
+use super::plan::{BackupAction, is_older, next, own};
 use crate::cluster::names::MANAGER;
 use crate::cluster::{Context, short_number, told};
 use crate::crd::{BackupStatus, Condition, SearchBackup, SearchCluster, TakenBackup};
@@ -16,7 +16,7 @@ use kube::runtime::{Controller, watcher};
 use kube::{Api, CustomResourceExt, ResourceExt};
 use serde_json::json;
 use siltstone_core::ErrorKind;
-use siltstone_metadata_client::admin::{AdminError, Group};
+use siltstone_metadata_client::admin::{AdminError, GroupAdmin};
 use siltstone_proto::metadata::v1::Backup;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -104,7 +104,7 @@ async fn reconcile(backup: Arc<SearchBackup>, context: &Context) -> Result<Actio
 }
 
 /// Performs the next action. Returns the new status and the requeue delay.
-async fn look(backup: &SearchBackup, group: &Group, now: Timestamp) -> (BackupStatus, Duration) {
+async fn look(backup: &SearchBackup, group: &GroupAdmin, now: Timestamp) -> (BackupStatus, Duration) {
     let name = backup.name_any();
     let known = match group.backups().await {
         Ok(known) => known,
@@ -112,17 +112,17 @@ async fn look(backup: &SearchBackup, group: &Group, now: Timestamp) -> (BackupSt
     };
     let step = next(&name, &backup.spec, created(backup), &known, now);
     let outcome = match &step {
-        Next::Take(name) => group.take_backup(name).await,
-        Next::Remove(name) => group.remove_backup(name).await,
+        BackupAction::Take(name) => group.take_backup(name).await,
+        BackupAction::Remove(name) => group.remove_backup(name).await,
         _ => Ok(()),
     };
     let of = |phase, message| status(backup, phase, message, &own(&name, &backup.spec, &known), now);
     match (step, outcome) {
         (_, Err(error)) => (of("Waiting", Some(error.to_string())), AFTER_FAILURE),
-        (Next::Take(_) | Next::Wait(_), Ok(())) => (of("Taking", None), SOON),
-        (Next::Remove(_), Ok(())) => (of("Done", None), SOON),
-        (Next::Failed(message), Ok(())) => (of("Failed", Some(message)), AT_REST),
-        (Next::Rest(due), Ok(())) => {
+        (BackupAction::Take(_) | BackupAction::Wait(_), Ok(())) => (of("Taking", None), SOON),
+        (BackupAction::Remove(_), Ok(())) => (of("Done", None), SOON),
+        (BackupAction::Failed(message), Ok(())) => (of("Failed", Some(message)), AT_REST),
+        (BackupAction::Rest(due), Ok(())) => {
             let wait = due.map_or(AT_REST, |due| Duration::try_from(due.duration_since(now)).unwrap_or(SOON) + SOON);
             let is_first = own(&name, &backup.spec, &known).is_empty();
             let message = due.filter(|_| is_first).map(|due| format!("the first backup is due at {due}"));
@@ -163,7 +163,7 @@ fn created(backup: &SearchBackup) -> Timestamp {
 }
 
 /// Removes all backups of an object.
-async fn remove_all(backup: &SearchBackup, group: &Group) -> Result<(), AdminError> {
+async fn remove_all(backup: &SearchBackup, group: &GroupAdmin) -> Result<(), AdminError> {
     let known = group.backups().await?;
     for own in own(&backup.name_any(), &backup.spec, &known) {
         if !is_older(&backup.spec, created(backup), own) {

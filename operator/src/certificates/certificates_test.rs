@@ -25,23 +25,23 @@ struct Secrets {
 }
 
 impl Secrets {
-    fn step(&self, names: &BTreeSet<String>, now: Timestamp) -> Step {
+    fn step(&self, names: &BTreeSet<String>, now: Timestamp) -> CertificateStep {
         next_step(self.authority.as_ref(), self.certificate.as_ref(), names, now).unwrap()
     }
 
     /// Performs one write, like an operator that is killed after each.
     fn write(&mut self, names: &BTreeSet<String>, now: Timestamp) -> Option<&'static str> {
         match self.step(names, now) {
-            Step::WriteAuthority(data) => self.authority = Some(data),
-            Step::WriteCertificate(data) => {
+            CertificateStep::WriteAuthority(data) => self.authority = Some(data),
+            CertificateStep::WriteCertificate(data) => {
                 self.certificate = Some(data);
                 return Some("certificate");
             }
-            Step::Rest { until, expires } => {
+            CertificateStep::Rest { until, expires } => {
                 assert!(until > now && expires > until, "{now}: rests until {until}, and the first certificate ends {expires}");
                 return None;
             }
-            Step::Brought { .. } => panic!("the operator made it"),
+            CertificateStep::Brought { .. } => panic!("the operator made it"),
         }
         Some("authority")
     }
@@ -150,7 +150,7 @@ fn certificates_of_another_cluster_are_refused() {
 #[test]
 fn a_certificate_is_renewed_after_sixty_days_by_the_same_authority() {
     let mut secrets = fresh();
-    let Step::Rest { until, expires } = secrets.step(&names(&[]), start()) else { panic!("there is nothing to do") };
+    let CertificateStep::Rest { until, expires } = secrets.step(&names(&[]), start()) else { panic!("there is nothing to do") };
     assert_eq!((until, expires), (start() + days(60), start() + days(90)));
     let before = secrets.certificate.clone().unwrap();
     assert_eq!(secrets.settle(&names(&[]), until), ["certificate"]);
@@ -185,7 +185,7 @@ fn change_of_authority(mut secrets: Secrets, mut now: Timestamp) -> SignedDurati
         match secrets.write(&names(&[]), now) {
             Some(_) => all_can_talk(&before, secrets.certificate.as_ref().unwrap(), now),
             None => {
-                let Step::Rest { until, .. } = secrets.step(&names(&[]), now) else { panic!("it rested just now") };
+                let CertificateStep::Rest { until, .. } = secrets.step(&names(&[]), now) else { panic!("it rested just now") };
                 if until.duration_since(now) > days(2) {
                     break;
                 }
@@ -239,7 +239,7 @@ fn an_operator_that_was_away_for_years_leaves_no_cluster_without_a_certificate()
 fn what_others_brought_is_never_written() {
     let theirs: SecretData = [(CERTIFICATE.to_owned(), ByteString(b"x".to_vec())), (KEY.to_owned(), ByteString(b"x".to_vec()))].into();
     let step = next_step(None, Some(&theirs), &names(&[]), start()).unwrap();
-    assert_eq!(step, Step::Brought { missing: vec![TRUSTED] });
+    assert_eq!(step, CertificateStep::Brought { missing: vec![TRUSTED] });
     let error = next_step(Some(&theirs), None, &names(&[]), start()).unwrap_err();
     assert!(matches!(error, CertificateError::AuthorityNotOurs));
 }

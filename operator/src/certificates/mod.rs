@@ -1,7 +1,7 @@
 //! The certificates of a cluster: its own CA, and one certificate for all its ports, which is also the client certificate between its pods.
 //!
 //! Pure: takes the data of the two Secrets and returns at most one write. [`next_step`] decides from their contents alone, so an operator that is
-//! killed between any two writes resumes correctly. Call it again after each write, and at the time given by [`Step::Rest`].
+//! killed between any two writes resumes correctly. Call it again after each write, and at the time given by [`CertificateStep::Rest`].
 //!
 //! During a CA rotation, pods that have reloaded their files and pods that have not must still be able to connect. So both CAs are trusted first,
 //! the new one starts signing a day later, and the old one is removed a day after that. The same happens if the CA's Secret is deleted.
@@ -43,7 +43,7 @@ const fn days(count: i64) -> SignedDuration {
 
 /// The next action for a cluster's certificates.
 #[derive(Clone, PartialEq, Eq)]
-pub enum Step {
+pub enum CertificateStep {
     /// Write this data to the CA's Secret, which only the operator may read.
     WriteAuthority(SecretData),
     /// Write this data to the certificate's Secret, which all pods of the cluster mount.
@@ -63,7 +63,7 @@ pub enum Step {
 }
 
 /// Omits the data, so that private keys never end up in a log.
-impl std::fmt::Debug for Step {
+impl std::fmt::Debug for CertificateStep {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::WriteAuthority(_) => f.write_str("WriteAuthority"),
@@ -107,9 +107,9 @@ pub fn next_step(
     certificate: Option<&SecretData>,
     names: &BTreeSet<String>,
     now: Timestamp,
-) -> Result<Step, CertificateError> {
+) -> Result<CertificateStep, CertificateError> {
     let leaf = match certificate {
-        Some(data) if !marks::are_there(data) => return Ok(Step::Brought { missing: missing(data) }),
+        Some(data) if !marks::are_there(data) => return Ok(CertificateStep::Brought { missing: missing(data) }),
         Some(data) if missing(data).is_empty() => marks::read::<LeafMarks>(data).map(|marks| Leaf { data, marks }),
         _ => None,
     };
@@ -129,14 +129,14 @@ fn missing(data: &SecretData) -> Vec<&'static str> {
 }
 
 /// Creates a missing CA. If a certificate from a previous CA is in use, that CA stays trusted and the new one takes over as in a planned rotation.
-fn replace_lost(leaf: Option<Leaf>, now: Timestamp) -> Result<Step, CertificateError> {
+fn replace_lost(leaf: Option<Leaf>, now: Timestamp) -> Result<CertificateStep, CertificateError> {
     let new = sign::authority(now)?;
     let issuer = Issuer { name: new.name, made: now };
     let Some(Leaf { data, marks }) = leaf else {
-        return Ok(Step::WriteAuthority(marks::data(&AuthorityMarks { signs: issuer, next: None }, [(TRUSTED, new.certificate), (SIGNS, new.key)])));
+        return Ok(CertificateStep::WriteAuthority(marks::data(&AuthorityMarks { signs: issuer, next: None }, [(TRUSTED, new.certificate), (SIGNS, new.key)])));
     };
     let marks = AuthorityMarks { signs: Issuer { name: marks.issuer, made: marks.made }, next: Some(issuer) };
-    Ok(Step::WriteAuthority(marks::data(&marks, [(TRUSTED, text(data, TRUSTED)), (NEXT, new.certificate), (NEXT_KEY, new.key)])))
+    Ok(CertificateStep::WriteAuthority(marks::data(&marks, [(TRUSTED, text(data, TRUSTED)), (NEXT, new.certificate), (NEXT_KEY, new.key)])))
 }
 
 /// In the CA's Secret: the signing CA's private key. Absent if it was lost.
@@ -164,7 +164,7 @@ struct Authority<'a> {
 }
 
 impl Authority<'_> {
-    fn next_step(&self, leaf: Option<Leaf>, names: &BTreeSet<String>, now: Timestamp) -> Result<Step, CertificateError> {
+    fn next_step(&self, leaf: Option<Leaf>, names: &BTreeSet<String>, now: Timestamp) -> Result<CertificateStep, CertificateError> {
         let signs_until = after(self.marks.signs.made, AUTHORITY_SIGNS);
         let signer = sign::signer(&self.marks.signs.name, &text(self.data, SIGNS));
         let trusted = [TRUSTED, NEXT, OLD].map(|key| text(self.data, key)).concat();
@@ -180,23 +180,23 @@ impl Authority<'_> {
         {
             let made = sign::leaf(names, &signer, now)?;
             let marks = LeafMarks { names: names.clone(), issuer: self.marks.signs.name.clone(), made: now, trusted_since };
-            return Ok(Step::WriteCertificate(marks::data(&marks, [(TRUSTED, trusted), (CERTIFICATE, made.certificate), (KEY, made.key)])));
+            return Ok(CertificateStep::WriteCertificate(marks::data(&marks, [(TRUSTED, trusted), (CERTIFICATE, made.certificate), (KEY, made.key)])));
         }
         // Without a signer there is a next CA, which signs immediately if no certificate is in use.
         let Some(Leaf { data, marks }) = leaf else { return self.announce_next(now) };
         if !same_trust {
             let texts = [(TRUSTED, trusted), (CERTIFICATE, text(data, CERTIFICATE)), (KEY, text(data, KEY))];
-            return Ok(Step::WriteCertificate(marks::data(&LeafMarks { trusted_since, ..marks }, texts)));
+            return Ok(CertificateStep::WriteCertificate(marks::data(&LeafMarks { trusted_since, ..marks }, texts)));
         }
         let old_goes = self.data.contains_key(OLD).then(|| after(marks.made, SPREAD));
         if old_goes.is_some_and(|time| now >= time) {
-            return Ok(Step::WriteAuthority(marks::data(&self.marks, self.texts([TRUSTED, SIGNS, NEXT, NEXT_KEY]))));
+            return Ok(CertificateStep::WriteAuthority(marks::data(&self.marks, self.texts([TRUSTED, SIGNS, NEXT, NEXT_KEY]))));
         }
         let next_signs = self.marks.next.as_ref().map(|_| after(marks.trusted_since, SPREAD));
         let times = [Some(after(marks.made, LEAF_USED)), Some(signs_until), old_goes, next_signs].into_iter().flatten();
         // A time that has already passed is waiting for one of the others.
         let until = times.filter(|time| *time > now).min().unwrap_or_else(|| after(now, SPREAD));
-        Ok(Step::Rest { until, expires: after(marks.made, sign::LEAF_VALID).min(after(self.marks.signs.made, sign::AUTHORITY_VALID)) })
+        Ok(CertificateStep::Rest { until, expires: after(marks.made, sign::LEAF_VALID).min(after(self.marks.signs.made, sign::AUTHORITY_VALID)) })
     }
 
     /// Whether a new certificate is needed. One dated in the future was issued while the operator's clock was wrong, and peers would reject it.
@@ -205,11 +205,11 @@ impl Authority<'_> {
         leaf.names != *names || leaf.issuer != self.marks.signs.name || now >= after(leaf.made, LEAF_USED) || from_the_future
     }
 
-    fn announce_next(&self, now: Timestamp) -> Result<Step, CertificateError> {
+    fn announce_next(&self, now: Timestamp) -> Result<CertificateStep, CertificateError> {
         let new = sign::authority(now)?;
         let marks = AuthorityMarks { signs: self.marks.signs.clone(), next: Some(Issuer { name: new.name, made: now }) };
         let texts = self.texts([TRUSTED, SIGNS, OLD]).into_iter().chain([(NEXT, new.certificate), (NEXT_KEY, new.key)]);
-        Ok(Step::WriteAuthority(marks::data(&marks, texts)))
+        Ok(CertificateStep::WriteAuthority(marks::data(&marks, texts)))
     }
 
     /// Whether the next CA may sign: all pods trust it, or waiting for that would leave the cluster without a valid certificate.
@@ -221,9 +221,9 @@ impl Authority<'_> {
         spread || ends || after(self.marks.signs.made, sign::AUTHORITY_VALID) <= soon
     }
 
-    fn let_next_sign(&self, next: &Issuer) -> Step {
+    fn let_next_sign(&self, next: &Issuer) -> CertificateStep {
         let [certificate, key, old] = [NEXT, NEXT_KEY, TRUSTED].map(|key| text(self.data, key));
-        Step::WriteAuthority(marks::data(&AuthorityMarks { signs: next.clone(), next: None }, [(TRUSTED, certificate), (SIGNS, key), (OLD, old)]))
+        CertificateStep::WriteAuthority(marks::data(&AuthorityMarks { signs: next.clone(), next: None }, [(TRUSTED, certificate), (SIGNS, key), (OLD, old)]))
     }
 
     fn texts<const N: usize>(&self, keys: [&'static str; N]) -> [(&'static str, String); N] {

@@ -17,7 +17,7 @@ pub(super) const BACKDATED: SignedDuration = SignedDuration::from_hours(1);
 pub(super) type Signer = rcgen::Issuer<'static, KeyPair>;
 
 /// A new certificate.
-pub(super) struct Made {
+pub(super) struct IssuedCertificate {
     /// Its common name.
     pub(super) name: String,
     pub(super) certificate: String,
@@ -25,13 +25,13 @@ pub(super) struct Made {
 }
 
 /// Creates a CA. Its name includes part of its key's fingerprint, because TLS libraries look up an issuer by name.
-pub(super) fn authority(now: Timestamp) -> Result<Made, CertificateError> {
+pub(super) fn authority(now: Timestamp) -> Result<IssuedCertificate, CertificateError> {
     let make = || {
         let key = KeyPair::generate()?;
         let fingerprint = CertificateParams::default().key_identifier(&key);
         let name = fingerprint.iter().take(8).fold("Siltstone authority ".to_owned(), |name, byte| name + &format!("{byte:02x}"));
         let params = params(authority_params(&name), now, AUTHORITY_VALID);
-        Ok(Made { certificate: params.self_signed(&key)?.pem(), key: key.serialize_pem(), name })
+        Ok(IssuedCertificate { certificate: params.self_signed(&key)?.pem(), key: key.serialize_pem(), name })
     };
     make().map_err(|source| CertificateError::Make { names: Vec::new(), source })
 }
@@ -42,7 +42,7 @@ pub(super) fn signer(name: &str, key: &str) -> Option<Signer> {
 }
 
 /// Issues a certificate for these names, for use as both server and client.
-pub(super) fn leaf(names: &BTreeSet<String>, signer: &Signer, now: Timestamp) -> Result<Made, CertificateError> {
+pub(super) fn leaf(names: &BTreeSet<String>, signer: &Signer, now: Timestamp) -> Result<IssuedCertificate, CertificateError> {
     let make = || {
         let key = KeyPair::generate()?;
         let mut leaf = params(CertificateParams::new(names.iter().cloned().collect::<Vec<_>>())?, now, LEAF_VALID);
@@ -52,7 +52,7 @@ pub(super) fn leaf(names: &BTreeSet<String>, signer: &Signer, now: Timestamp) ->
         leaf.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         leaf.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         leaf.use_authority_key_identifier_extension = true;
-        Ok(Made { name: "Siltstone".to_owned(), certificate: leaf.signed_by(&key, signer)?.pem(), key: key.serialize_pem() })
+        Ok(IssuedCertificate { name: "Siltstone".to_owned(), certificate: leaf.signed_by(&key, signer)?.pem(), key: key.serialize_pem() })
     };
     make().map_err(|source| CertificateError::Make { names: names.iter().cloned().collect(), source })
 }

@@ -2,10 +2,10 @@
 
 use super::apply::{ApplyError, Writer};
 use super::build::{self, Kind};
-use super::dereference::Seen;
+use super::dereference::ClusterObservation;
 use super::names::{CHANGED_AT, Component, LEFT, Names, RESTORING};
-use super::observed::{Start, Volume};
-use super::plan::{Step, Wanted};
+use super::observed::{BootstrapMode, Volume};
+use super::plan::{ReconcileStep, DesiredCluster};
 use crate::crd::SearchCluster;
 use jiff::Timestamp;
 use serde_json::json;
@@ -28,38 +28,38 @@ pub(crate) enum StepError {
 }
 
 /// The inputs for executing a step.
-pub(crate) struct Act<'a> {
+pub(crate) struct StepExecutor<'a> {
     pub(crate) cluster: &'a SearchCluster,
     pub(crate) names: &'a Names,
-    pub(crate) seen: &'a Seen,
-    pub(crate) wanted: &'a Wanted,
+    pub(crate) seen: &'a ClusterObservation,
+    pub(crate) wanted: &'a DesiredCluster,
     pub(crate) image: &'a str,
     pub(crate) writer: &'a Writer,
     pub(crate) now: Timestamp,
 }
 
-impl Act<'_> {
+impl StepExecutor<'_> {
     /// Executes the step. Returns the text of an event, if there is anything to report.
-    pub(crate) async fn act(&self, step: &Step) -> Result<Option<String>, StepError> {
+    pub(crate) async fn act(&self, step: &ReconcileStep) -> Result<Option<String>, StepError> {
         let group = async |verb: String, outcome: Result<(), AdminError>| match outcome {
             Ok(()) => Ok(Some(verb)),
             Err(source) => Err(StepError::Group { verb, source }),
         };
         let members = &self.seen.members;
         Ok(match step {
-            Step::Rest | Step::Wait(_) | Step::Blocked { .. } => None,
-            Step::Found(number) => {
-                self.start(Start::Found(*number)).await?;
+            ReconcileStep::Rest | ReconcileStep::Wait(_) | ReconcileStep::Blocked { .. } => None,
+            ReconcileStep::Found(number) => {
+                self.start(BootstrapMode::Found(*number)).await?;
                 self.member(*number).await?;
                 Some(format!("bootstrapping the metadata group with member {number}"))
             }
-            Step::EndFounding => {
-                self.start(Start::Join).await?;
+            ReconcileStep::EndFounding => {
+                self.start(BootstrapMode::Join).await?;
                 Some("bootstrapped the metadata group".to_owned())
             }
-            Step::StartMember(number) => {
-                if self.seen.observed.start != Some(Start::Join) {
-                    self.start(Start::Join).await?;
+            ReconcileStep::StartMember(number) => {
+                if self.seen.observed.start != Some(BootstrapMode::Join) {
+                    self.start(BootstrapMode::Join).await?;
                 }
                 if self.seen.observed.members.get(number).is_some_and(|member| member.volume == Volume::Restoring) {
                     let fields = json!({ "metadata": { "labels": { RESTORING: null } } });
@@ -68,48 +68,48 @@ impl Act<'_> {
                 self.member(*number).await?;
                 Some(format!("starting metadata member {number}"))
             }
-            Step::UpdateMember(number) => {
+            ReconcileStep::UpdateMember(number) => {
                 self.member(*number).await?;
                 Some(format!("restarting metadata member {number} with {}", self.image))
             }
-            Step::StopMember(number) => {
+            ReconcileStep::StopMember(number) => {
                 let fields = json!({ "metadata": { "labels": { LEFT: "true" } } });
                 self.writer.change(self.names, Kind::PersistentVolumeClaim, &self.names.claim(*number), &fields).await?;
                 self.writer.delete(self.names, Kind::StatefulSet, &self.names.member(*number)).await?;
                 Some(format!("permanently stopped metadata member {number}"))
             }
-            Step::Restore(number) => self.restore(*number).await?,
-            Step::EndRestore => {
+            ReconcileStep::Restore(number) => self.restore(*number).await?,
+            ReconcileStep::EndRestore => {
                 self.writer.delete(self.names, Kind::Pod, &self.names.of_component(Component::Restore)).await?;
                 None
             }
-            Step::Admit(number) => {
+            ReconcileStep::Admit(number) => {
                 let outcome = members.add_learner(*number, &self.names.member_address(*number)).await;
                 group(format!("add metadata member {number} as a learner"), outcome.map(drop)).await?
             }
-            Step::SetVoters(voters) => {
+            ReconcileStep::SetVoters(voters) => {
                 group(format!("make metadata members {voters:?} the voters"), members.change_voters(voters).await.map(drop)).await?
             }
-            Step::Dismiss(number) => group(format!("remove metadata member {number}"), members.remove_member(*number).await.map(drop)).await?,
-            Step::HandOver(number) => {
+            ReconcileStep::Dismiss(number) => group(format!("remove metadata member {number}"), members.remove_member(*number).await.map(drop)).await?,
+            ReconcileStep::HandOver(number) => {
                 group(format!("transfer leadership from metadata member {number}"), members.transfer_lead().await.map(drop)).await?
             }
-            Step::UpdateIndexer => {
+            ReconcileStep::UpdateIndexer => {
                 let object = build::indexer(self.cluster, &self.voters(), self.image, &self.wanted.asked.indexer).changed_at(self.now);
                 self.writer.apply(self.names, &object).await?;
                 Some(format!("starting the indexers with {}", self.image))
             }
-            Step::UpdateEmbedder => {
+            ReconcileStep::UpdateEmbedder => {
                 let asked = self.wanted.asked.embedder.as_deref().unwrap_or_default();
                 self.writer.apply(self.names, &build::embedder(self.cluster, &self.voters(), self.image, asked).changed_at(self.now)).await?;
                 Some(format!("starting the embedders with {}", self.image))
             }
-            Step::Scale(component, replicas) => {
+            ReconcileStep::Scale(component, replicas) => {
                 let fields = json!({ "metadata": { "annotations": { CHANGED_AT: format!("{:.0}", self.now) } }, "spec": { "replicas": replicas } });
                 self.writer.change(self.names, Kind::Deployment, &self.names.of_component(*component), &fields).await?;
                 Some(format!("scaled the {}s to {replicas}", component.as_str()))
             }
-            Step::StopEmbedder => {
+            ReconcileStep::StopEmbedder => {
                 self.writer.delete(self.names, Kind::Deployment, &self.names.of_component(Component::Embedder)).await?;
                 Some("stopped the embedders".to_owned())
             }
@@ -120,7 +120,7 @@ impl Act<'_> {
         self.seen.observed.group.iter().flat_map(|group| group.voters().collect::<Vec<_>>()).collect()
     }
 
-    async fn start(&self, start: Start) -> Result<(), ApplyError> {
+    async fn start(&self, start: BootstrapMode) -> Result<(), ApplyError> {
         self.writer.apply(self.names, &build::start(self.cluster, start)).await
     }
 

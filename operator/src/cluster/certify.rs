@@ -6,7 +6,7 @@
 use super::apply::{ApplyError, Writer, told};
 use super::build::Kind;
 use super::names::{Component, Names};
-use crate::certificates::{CERTIFICATE, CertificateError, KEY, SecretData, Step, TRUSTED, next_step};
+use crate::certificates::{CERTIFICATE, CertificateError, KEY, SecretData, CertificateStep, TRUSTED, next_step};
 use crate::crd::SearchCluster;
 use crate::watched::is_of_former;
 use jiff::{SignedDuration, Timestamp};
@@ -83,25 +83,25 @@ pub(crate) async fn certify(cluster: &SearchCluster, writer: &Writer, now: Times
     let mut latest = later(now);
     for _ in 0..STEPS_MAX {
         match next_step(authority.as_ref(), certificate.as_ref(), &names.certified(), now)? {
-            Step::WriteAuthority(data) => {
+            CertificateStep::WriteAuthority(data) => {
                 write(cluster, writer, &names, &names.authority(), &data).await?;
                 authority = Some(data);
                 latest = now;
             }
-            Step::WriteCertificate(data) => {
+            CertificateStep::WriteCertificate(data) => {
                 write(cluster, writer, &names, &names.tls(), &data).await?;
                 certificate = Some(data);
                 latest = now;
             }
-            Step::Rest { until, expires } => {
+            CertificateStep::Rest { until, expires } => {
                 publish(cluster, writer, &names, certificate.as_ref()).await;
                 return certified(&names, certificate.as_ref(), until.min(latest), Some(expires));
             }
-            Step::Brought { missing } if missing.is_empty() => {
+            CertificateStep::Brought { missing } if missing.is_empty() => {
                 publish(cluster, writer, &names, certificate.as_ref()).await;
                 return certified(&names, certificate.as_ref(), later(now), None);
             }
-            Step::Brought { missing } => return Err(CertifyError::Brought { name: names.tls(), missing }),
+            CertificateStep::Brought { missing } => return Err(CertifyError::Brought { name: names.tls(), missing }),
         }
     }
     certified(&names, certificate.as_ref(), now, None)

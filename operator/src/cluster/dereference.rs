@@ -4,17 +4,17 @@
 
 use super::build::{Kind, KnownVolume};
 use super::names::{ASKED, BACKUP, CHANGED_AT, Component, LEFT, MEMBER, MEMBER_PORT, Names, PEER_PORT_NAME, RESTORING};
-use super::observed::{Group, Member, Observed, Pool, Restore, RestorePhase, Says, Start, Volume, Workload};
-use super::pod::{has_failed, is_ready, runs_since, told_at_end, trouble, unready_for};
+use super::observed::{ObservedGroup, Member, Observed, Pool, Restore, RestorePhase, ReportedMemberState, BootstrapMode, Volume, Workload};
+use super::pod::{has_failed, is_ready, runs_since, termination_text, trouble, unready_for};
 use crate::crd::SearchCluster;
-use crate::watched::{Watched, of_cluster};
+use crate::watched::{WatchCaches, of_cluster};
 use futures::future::join_all;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::runtime::reflector::Store;
 use kube::{Resource, ResourceExt};
-use siltstone_metadata_client::admin::Group as Members;
+use siltstone_metadata_client::admin::GroupAdmin as Members;
 use siltstone_proto::metadata::v1::StatusResponse;
 use siltstone_tls::ClientTls;
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// Everything observed about a cluster.
-pub(crate) struct Seen {
+pub(crate) struct ClusterObservation {
     /// The input to planning.
     pub(crate) observed: Observed,
     /// The members' status responses, by member ID.
@@ -38,7 +38,7 @@ pub(crate) struct Seen {
 }
 
 /// Collects the observed state of a cluster.
-pub(crate) async fn dereference(cluster: &SearchCluster, watched: &Watched, tls: Option<ClientTls>, now: Timestamp) -> Seen {
+pub(crate) async fn dereference(cluster: &SearchCluster, watched: &WatchCaches, tls: Option<ClientTls>, now: Timestamp) -> ClusterObservation {
     let names = Names::of(cluster);
     let pods = of_cluster(&watched.pods, &names);
     let member_pods: BTreeMap<u64, Arc<Pod>> = pods.iter().filter(|pod| is_of(pod.as_ref(), Component::Metadata)).filter_map(numbered).collect();
@@ -74,7 +74,7 @@ pub(crate) async fn dereference(cluster: &SearchCluster, watched: &Watched, tls:
     }
     let left = claims.values().filter(|claim| claim.labels().contains_key(LEFT)).map(|claim| claim.name_any()).collect();
     let volumes = stateful_sets.iter().filter_map(|(number, set)| Some((*number, known_volume(set)?))).collect();
-    Seen { observed, answers, members, parts: parts_of(watched, &names), volumes, left }
+    ClusterObservation { observed, answers, members, parts: parts_of(watched, &names), volumes, left }
 }
 
 /// Returns a group client that uses pod IPs, because the operator may run where cluster DNS names do not resolve.
@@ -85,13 +85,13 @@ fn members_of(names: &Names, pods: &BTreeMap<u64, Arc<Pod>>, tls: Option<ClientT
 }
 
 /// Returns a group client, for callers that need no other state.
-pub(super) fn members(watched: &Watched, names: &Names, tls: Option<ClientTls>) -> Members {
+pub(super) fn members(watched: &WatchCaches, names: &Names, tls: Option<ClientTls>) -> Members {
     let pods = of_cluster(&watched.pods, names);
     members_of(names, &pods.iter().filter(|pod| is_of(pod.as_ref(), Component::Metadata)).filter_map(numbered).collect(), tls).0
 }
 
 /// Whether a pod is scheduled but still pending, which may mean that a Secret is missing. Unscheduled pods do not count.
-pub(super) fn is_starting_on_node(watched: &Watched, names: &Names) -> bool {
+pub(super) fn is_starting_on_node(watched: &WatchCaches, names: &Names) -> bool {
     let is_pending = |pod: &Pod| pod.status.as_ref().and_then(|status| status.phase.as_deref()) == Some("Pending");
     let has_node = |pod: &Pod| pod.spec.as_ref().is_some_and(|spec| spec.node_name.is_some());
     of_cluster(&watched.pods, names).iter().any(|pod| is_pending(pod) && has_node(pod))
@@ -101,7 +101,7 @@ pub(super) fn is_starting_on_node(watched: &Watched, names: &Names) -> bool {
 const SICK_MS: u64 = 20_000;
 
 /// Formats an incarnation for display.
-pub(super) fn life_text(incarnation: u64) -> String {
+pub(super) fn format_incarnation(incarnation: u64) -> String {
     format!("{incarnation:016x}")
 }
 
@@ -126,10 +126,10 @@ fn address(pod: &Pod) -> Option<String> {
 }
 
 /// Returns the group as seen by the best-informed member: preferring the known incarnation, then the leader, then the highest term.
-fn group_of(answers: &BTreeMap<u64, StatusResponse>, pods: &BTreeMap<u64, Arc<Pod>>, life: Option<&str>, now: Timestamp) -> Option<Group> {
+fn group_of(answers: &BTreeMap<u64, StatusResponse>, pods: &BTreeMap<u64, Arc<Pod>>, life: Option<&str>, now: Timestamp) -> Option<ObservedGroup> {
     let taking_part = answers.values().filter(|answer| !answer.members.is_empty() && answer.incarnation != 0);
     let best = taking_part.max_by_key(|answer| {
-        let is_known = life == Some(life_text(answer.incarnation).as_str());
+        let is_known = life == Some(format_incarnation(answer.incarnation).as_str());
         (is_known, answer.role == "leader" && answer.not_ready.is_empty(), answer.term, answer.last_index)
     })?;
     let leader = (best.leader != 0).then_some(best.leader);
@@ -140,7 +140,7 @@ fn group_of(answers: &BTreeMap<u64, StatusResponse>, pods: &BTreeMap<u64, Arc<Po
     // A new leader publishes immediately if nothing has been published yet. A restarted one waits until it is due.
     let runs_ms = pods.get(&best.leader).and_then(|pod| runs_since(pod, now)).unwrap_or(0);
     let has_published = leading.is_some_and(|answer| answer.published_index > 0 || runs_ms > 60_000);
-    Some(Group {
+    Some(ObservedGroup {
         incarnation: best.incarnation,
         leader,
         is_live: leading.is_some_and(|answer| answer.not_ready.is_empty()),
@@ -154,20 +154,20 @@ fn group_of(answers: &BTreeMap<u64, StatusResponse>, pods: &BTreeMap<u64, Arc<Po
     })
 }
 
-fn says(answer: Option<&StatusResponse>, pod: Option<&Pod>, now: Timestamp) -> Says {
+fn says(answer: Option<&StatusResponse>, pod: Option<&Pod>, now: Timestamp) -> ReportedMemberState {
     match answer {
-        None => Says::Nothing,
+        None => ReportedMemberState::Nothing,
         Some(answer) if answer.members.is_empty() || answer.incarnation == 0 => {
-            Says::Empty { since_ms: pod.and_then(|pod| runs_since(pod, now)).unwrap_or(0) }
+            ReportedMemberState::Empty { since_ms: pod.and_then(|pod| runs_since(pod, now)).unwrap_or(0) }
         }
-        Some(answer) => Says::Part { incarnation: answer.incarnation, not_ready: answer.not_ready.clone(), applied: answer.applied_index },
+        Some(answer) => ReportedMemberState::Part { incarnation: answer.incarnation, not_ready: answer.not_ready.clone(), applied: answer.applied_index },
     }
 }
 
-fn start_of(data: &BTreeMap<String, String>) -> Option<Start> {
+fn start_of(data: &BTreeMap<String, String>) -> Option<BootstrapMode> {
     match data.get("SILTSTONE_MEMBERS") {
-        Some(members) => Some(Start::Found(members.split_once('=')?.0.parse().ok()?)),
-        None => data.contains_key("SILTSTONE_JOIN").then_some(Start::Join),
+        Some(members) => Some(BootstrapMode::Found(members.split_once('=')?.0.parse().ok()?)),
+        None => data.contains_key("SILTSTONE_JOIN").then_some(BootstrapMode::Join),
     }
 }
 
@@ -175,7 +175,7 @@ fn restore_of(pod: &Pod) -> Option<Restore> {
     let annotation = |key: &str| pod.annotations().get(key).cloned().unwrap_or_default();
     let phase = match pod.status.as_ref().and_then(|status| status.phase.as_deref()) {
         Some("Succeeded") => RestorePhase::Done,
-        _ if has_failed(pod) => RestorePhase::Failed(told_at_end(pod).unwrap_or_default()),
+        _ if has_failed(pod) => RestorePhase::Failed(termination_text(pod).unwrap_or_default()),
         _ => RestorePhase::Running,
     };
     Some(Restore { member: pod.labels().get(MEMBER)?.parse().ok()?, backup: annotation(BACKUP), asked: annotation(ASKED), phase })
@@ -224,7 +224,7 @@ fn is_rolled(set: &StatefulSet, pod: Option<&Pod>) -> bool {
         && is_ready(pod)
 }
 
-fn pool(watched: &Watched, names: &Names, component: Component, pods: &[Arc<Pod>]) -> Option<Pool> {
+fn pool(watched: &WatchCaches, names: &Names, component: Component, pods: &[Arc<Pod>]) -> Option<Pool> {
     let name = names.of_component(component);
     let all = of_cluster(&watched.deployments, names);
     let deployment: &Deployment = all.iter().find(|deployment| deployment.name_any() == name)?;
@@ -238,7 +238,7 @@ fn pool(watched: &Watched, names: &Names, component: Component, pods: &[Arc<Pod>
     Some(Pool { workload, replicas, ready, has_peer_port })
 }
 
-fn parts_of(watched: &Watched, names: &Names) -> BTreeMap<(Kind, String), String> {
+fn parts_of(watched: &WatchCaches, names: &Names) -> BTreeMap<(Kind, String), String> {
     let mut parts = BTreeMap::new();
     add_parts(&mut parts, &watched.services, names, Kind::Service);
     add_parts(&mut parts, &watched.accounts, names, Kind::ServiceAccount);

@@ -11,7 +11,7 @@
 mod act;
 mod amounts;
 mod apply;
-mod asked;
+mod spec_digests;
 mod build;
 mod certify;
 mod dereference;

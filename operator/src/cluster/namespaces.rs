@@ -1,11 +1,11 @@
 //! Applies retention settings to clusters, and reports the result in each LogNamespace's status.
 
 use super::apply::told;
-use super::dereference::Seen;
+use super::dereference::ClusterObservation;
 use super::names::{MANAGER, Names};
-use super::observed::Start;
+use super::observed::BootstrapMode;
 use super::reconcile::Context;
-use super::retention::{Told, apply, wanted};
+use super::retention::{AppliedRetention, apply, wanted};
 use crate::crd::{Condition, LogNamespace, LogNamespaceStatus, SearchCluster};
 use jiff::SignedDuration;
 use kube::api::{Patch, PatchParams};
@@ -17,9 +17,9 @@ use std::sync::Arc;
 const KEPT: SignedDuration = SignedDuration::from_mins(10);
 
 /// Syncs the group's retention settings with the SearchCluster and all LogNamespaces. If nothing changes, the group is checked every ten minutes.
-pub(super) async fn keep_entries(cluster: &SearchCluster, names: &Names, context: &Context, seen: &Seen, failures: &mut Vec<String>) {
+pub(super) async fn sync_retention(cluster: &SearchCluster, names: &Names, context: &Context, seen: &ClusterObservation, failures: &mut Vec<String>) {
     let group = seen.observed.group.as_ref().filter(|group| group.is_live && group.refusal.is_none());
-    if group.is_none() || seen.observed.start != Some(Start::Join) {
+    if group.is_none() || seen.observed.start != Some(BootstrapMode::Join) {
         return;
     }
     let namespaces = context.watched.namespaces.state();
@@ -36,7 +36,7 @@ pub(super) async fn keep_entries(cluster: &SearchCluster, names: &Names, context
         apply(&seen.members, &settings, context.namespace.as_deref()).await.err().map(|error| format!("failed to set retention: {error}"));
     failures.extend(failure.clone());
     let until = now.saturating_add(KEPT).unwrap_or(now);
-    context.kept.lock().entry(names.clone()).or_default().told = Some((until, Told { settings, failure }));
+    context.kept.lock().entry(names.clone()).or_default().told = Some((until, AppliedRetention { settings, failure }));
     tell(context, &namespaces).await;
 }
 

@@ -12,9 +12,9 @@ pub(crate) struct Observed {
     /// Members that have a workload or a volume, by ID.
     pub members: BTreeMap<u64, Member>,
     /// The group as seen by the best-informed member, or `None` if no member belongs to one.
-    pub group: Option<Group>,
+    pub group: Option<ObservedGroup>,
     /// How members with an empty volume start.
-    pub start: Option<Start>,
+    pub start: Option<BootstrapMode>,
     /// The indexers.
     pub indexer: Option<Pool>,
     /// The embedders.
@@ -29,7 +29,7 @@ pub(crate) struct Observed {
 
 /// How members with an empty volume start.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Start {
+pub(crate) enum BootstrapMode {
     /// This member bootstraps a new group.
     Found(u64),
     /// They wait to be added to the group.
@@ -72,7 +72,7 @@ pub(crate) struct Member {
     /// Its volume.
     pub volume: Volume,
     /// The state that its process reports.
-    pub says: Says,
+    pub says: ReportedMemberState,
     /// Whether Kubernetes reports that its pod fails to start or has been unready for a while. Being unreachable from the operator does not count.
     pub is_sick: bool,
 }
@@ -95,7 +95,7 @@ pub(crate) enum Volume {
 
 /// The state that a member's process reports.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) enum Says {
+pub(crate) enum ReportedMemberState {
     /// No response: the process is not running or is unreachable.
     #[default]
     Nothing,
@@ -117,7 +117,7 @@ pub(crate) enum Says {
 
 /// The group, as one member sees it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Group {
+pub(crate) struct ObservedGroup {
     /// The group's incarnation.
     pub incarnation: u64,
     /// The leader.
@@ -170,7 +170,7 @@ const LAG_MAX: u64 = 1_000;
 /// A process that has run for this long has loaded its directory, if it has any data.
 const READ_MS: u64 = 15_000;
 
-impl Group {
+impl ObservedGroup {
     /// The voting members.
     pub(crate) fn voters(&self) -> impl Iterator<Item = u64> + '_ {
         self.members.iter().filter(|(_, votes)| **votes).map(|(number, _)| *number)
@@ -189,7 +189,7 @@ impl Observed {
     pub(crate) fn has_caught_up(&self, number: u64) -> bool {
         let (Some(group), Some(member)) = (&self.group, self.members.get(&number)) else { return false };
         match &member.says {
-            Says::Part { incarnation, not_ready, applied } => {
+            ReportedMemberState::Part { incarnation, not_ready, applied } => {
                 *incarnation == group.incarnation && not_ready.is_empty() && applied + LAG_MAX >= group.end && group.members.contains_key(&number)
             }
             _ => false,
@@ -211,10 +211,10 @@ impl Observed {
         match &member.says {
             _ if member.volume == Volume::Lost => true,
             // A learner reports this until it receives the leader's first entries.
-            Says::Empty { since_ms } => *votes && *since_ms >= READ_MS,
-            Says::Part { incarnation, .. } => *incarnation != group.incarnation && *incarnation != 0,
+            ReportedMemberState::Empty { since_ms } => *votes && *since_ms >= READ_MS,
+            ReportedMemberState::Part { incarnation, .. } => *incarnation != group.incarnation && *incarnation != 0,
             // Its volume was deleted, and it has no workload.
-            Says::Nothing => member.workload.is_none() && member.volume == Volume::None,
+            ReportedMemberState::Nothing => member.workload.is_none() && member.volume == Volume::None,
         }
     }
 
@@ -222,7 +222,7 @@ impl Observed {
     #[must_use]
     pub(crate) fn is_empty(&self, number: u64) -> bool {
         let Some(member) = self.members.get(&number) else { return true };
-        member.volume == Volume::Lost || matches!(member.says, Says::Empty { since_ms } if since_ms >= READ_MS)
+        member.volume == Volume::Lost || matches!(member.says, ReportedMemberState::Empty { since_ms } if since_ms >= READ_MS)
     }
 
     /// Returns an ID that no known member has ever had.

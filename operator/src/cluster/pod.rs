@@ -39,7 +39,7 @@ pub(super) fn trouble(pod: &Pod) -> Option<String> {
     }
     let waiting = main_container(pod)?.state.as_ref()?.waiting.as_ref();
     let reason = waiting.and_then(|waiting| waiting.reason.clone()).filter(|reason| reason != "ContainerCreating" && reason != "PodInitializing");
-    let said = told_at_end(pod);
+    let said = termination_text(pod);
     match (reason, said) {
         (Some(reason), Some(said)) => Some(short(&format!("{reason}: {said}"))),
         (Some(reason), None) => Some(short(&format!("{reason}: {}", waiting.and_then(|waiting| waiting.message.clone()).unwrap_or_default()))),
@@ -60,7 +60,7 @@ pub(super) fn has_failed(pod: &Pod) -> bool {
 }
 
 /// Returns the container's last termination message.
-pub(super) fn told_at_end(pod: &Pod) -> Option<String> {
+pub(super) fn termination_text(pod: &Pod) -> Option<String> {
     let end = last_end(pod)?;
     let message = end.message.clone().unwrap_or_default();
     let message = message.trim();

@@ -1,20 +1,20 @@
 //! One reconciliation of a SearchCluster, from the first read to the status write.
 
-use super::act::Act;
+use super::act::StepExecutor;
 use super::apply::{Writer, told};
 use super::build::{Kind, parts};
 use super::certify::{Certified, certify};
-use super::dereference::{Seen, dereference, is_starting_on_node, members};
+use super::dereference::{ClusterObservation, dereference, is_starting_on_node, members};
 use super::names::{MANAGER, Names};
-use super::namespaces::keep_entries;
-use super::plan::{Step, next_step};
-use super::retention::Told;
-use super::update_status::{Outcome, status};
+use super::namespaces::sync_retention;
+use super::plan::{ReconcileStep, next_step};
+use super::retention::AppliedRetention;
+use super::update_status::{ReconcileOutcome, status};
 use super::validate::{image_of, wanted};
 use super::volumes::changes;
 use crate::crd::{Condition, LogNamespaceStatus, SearchCluster, SearchClusterStatus};
 use crate::events::Events;
-use crate::watched::{Watched, of_cluster};
+use crate::watched::{WatchCaches, of_cluster};
 use jiff::{SignedDuration, Timestamp};
 use kube::api::{Patch, PatchParams};
 use kube::runtime::controller::Action;
@@ -22,7 +22,7 @@ use kube::{Api, ResourceExt};
 use parking_lot::Mutex;
 use serde_json::json;
 use siltstone_core::{Clock, ErrorKind};
-use siltstone_metadata_client::admin::Group;
+use siltstone_metadata_client::admin::GroupAdmin;
 use siltstone_tls::ClientTls;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -46,7 +46,7 @@ const DOUBTED: SignedDuration = SignedDuration::from_secs(15);
 
 /// The state shared by all reconciliations.
 pub(crate) struct Context {
-    pub(crate) watched: Watched,
+    pub(crate) watched: WatchCaches,
     pub(crate) writer: Writer,
     pub(crate) events: Events,
     /// The default image for new clusters.
@@ -54,14 +54,14 @@ pub(crate) struct Context {
     pub(crate) clock: Arc<dyn Clock>,
     /// The Kubernetes namespace to manage, or `None` for all.
     pub(crate) namespace: Option<String>,
-    pub(crate) kept: Mutex<HashMap<Names, Kept>>,
+    pub(crate) kept: Mutex<HashMap<Names, ClusterCache>>,
     /// The last status written for each LogNamespace, by Kubernetes namespace, with the resource version that it replaced.
     pub(crate) written: Mutex<HashMap<String, (Option<String>, LogNamespaceStatus)>>,
 }
 
 /// A per-cluster cache that saves API calls.
 #[derive(Clone, Default)]
-pub(crate) struct Kept {
+pub(crate) struct ClusterCache {
     /// The UID of the cluster that the cache belongs to.
     uid: Option<String>,
     certified: Option<Certified>,
@@ -72,7 +72,7 @@ pub(crate) struct Kept {
     /// The entry count at the last reconciliation, and when it last changed.
     entries: Option<(u64, Timestamp)>,
     /// The retention settings applied to the cluster, and until when they are assumed to be current.
-    pub(super) told: Option<(Timestamp, Told)>,
+    pub(super) told: Option<(Timestamp, AppliedRetention)>,
 }
 
 /// An error that aborted a reconciliation. All other failures are reported in the status.
@@ -124,7 +124,7 @@ impl Context {
     }
 
     /// Returns a client for a cluster's metadata group.
-    pub(crate) async fn members(&self, cluster: &SearchCluster) -> Group {
+    pub(crate) async fn members(&self, cluster: &SearchCluster) -> GroupAdmin {
         let names = Names::of(cluster);
         let certified = self.certified(cluster, &names, &mut Vec::new()).await;
         members(&self.watched, &names, certified.map(|certified| certified.tls))
@@ -136,7 +136,7 @@ impl Context {
     }
 
     /// Returns a client for the metadata group that uses the cached certificate.
-    pub(crate) fn known_members(&self, names: &Names) -> Option<Group> {
+    pub(crate) fn known_members(&self, names: &Names) -> Option<GroupAdmin> {
         Some(members(&self.watched, names, Some(self.known_tls(names)?)))
     }
 
@@ -145,12 +145,12 @@ impl Context {
         let uid = cluster.uid();
         let mut all = self.kept.lock();
         if all.get(names).is_none_or(|kept| kept.uid != uid) {
-            all.insert(names.clone(), Kept { uid, ..Kept::default() });
+            all.insert(names.clone(), ClusterCache { uid, ..ClusterCache::default() });
         }
     }
 
     /// Whether the amounts in the status are due for a refresh.
-    fn counts(&self, names: &Names, seen: &Seen) -> bool {
+    fn counts(&self, names: &Names, seen: &ClusterObservation) -> bool {
         let now = self.now();
         let mut all = self.kept.lock();
         let kept = all.entry(names.clone()).or_default();
@@ -197,13 +197,13 @@ pub(crate) async fn reconcile(cluster: Arc<SearchCluster>, context: Arc<Context>
     let certified = context.certified(&cluster, &names, &mut failures).await;
     let seen = dereference(&cluster, &context.watched, certified.as_ref().map(|certified| certified.tls.clone()), context.now()).await;
     write_parts(&cluster, &names, &context, &seen, &mut failures).await;
-    keep_entries(&cluster, &names, &context, &seen, &mut failures).await;
+    sync_retention(&cluster, &names, &context, &seen, &mut failures).await;
     let wanted = wanted(&cluster, &image);
     let step = next_step(&seen.observed, &wanted);
     if is_starting_on_node(&context.watched, &names) {
         context.doubt_certificate(&names);
     }
-    let act = Act { cluster: &cluster, names: &names, seen: &seen, wanted: &wanted, image: &image, writer: &context.writer, now: context.now() };
+    let act = StepExecutor { cluster: &cluster, names: &names, seen: &seen, wanted: &wanted, image: &image, writer: &context.writer, now: context.now() };
     let gpu_pool = act.gpu_pool(&context.watched, &mut failures).await;
     // Without a certificate, pods cannot start and members appear unreachable.
     if certified.is_some() {
@@ -212,19 +212,19 @@ pub(crate) async fn reconcile(cluster: Arc<SearchCluster>, context: Arc<Context>
             Err(error) => failures.push(error.to_string()),
         }
     }
-    let outcome = Outcome { seen: &seen, step: &step, image: &image, failures: &failures, counts: context.counts(&names, &seen) };
+    let outcome = ReconcileOutcome { seen: &seen, step: &step, image: &image, failures: &failures, counts: context.counts(&names, &seen) };
     let status = SearchClusterStatus { gpu_pool: gpu_pool.summary, ..status(&cluster, &outcome, context.now()) };
     write_status(&cluster, &names, &context, status).await?;
     Ok(Action::requeue(match step {
         _ if !failures.is_empty() => AFTER_FAILURE,
-        Step::Rest | Step::Blocked { .. } => gpu_pool.next_look.unwrap_or(AT_REST),
-        Step::Wait(_) => WHILE_WAITING,
+        ReconcileStep::Rest | ReconcileStep::Blocked { .. } => gpu_pool.next_look.unwrap_or(AT_REST),
+        ReconcileStep::Wait(_) => WHILE_WAITING,
         _ => AFTER_STEP,
     }))
 }
 
 /// Writes the supporting objects. A failure for one does not block the others.
-async fn write_parts(cluster: &SearchCluster, names: &Names, context: &Context, seen: &Seen, failures: &mut Vec<String>) {
+async fn write_parts(cluster: &SearchCluster, names: &Names, context: &Context, seen: &ClusterObservation, failures: &mut Vec<String>) {
     for part in parts(cluster) {
         if seen.parts.get(&(part.kind, part.name.clone())) != Some(&part.asked) {
             failures.extend(context.writer.apply(names, &part).await.err().map(|error| error.to_string()));

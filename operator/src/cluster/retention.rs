@@ -8,7 +8,7 @@
 use crate::crd::{LogNamespace, SearchCluster};
 use kube::ResourceExt;
 use siltstone_format::manifest::{RETENTION_KEY_PREFIX, Retention, RetentionError, retention_key};
-use siltstone_metadata_client::admin::{AdminError, Group, Setting};
+use siltstone_metadata_client::admin::{AdminError, GroupAdmin, Setting};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ pub(crate) type Settings = BTreeMap<String, Vec<u8>>;
 
 /// The settings applied to a cluster, and the outcome.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Told {
+pub(crate) struct AppliedRetention {
     pub(crate) settings: Settings,
     /// Why they could not be applied.
     pub(crate) failure: Option<String>,
@@ -59,7 +59,7 @@ fn changes(known: &[Setting], notes: &[Setting], wanted: &Settings, watched: Opt
 }
 
 /// Applies the desired settings to the group.
-pub(crate) async fn apply(group: &Group, wanted: &Settings, watched: Option<&str>) -> Result<(), AdminError> {
+pub(crate) async fn apply(group: &GroupAdmin, wanted: &Settings, watched: Option<&str>) -> Result<(), AdminError> {
     let (known, notes) = (group.settings(RETENTION_KEY_PREFIX).await?, group.settings(NOTED).await?);
     for (key, value) in changes(&known, &notes, wanted, watched) {
         group.put_setting(&key, value).await?;

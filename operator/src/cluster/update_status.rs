@@ -3,9 +3,9 @@
 //! It therefore contains nothing that changes by itself: no current times, log positions or exact totals.
 
 use super::amounts::refreshed;
-use super::dereference::{Seen, life_text};
-use super::observed::{Observed, Pool, RestorePhase, Says, Start, Workload};
-use super::plan::Step;
+use super::dereference::{ClusterObservation, format_incarnation};
+use super::observed::{Observed, Pool, RestorePhase, ReportedMemberState, BootstrapMode, Workload};
+use super::plan::ReconcileStep;
 use crate::crd::{Condition, LeftVolume, MemberState, MetadataState, SearchCluster, SearchClusterStatus};
 use jiff::{SignedDuration, Timestamp};
 
@@ -13,9 +13,9 @@ use jiff::{SignedDuration, Timestamp};
 const DEADLINE: SignedDuration = SignedDuration::from_mins(10);
 
 /// The outcome of a reconciliation.
-pub(crate) struct Outcome<'a> {
-    pub(crate) seen: &'a Seen,
-    pub(crate) step: &'a Step,
+pub(crate) struct ReconcileOutcome<'a> {
+    pub(crate) seen: &'a ClusterObservation,
+    pub(crate) step: &'a ReconcileStep,
     pub(crate) image: &'a str,
     /// The failures, most important first.
     pub(crate) failures: &'a [String],
@@ -24,9 +24,9 @@ pub(crate) struct Outcome<'a> {
 }
 
 /// Returns the new status.
-pub(crate) fn status(cluster: &SearchCluster, outcome: &Outcome<'_>, now: Timestamp) -> SearchClusterStatus {
+pub(crate) fn status(cluster: &SearchCluster, outcome: &ReconcileOutcome<'_>, now: Timestamp) -> SearchClusterStatus {
     let before = cluster.status.clone().unwrap_or_default();
-    let Outcome { seen, step, image, failures, counts } = outcome;
+    let ReconcileOutcome { seen, step, image, failures, counts } = outcome;
     let observed = &seen.observed;
     let generation = cluster.metadata.generation;
     let (ready, progressing) = (ready(observed, step, generation), progressing(step, failures, generation, now));
@@ -66,16 +66,16 @@ fn ready_pods(pool: Option<&Pool>, wanted: i32) -> Option<String> {
 }
 
 /// Returns the Ready condition: whether the cluster is usable.
-fn ready(observed: &Observed, step: &Step, generation: Option<i64>) -> Condition {
+fn ready(observed: &Observed, step: &ReconcileStep, generation: Option<i64>) -> Condition {
     let no = |reason: &str, message: &str| Condition::new("Ready", false, reason, message, generation);
     let why = |workload: &Workload| workload.trouble.clone().unwrap_or_else(|| "an indexer is starting".to_owned());
     match (observed.indexer.as_ref().map(|pool| &pool.workload), step) {
-        (_, Step::Blocked { reason, message }) => no(reason, message),
-        (_, Step::Wait(wait)) if !has_quorum(observed) => no(wait.reason, &wait.message),
+        (_, ReconcileStep::Blocked { reason, message }) => no(reason, message),
+        (_, ReconcileStep::Wait(wait)) if !has_quorum(observed) => no(wait.reason, &wait.message),
         (_, step) if !has_quorum(observed) => no("NoQuorum", &doing(step)),
         (Some(indexer), _) if indexer.is_available => Condition::new("Ready", true, "Ready", "logs can be ingested and searched", generation),
         (Some(indexer), _) => no("IndexerStarts", &why(indexer)),
-        (None, Step::Wait(wait)) => no(wait.reason, &wait.message),
+        (None, ReconcileStep::Wait(wait)) => no(wait.reason, &wait.message),
         (None, _) => no("Starting", "the metadata group is starting"),
     }
 }
@@ -95,29 +95,29 @@ fn is_up(observed: &Observed, number: u64) -> bool {
 }
 
 /// Returns the Progressing condition. It is false if user action is required, a step failed, or the deadline has passed.
-fn progressing(step: &Step, failures: &[String], generation: Option<i64>, now: Timestamp) -> Condition {
+fn progressing(step: &ReconcileStep, failures: &[String], generation: Option<i64>, now: Timestamp) -> Condition {
     let condition = |is_true, reason: &str, message: &str| Condition::new("Progressing", is_true, reason, message, generation);
     match step {
         _ if !failures.is_empty() => condition(false, "Failed", &failures.join("; ")),
-        Step::Rest => condition(true, "Done", "the cluster matches the spec"),
-        Step::Blocked { reason, message } => condition(false, reason, message),
-        Step::Wait(wait) if wait.since.is_some_and(|since| now.duration_since(since) > DEADLINE) => {
+        ReconcileStep::Rest => condition(true, "Done", "the cluster matches the spec"),
+        ReconcileStep::Blocked { reason, message } => condition(false, reason, message),
+        ReconcileStep::Wait(wait) if wait.since.is_some_and(|since| now.duration_since(since) > DEADLINE) => {
             condition(false, wait.reason, &format!("{} (for more than {} minutes)", wait.message, DEADLINE.as_mins()))
         }
-        Step::Wait(wait) => condition(true, wait.reason, &wait.message),
+        ReconcileStep::Wait(wait) => condition(true, wait.reason, &wait.message),
         step => condition(true, "Changing", &doing(step)),
     }
 }
 
 /// Describes the change in progress after a step.
-fn doing(step: &Step) -> String {
+fn doing(step: &ReconcileStep) -> String {
     match step {
-        Step::UpdateMember(number) | Step::HandOver(number) => format!("updating metadata member {number}"),
-        Step::UpdateIndexer => "updating the indexers".to_owned(),
-        Step::UpdateEmbedder | Step::StopEmbedder => "updating the embedders".to_owned(),
-        Step::Scale(component, replicas) => format!("scaling the {}s to {replicas}", component.as_str()),
-        Step::Restore(_) | Step::EndRestore => "restoring the metadata from the backup".to_owned(),
-        Step::Found(_) | Step::EndFounding => "the metadata group is starting".to_owned(),
+        ReconcileStep::UpdateMember(number) | ReconcileStep::HandOver(number) => format!("updating metadata member {number}"),
+        ReconcileStep::UpdateIndexer => "updating the indexers".to_owned(),
+        ReconcileStep::UpdateEmbedder | ReconcileStep::StopEmbedder => "updating the embedders".to_owned(),
+        ReconcileStep::Scale(component, replicas) => format!("scaling the {}s to {replicas}", component.as_str()),
+        ReconcileStep::Restore(_) | ReconcileStep::EndRestore => "restoring the metadata from the backup".to_owned(),
+        ReconcileStep::Found(_) | ReconcileStep::EndFounding => "the metadata group is starting".to_owned(),
         _ => "changing the metadata group's membership".to_owned(),
     }
 }
@@ -137,8 +137,8 @@ fn metadata(observed: &Observed) -> Option<MetadataState> {
         state: state_of(observed, *number),
     });
     // During bootstrap, the store may still turn out to have another owner.
-    let is_ours = observed.start == Some(Start::Join) && group.refusal.is_none();
-    let incarnation = if is_ours { Some(life_text(group.incarnation)) } else { observed.incarnation.clone() };
+    let is_ours = observed.start == Some(BootstrapMode::Join) && group.refusal.is_none();
+    let incarnation = if is_ours { Some(format_incarnation(group.incarnation)) } else { observed.incarnation.clone() };
     Some(MetadataState { quorum: format!("{up}/{}", group.voters().count()), incarnation, members: members.collect() })
 }
 
@@ -159,10 +159,10 @@ fn state_of(observed: &Observed, number: u64) -> String {
     match &member.says {
         _ if observed.has_lost_data(number) => "data lost; being replaced by a new member".to_owned(),
         _ if observed.has_caught_up(number) => "ready".to_owned(),
-        Says::Nothing => trouble.unwrap_or_else(|| "not responding".to_owned()),
-        Says::Empty { .. } => "waiting for the leader".to_owned(),
-        Says::Part { not_ready, .. } if !not_ready.is_empty() => not_ready.clone(),
-        Says::Part { .. } => "catching up".to_owned(),
+        ReportedMemberState::Nothing => trouble.unwrap_or_else(|| "not responding".to_owned()),
+        ReportedMemberState::Empty { .. } => "waiting for the leader".to_owned(),
+        ReportedMemberState::Part { not_ready, .. } if !not_ready.is_empty() => not_ready.clone(),
+        ReportedMemberState::Part { .. } => "catching up".to_owned(),
     }
 }
 

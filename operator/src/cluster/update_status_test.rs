@@ -1,8 +1,8 @@
 use super::*;
-use crate::cluster::observed::{Group, Member, Volume};
+use crate::cluster::observed::{ObservedGroup, Member, Volume};
 use crate::cluster::plan::Wait;
 use serde_json::json;
-use siltstone_metadata_client::admin::Group as Members;
+use siltstone_metadata_client::admin::GroupAdmin as Members;
 use siltstone_proto::metadata::v1::StatusResponse;
 use std::collections::BTreeMap;
 
@@ -15,21 +15,21 @@ fn up() -> Workload {
 }
 
 /// Three healthy members.
-fn seen() -> Seen {
-    let says = || Says::Part { incarnation: 0x5f, not_ready: String::new(), applied: 9 };
+fn seen() -> ClusterObservation {
+    let says = || ReportedMemberState::Part { incarnation: 0x5f, not_ready: String::new(), applied: 9 };
     let member = || Member { workload: Some(up()), volume: Volume::Used, says: says(), is_sick: false };
     let members = BTreeMap::from([(1, true), (2, true), (3, true)]);
-    let group = Group { incarnation: 0x5f, leader: Some(1), is_live: true, owns_store: true, end: 9, members, ..Group::default() };
+    let group = ObservedGroup { incarnation: 0x5f, leader: Some(1), is_live: true, owns_store: true, end: 9, members, ..ObservedGroup::default() };
     let observed = Observed {
         members: (1..4).map(|number| (number, member())).collect(),
         group: Some(group),
-        start: Some(Start::Join),
+        start: Some(BootstrapMode::Join),
         indexer: Some(Pool { workload: up(), replicas: 1, ready: 1, has_peer_port: true }),
         ..Observed::default()
     };
     let answer =
         StatusResponse { incarnation: 0x5f, entries: 1_234, stored_bytes: 5_000_000, version: "0.1.0".to_owned(), ..StatusResponse::default() };
-    Seen {
+    ClusterObservation {
         observed,
         answers: BTreeMap::from([(1, answer)]),
         members: Members::new(Vec::new(), None),
@@ -39,12 +39,12 @@ fn seen() -> Seen {
     }
 }
 
-fn status_of(seen: &Seen, step: &Step, failures: &[String], before: Option<SearchClusterStatus>) -> SearchClusterStatus {
+fn status_of(seen: &ClusterObservation, step: &ReconcileStep, failures: &[String], before: Option<SearchClusterStatus>) -> SearchClusterStatus {
     let mut cluster: SearchCluster = serde_json::from_value(json!({"apiVersion": "siltstone.dev/v1alpha1", "kind": "SearchCluster",
         "metadata": {"name": "logs", "generation": 4}, "spec": {"store": {"bucket": "b"}}}))
     .unwrap();
     cluster.status = before;
-    status(&cluster, &Outcome { seen, step, image: "siltstone:1", failures, counts: true }, now())
+    status(&cluster, &ReconcileOutcome { seen, step, image: "siltstone:1", failures, counts: true }, now())
 }
 
 fn condition<'a>(status: &'a SearchClusterStatus, kind: &str) -> (&'a str, &'a str) {
@@ -54,7 +54,7 @@ fn condition<'a>(status: &'a SearchClusterStatus, kind: &str) -> (&'a str, &'a s
 
 #[test]
 fn when_all_is_well_the_status_says_so_and_stays_the_same() {
-    let first = status_of(&seen(), &Step::Rest, &[], None);
+    let first = status_of(&seen(), &ReconcileStep::Rest, &[], None);
     assert_eq!((first.message.as_str(), first.observed_generation, first.version.as_deref()), ("", Some(4), Some("0.1.0")));
     assert_eq!((first.entries.as_deref(), first.stored.as_deref()), (Some("1.2 k"), Some("5.0 MB")));
     assert_eq!((first.indexers.as_deref(), first.embedders.as_deref()), (Some("1/1"), None));
@@ -63,27 +63,27 @@ fn when_all_is_well_the_status_says_so_and_stays_the_same() {
     assert_eq!([condition(&first, "Ready"), condition(&first, "Progressing")], [("True", "Ready"), ("True", "Done")]);
     let mut later = seen();
     later.answers.get_mut(&1).unwrap().entries += 20;
-    assert_eq!(status_of(&later, &Step::Rest, &[], Some(first.clone())), first);
+    assert_eq!(status_of(&later, &ReconcileStep::Rest, &[], Some(first.clone())), first);
 }
 
 #[test]
 fn a_member_that_is_away_is_named_and_the_cluster_is_ready() {
     let mut seen = seen();
     let member = seen.observed.members.get_mut(&2).unwrap();
-    member.says = Says::Nothing;
+    member.says = ReportedMemberState::Nothing;
     member.workload = Some(Workload { trouble: Some("no node takes its pod".to_owned()), ..Workload::default() });
-    let status = status_of(&seen, &Step::Rest, &[], None);
+    let status = status_of(&seen, &ReconcileStep::Rest, &[], None);
     assert_eq!((condition(&status, "Ready").0, status.metadata.as_ref().unwrap().quorum.as_str()), ("True", "2/3"));
     assert_eq!(status.message, "metadata member 2: no node takes its pod");
 }
 
 #[test]
 fn a_group_that_nobody_hears_of_is_not_ready() {
-    let before = status_of(&seen(), &Step::Rest, &[], None);
+    let before = status_of(&seen(), &ReconcileStep::Rest, &[], None);
     let mut seen = seen();
     seen.observed.group = None;
     seen.observed.members.values_mut().for_each(|member| *member = Member { workload: Some(Workload::default()), ..Member::default() });
-    let wait = Step::Wait(Wait { reason: "MetadataStarts", message: "no member answers".to_owned(), since: None });
+    let wait = ReconcileStep::Wait(Wait { reason: "MetadataStarts", message: "no member answers".to_owned(), since: None });
     let status = status_of(&seen, &wait, &[], Some(before));
     assert_eq!((condition(&status, "Ready"), status.metadata.as_ref().unwrap().quorum.as_str()), (("False", "MetadataStarts"), "0/3"));
 }
@@ -92,7 +92,7 @@ fn a_group_that_nobody_hears_of_is_not_ready() {
 fn what_waits_for_too_long_stands_still_and_says_so() {
     let wait = |minute: &str| {
         let since = Some(format!("2026-12-24T17:{minute}:00Z").parse().unwrap());
-        status_of(&seen(), &Step::Wait(Wait { reason: "IndexerStarts", message: "ErrImagePull".to_owned(), since }), &[], None)
+        status_of(&seen(), &ReconcileStep::Wait(Wait { reason: "IndexerStarts", message: "ErrImagePull".to_owned(), since }), &[], None)
     };
     assert_eq!(condition(&wait("25"), "Progressing"), ("True", "IndexerStarts"));
     let late = wait("15");
@@ -102,14 +102,14 @@ fn what_waits_for_too_long_stands_still_and_says_so() {
 
 #[test]
 fn a_failure_is_told_first_and_the_generation_was_not_observed() {
-    let status = status_of(&seen(), &Step::Rest, &["apply Service logs: forbidden".to_owned()], None);
+    let status = status_of(&seen(), &ReconcileStep::Rest, &["apply Service logs: forbidden".to_owned()], None);
     assert_eq!((status.message.as_str(), status.observed_generation), ("apply Service logs: forbidden", None));
     assert_eq!(condition(&status, "Progressing"), ("False", "Failed"));
 }
 
 #[test]
 fn a_decision_that_is_a_persons_makes_the_cluster_not_ready() {
-    let step = Step::Blocked { reason: "MetadataLost", message: "set spec.restoreFrom".to_owned() };
+    let step = ReconcileStep::Blocked { reason: "MetadataLost", message: "set spec.restoreFrom".to_owned() };
     let status = status_of(&seen(), &step, &[], None);
     assert_eq!([condition(&status, "Ready"), condition(&status, "Progressing")], [("False", "MetadataLost"); 2]);
 }

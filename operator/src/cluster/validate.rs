@@ -1,7 +1,7 @@
 //! Derives the desired state from a spec, filling in defaults. The API server has already rejected invalid specs.
 
-use super::asked::{Asked, digest};
-use super::plan::{Wanted, WantedRestore};
+use super::spec_digests::{SpecDigests, digest};
+use super::plan::{DesiredCluster, DesiredRestore};
 use crate::crd::SearchCluster;
 
 /// Why a spec cannot be applied.
@@ -43,13 +43,13 @@ fn repository(image: &str) -> &str {
 
 /// Returns the desired state of a cluster with this image.
 #[must_use]
-pub(crate) fn wanted(cluster: &SearchCluster, image: &str) -> Wanted {
-    let restore = cluster.spec.restore_from.as_ref().map(|from| WantedRestore { backup: from.backup.clone(), asked: digest(&(from, image)) });
-    Wanted {
+pub(crate) fn wanted(cluster: &SearchCluster, image: &str) -> DesiredCluster {
+    let restore = cluster.spec.restore_from.as_ref().map(|from| DesiredRestore { backup: from.backup.clone(), asked: digest(&(from, image)) });
+    DesiredCluster {
         members: cluster.spec.members(),
         indexers: cluster.spec.indexer_replicas(),
         embedders: cluster.spec.embedder_replicas(),
-        asked: Asked::of(cluster, image),
+        asked: SpecDigests::of(cluster, image),
         restore,
     }
 }

@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::{Pod, PodSpec};
 use kube::ResourceExt;
 use serde_json::json;
 use siltstone_cost::{CostSettings, GPU_POOL, METADATA_POOL, Micros, PodGroup, SETTINGS_PREFIX};
-use siltstone_metadata_client::admin::{AdminError, Group};
+use siltstone_metadata_client::admin::{AdminError, GroupAdmin};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -26,10 +26,10 @@ const KEPT: Duration = Duration::from_secs(60);
 /// The timeout per group, so that one cannot block the others.
 const GROUP_WAIT: Duration = Duration::from_secs(5);
 
-type Told = (CostSettings, Instant);
+type AppliedCostSettings = (CostSettings, Instant);
 
 pub(super) async fn run(context: &Context) {
-    let mut told = HashMap::<Option<String>, Told>::new();
+    let mut told = HashMap::<Option<String>, AppliedCostSettings>::new();
     loop {
         let looks = context.watched.clusters.state().into_iter().map(|cluster| {
             let before = told.remove(&cluster.uid());
@@ -42,7 +42,7 @@ pub(super) async fn run(context: &Context) {
 }
 
 /// Syncs a cluster's cost settings. Returns the settings that the group is known to have.
-async fn tell(cluster: &SearchCluster, before: Option<Told>, context: &Context) -> Option<Told> {
+async fn tell(cluster: &SearchCluster, before: Option<AppliedCostSettings>, context: &Context) -> Option<AppliedCostSettings> {
     let pods = of_cluster(&context.watched.pods, &Names::of(cluster));
     // A group that is still being bootstrapped or restored has no indexers.
     let has_indexer = pods.iter().any(|pod| component_of(pod) == Component::Indexer.as_str());
@@ -59,7 +59,7 @@ async fn tell(cluster: &SearchCluster, before: Option<Told>, context: &Context) 
     Some((wanted, Instant::now()))
 }
 
-async fn apply(group: &Group, wanted: &CostSettings) -> Result<(), AdminError> {
+async fn apply(group: &GroupAdmin, wanted: &CostSettings) -> Result<(), AdminError> {
     let known: HashMap<_, _> = group.settings(SETTINGS_PREFIX).await?.into_iter().map(|setting| (setting.key, setting.value)).collect();
     for (key, value) in wanted.encode() {
         if known.get(&key) != value.as_ref() {

@@ -1,18 +1,18 @@
 //! Selects a SearchCluster.
 
 use crate::crd::SearchCluster;
-use crate::kubectl::{Forward, KubectlError, Kubernetes, NamespacedName, Opened};
+use crate::kubectl::{Forward, KubectlError, Kubernetes, NamespacedName, ForwardedCluster};
 use crate::names::Names;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 
 impl Kubernetes {
     /// Opens a port forward to the selected cluster.
-    pub async fn open(&self) -> Result<Opened, KubectlError> {
+    pub async fn open(&self) -> Result<ForwardedCluster, KubectlError> {
         let cluster = self.choose().await?;
         let names = Names { namespace: cluster.namespace.clone(), cluster: cluster.name.clone() };
         let authorities = self.authorities(&names).await?;
-        Ok(Opened { forward: Forward::open(&self.client, cluster).await?, authorities, tls_name: names.host() })
+        Ok(ForwardedCluster { forward: Forward::open(&self.client, cluster).await?, authorities, tls_name: names.host() })
     }
 
     /// Returns the cluster that the user specified, or the only one.

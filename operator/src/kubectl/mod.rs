@@ -20,7 +20,7 @@ pub use forward::Forward;
 pub use login::Kubernetes;
 
 /// An open port forward to a cluster. It closes on drop.
-pub struct Opened {
+pub struct ForwardedCluster {
     /// The port forward.
     pub forward: Forward,
     /// The CA certificates for verifying the indexers, in PEM format.

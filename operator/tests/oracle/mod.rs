@@ -53,7 +53,7 @@ impl Load {
 }
 
 /// The client-visible impact since some point in time.
-pub(crate) struct Stopped {
+pub(crate) struct ClientImpact {
     /// The longest time without an acknowledgement for a keyed writer.
     pub(crate) writes: Duration,
     /// The longest time without a successful count.
@@ -66,7 +66,7 @@ pub(crate) struct Stopped {
     pub(crate) checks: Calls,
 }
 
-impl fmt::Display for Stopped {
+impl fmt::Display for ClientImpact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let failed = self.counts.failures.len() + self.checks.failures.len();
         let all = failed + self.counts.succeeded + self.checks.succeeded;
@@ -170,9 +170,9 @@ impl Oracle {
     }
 
     /// Returns the client-visible impact since `since`.
-    pub(crate) fn stopped(&self, since: Instant) -> Stopped {
+    pub(crate) fn stopped(&self, since: Instant) -> ClientImpact {
         let shared = &self.shared;
-        Stopped {
+        ClientImpact {
             writes: shared.keyed_writes().map(|writes| writes.longest_gap(since)).max().unwrap_or_default(),
             reads: shared.counts.longest_gap(since),
             write_failures: shared.keyed_writes().flat_map(|writes| writes.since(since).failures).collect(),

@@ -30,7 +30,7 @@ impl Soak<'_> {
             nodes.kubectl(&["patch", node, "--subresource=status", "--type=merge", "-p", &gpu])?;
         }
         let token = somebody(nodes, &nodes.client().await?, "asker", NAMESPACE, &[READ, WRITE]).await?;
-        let mut asker = Asker::with_indexed_vectors(self.server.connect(&token).await?).await?;
+        let mut asker = HardSearchClient::with_indexed_vectors(self.server.connect(&token).await?).await?;
         asker.until("cpu.").await?;
         let before = quickstart.processes()?;
 
@@ -58,14 +58,14 @@ impl Soak<'_> {
         quickstart.patch(&json!({"gpuPool": null}))?;
         asker.until("cpu.").await?;
         ensure!(before == quickstart.processes()?, "other pods were restarted for the pool");
-        let Asker { searches, on_gpu, .. } = asker;
+        let HardSearchClient { searches, on_gpu, .. } = asker;
         self.teller.tell(&format!("the cap ended the worker after {lived_s} of {cap} s; {searches} equal answers, {on_gpu} of them by the pool"));
         Ok(())
     }
 }
 
 /// Repeats one hard search.
-struct Asker {
+struct HardSearchClient {
     client: Client,
     spec: QuerySpec,
     /// The bodies and distances of the first result.
@@ -74,7 +74,7 @@ struct Asker {
     on_gpu: usize,
 }
 
-impl Asker {
+impl HardSearchClient {
     async fn with_indexed_vectors(client: Client) -> Result<Self> {
         let mut rng = StdRng::seed_from_u64(1);
         let mut values = || (0..DIMENSION).map(|_| rng.random_range(-1.0..1.0)).collect::<Vec<f32>>();

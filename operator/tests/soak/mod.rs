@@ -10,10 +10,10 @@ use crate::connection::{CALL_TIMEOUT, Server};
 use crate::failure::{Context, Result, ensure, fail};
 use crate::images::{NEW, OLD};
 use crate::nodes::Nodes;
-use crate::oracle::{Load, Oracle, Stopped};
+use crate::oracle::{Load, Oracle, ClientImpact};
 use crate::quickstart::{CLUSTER, NAMESPACE, OPERATOR, Quickstart};
-use crate::rest::Rest;
-use crate::story::{Teller, begin};
+use crate::rest::IdleCheck;
+use crate::story::{ProgressReporter, begin};
 use crate::wait::{LONG, until};
 use futures::future::LocalBoxFuture;
 use serde_json::json;
@@ -29,10 +29,10 @@ const AFTER_STORE: f64 = 3.0;
 /// The seconds for which writes and reads may pause during a rolling update.
 const ROLL: (f64, f64) = (1.0, 0.0);
 
-type Part = for<'s> fn(&'s mut Soak<'_>) -> LocalBoxFuture<'s, Result<()>>;
+type SoakScenario = for<'s> fn(&'s mut Soak<'_>) -> LocalBoxFuture<'s, Result<()>>;
 
 /// Each scenario begins and ends with three metadata members and one indexer.
-const PARTS: [(&str, Part); 17] = [
+const PARTS: [(&str, SoakScenario); 17] = [
     ("sizes", |soak| Box::pin(soak.sizes())),
     ("metadata-pods", |soak| Box::pin(soak.metadata_pods())),
     ("indexer-pod", |soak| Box::pin(soak.indexer_pod())),
@@ -57,7 +57,7 @@ struct Soak<'n> {
     seed: u64,
     quickstart: Quickstart<'n>,
     oracle: Oracle,
-    teller: Teller,
+    teller: ProgressReporter,
     members: usize,
     version: &'static str,
     /// Events that did not complete, or that paused writes or reads for too long.
@@ -70,7 +70,7 @@ pub(crate) async fn run(nodes: &Nodes, seed: u64, names: Option<&str>) -> Result
     let find = |name: &str| PARTS.iter().find(|(known, _)| *known == name).context(format!("there is no part {name:?}, only {all}"));
     let parts = names.unwrap_or(&all).split(',').map(find).collect::<Result<Vec<_>>>()?;
     ensure!(nodes.are_ours, "the long tests lose nodes and kill processes, so they need a cluster of their own");
-    let mut teller = Teller::new();
+    let mut teller = ProgressReporter::new();
     let files = tempfile::tempdir()?;
     let (quickstart, server) = begin(nodes, &mut teller, files.path()).await?;
     let oracle = Oracle::start(nodes, &server, Load::light()).await?;
@@ -109,7 +109,7 @@ impl Soak<'_> {
         Ok(())
     }
 
-    fn judge(&mut self, what: &str, most: (f64, f64), stopped: &Stopped) {
+    fn judge(&mut self, what: &str, most: (f64, f64), stopped: &ClientImpact) {
         let mut line = format!("{what}: {stopped} (at most {} s and {} s)", most.0, most.1);
         let limit = |seconds: f64| Duration::from_secs_f64(seconds) + SLACK;
         if stopped.writes > limit(most.0) || stopped.reads > limit(most.1) {
@@ -316,7 +316,7 @@ impl Soak<'_> {
             Ok((seen.split_whitespace().count() == 100).then_some(()))
         })
         .await?;
-        let rest = Rest::begin(nodes, "many")?;
+        let rest = IdleCheck::begin(nodes, "many")?;
         tokio::time::sleep(Duration::from_secs(60)).await;
         let calls = rest.calls(nodes, OPERATOR)?;
         let memory = self.quickstart.operator_memory()?;
@@ -331,7 +331,7 @@ impl Soak<'_> {
         self.quickstart.settled(self.members, self.version).await?;
         // The status is final a minute after the last entry, and the operator reconciles twice a minute.
         tokio::time::sleep(Duration::from_secs(130)).await;
-        let rest = Rest::begin(self.quickstart.nodes, NAMESPACE)?;
+        let rest = IdleCheck::begin(self.quickstart.nodes, NAMESPACE)?;
         tokio::time::sleep(Duration::from_secs(300)).await;
         let rested = rest.end(self.quickstart.nodes, NAMESPACE, OPERATOR);
         self.oracle.hold(false);

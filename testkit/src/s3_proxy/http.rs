@@ -3,12 +3,12 @@
 use std::io::{self, BufRead, Write};
 
 /// The start line and headers of a request or response.
-pub(crate) struct Head {
+pub(crate) struct HttpHead {
     line: String,
     headers: Vec<(String, String)>,
 }
 
-impl Head {
+impl HttpHead {
     pub(crate) fn read(reader: &mut impl BufRead) -> io::Result<Self> {
         let mut lines = reader.lines();
         let mut next = || lines.next().unwrap_or_else(|| Err(io::ErrorKind::UnexpectedEof.into()));
@@ -38,9 +38,9 @@ impl Head {
 }
 
 /// A 503 response with an S3 error code.
-pub(crate) fn failure(request: &Head, code: &str) -> (Head, Vec<u8>) {
+pub(crate) fn failure(request: &HttpHead, code: &str) -> (HttpHead, Vec<u8>) {
     let body = format!("<Error><Code>{code}</Code><Message>failed by the test proxy</Message></Error>");
     let headers = vec![("content-type".to_owned(), "application/xml".to_owned()), ("content-length".to_owned(), body.len().to_string())];
-    let head = Head { line: "HTTP/1.1 503 Service Unavailable".to_owned(), headers };
+    let head = HttpHead { line: "HTTP/1.1 503 Service Unavailable".to_owned(), headers };
     (head, if request.word(0) == "HEAD" { Vec::new() } else { body.into_bytes() })
 }

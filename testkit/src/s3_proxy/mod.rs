@@ -6,7 +6,7 @@
 
 mod http;
 
-use http::Head;
+use http::HttpHead;
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io::{self, BufReader, Read, Write};
@@ -22,7 +22,7 @@ const IDLE_MAX: Duration = Duration::from_secs(120);
 
 /// The faults to inject. Default: none.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
-pub struct Faults {
+pub struct ProxyFaults {
     /// Delay before each request is forwarded or failed.
     pub delay: Duration,
     /// The fraction of requests, from 0 to 1, that get status 503: half `SlowDown`, half `ServiceUnavailable`.
@@ -42,7 +42,7 @@ pub enum Outage {
 
 /// A completed request.
 #[derive(Clone, Debug)]
-pub struct Request {
+pub struct ProxiedRequest {
     /// `GET`, `PUT`, `HEAD` and so on.
     pub method: String,
     /// Path and query.
@@ -63,7 +63,7 @@ pub struct Request {
 
 /// Returns the length of the longest chain of non-overlapping requests, an upper bound on the number of dependent round trips.
 #[must_use]
-pub fn longest_chain(requests: &[Request]) -> usize {
+pub fn longest_chain(requests: &[ProxiedRequest]) -> usize {
     let mut spans: Vec<_> = requests.iter().map(|request| (request.ended, request.begun)).collect();
     spans.sort_unstable();
     spans.dedup_by(|(_, begun), (ended, _)| begun < ended);
@@ -84,9 +84,9 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    faults: Faults,
+    faults: ProxyFaults,
     requests: u64,
-    log: VecDeque<Request>,
+    log: VecDeque<ProxiedRequest>,
     is_stopped: bool,
 }
 
@@ -121,13 +121,13 @@ impl S3Proxy {
     }
 
     /// Sets the faults for subsequent requests.
-    pub fn set(&self, faults: Faults) {
+    pub fn set(&self, faults: ProxyFaults) {
         self.shared.state().faults = faults;
         self.shared.changed.notify_all();
     }
 
     /// Returns the requests completed since the last call. A request is logged before its client receives the response.
-    pub fn take_requests(&self) -> Vec<Request> {
+    pub fn take_requests(&self) -> Vec<ProxiedRequest> {
         std::mem::take(&mut self.shared.state().log).into()
     }
 }
@@ -135,7 +135,7 @@ impl S3Proxy {
 impl Drop for S3Proxy {
     fn drop(&mut self) {
         self.shared.state().is_stopped = true;
-        self.set(Faults { outage: Some(Outage::Closed), ..Faults::default() });
+        self.set(ProxyFaults { outage: Some(Outage::Closed), ..ProxyFaults::default() });
         // Wake the accept thread.
         let _ = TcpStream::connect_timeout(&self.address, Duration::from_secs(1));
     }
@@ -151,7 +151,7 @@ impl Shared {
         prepare(client)?;
         let mut reader = BufReader::new(client);
         loop {
-            let head = Head::read(&mut reader)?;
+            let head = HttpHead::read(&mut reader)?;
             let begun = Instant::now();
             if head.header("expect").is_some() {
                 client.write_all(b"HTTP/1.1 100 Continue\r\n\r\n")?;
@@ -159,7 +159,7 @@ impl Shared {
             let mut body = vec![0; head.header("content-length").and_then(|length| length.parse().ok()).unwrap_or(0)];
             reader.read_exact(&mut body)?;
             let answer = self.answer(&head, &body);
-            self.log(Request {
+            self.log(ProxiedRequest {
                 method: head.word(0).to_owned(),
                 target: head.word(1).to_owned(),
                 range: head.header("range").map(str::to_owned),
@@ -174,7 +174,7 @@ impl Shared {
         }
     }
 
-    fn log(&self, request: Request) {
+    fn log(&self, request: ProxiedRequest) {
         let log = &mut self.state().log;
         if log.len() == LOGGED_MAX {
             log.pop_front();
@@ -182,7 +182,7 @@ impl Shared {
         log.push_back(request);
     }
 
-    fn answer(&self, head: &Head, body: &[u8]) -> io::Result<(Head, Vec<u8>)> {
+    fn answer(&self, head: &HttpHead, body: &[u8]) -> io::Result<(HttpHead, Vec<u8>)> {
         let mut state = self.state();
         state.requests += 1;
         // Deterministic: the same request numbers fail in every run.
@@ -200,7 +200,7 @@ impl Shared {
         prepare(&server)?;
         head.write(&mut server, "close", body)?;
         let mut server = BufReader::new(server);
-        let (head, mut body) = (Head::read(&mut server)?, Vec::new());
+        let (head, mut body) = (HttpHead::read(&mut server)?, Vec::new());
         server.read_to_end(&mut body)?;
         Ok((head, body))
     }
@@ -219,7 +219,7 @@ mod tests {
     #[test]
     fn requests_side_by_side_are_one_link_of_a_chain() {
         let zero = Instant::now();
-        let request = |(begun_ms, ended_ms)| Request {
+        let request = |(begun_ms, ended_ms)| ProxiedRequest {
             method: "GET".to_owned(),
             target: "/".to_owned(),
             range: None,

@@ -118,7 +118,7 @@ impl Tool {
     pub(super) async fn call(&self, backend: &Backend, arguments: Map<String, Value>) -> Result<Value, WebError> {
         let mut params = Params::new(SystemClock.now_ns());
         params.add_json(&arguments);
-        params.refuse_others(&self.parameters().map(|(name, _)| name).collect::<Vec<_>>())?;
+        params.reject_unknown(&self.parameters().map(|(name, _)| name).collect::<Vec<_>>())?;
         if self.optional.contains(&LIMIT) {
             params.add_form(format!("limit={}", params.limit(LIMIT_DEFAULT, LIMIT_MAX)?).as_bytes());
         }

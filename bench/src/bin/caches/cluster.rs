@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use siltstone_store::SeaweedServer;
-use siltstone_testkit::s3_proxy::{Faults, S3Proxy};
+use siltstone_testkit::s3_proxy::{ProxyFaults, S3Proxy};
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::path::PathBuf;
@@ -27,7 +27,7 @@ impl Cluster {
         let s3 = SeaweedServer::start().await?;
         s3.create_bucket(BUCKET).await;
         let proxy = S3Proxy::start("127.0.0.1:0".parse()?, s3.endpoint().trim_start_matches("http://").parse()?)?;
-        proxy.set(Faults { delay, ..Faults::default() });
+        proxy.set(ProxyFaults { delay, ..ProxyFaults::default() });
         let group = TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
         let mut member = Command::new(&program);
         member.args(["metadata", "serve", "--id", "1", "--listen", &group, "--members", &format!("1={group}")]);

@@ -8,7 +8,7 @@ mod traffic;
 use anyhow::{Context, Result, ensure};
 use clap::{Parser, Subcommand};
 use cluster::{Cluster, Process};
-use siltstone_testkit::s3_proxy::{Request, longest_chain};
+use siltstone_testkit::s3_proxy::{ProxiedRequest, longest_chain};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -95,7 +95,7 @@ async fn cold(cluster: &Cluster, entries: u64, indexers: usize, cache_bytes: &st
 }
 
 /// Returns the GET requests, including read-ahead after the response. Excludes the HEAD requests that monitor the object store.
-async fn reads_until_quiet(cluster: &Cluster) -> Vec<Request> {
+async fn reads_until_quiet(cluster: &Cluster) -> Vec<ProxiedRequest> {
     let mut reads = Vec::new();
     loop {
         tokio::time::sleep(Duration::from_secs(1)).await;

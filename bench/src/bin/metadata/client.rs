@@ -1,6 +1,6 @@
 //! A client process, which runs some of the writers of one measurement.
 //!
-//! It reads its [`Order`] as one line of JSON, connects, writes each key once, prints `ready`, starts when it reads `go`, and prints its result
+//! It reads its [`ClientPlan`] as one line of JSON, connects, writes each key once, prints `ready`, starts when it reads `go`, and prints its result
 //! as one line of JSON. One thread runs the writers. In an open loop, a second thread dispatches sends when they are due, regardless of the
 //! server.
 
@@ -29,7 +29,7 @@ const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(10);
 
 /// The configuration of a client process.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub(crate) struct Order {
+pub(crate) struct ClientPlan {
     pub(crate) system: System,
     /// `host:port` of the members to write to, one connection each. Writers are assigned round-robin.
     pub(crate) addresses: Vec<String>,
@@ -48,7 +48,7 @@ pub(crate) struct Order {
 
 /// The results of a client process.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Outcome {
+pub(crate) struct ClientOutcome {
     /// Closed loop: writes that completed within the window. Open loop: writes that were due within it, measured from their due time.
     pub(crate) latencies: Counts,
     /// Writes that completed within the window.
@@ -69,7 +69,7 @@ pub(crate) struct Outcome {
 pub(crate) fn serve() -> anyhow::Result<()> {
     let mut line = String::new();
     std::io::stdin().lock().read_line(&mut line).context("failed to read the client configuration")?;
-    let order: Order = serde_json::from_str(&line).context("failed to parse the client configuration")?;
+    let order: ClientPlan = serde_json::from_str(&line).context("failed to parse the client configuration")?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let outcome = match order.system {
         System::Etcd => LocalSet::new().block_on(&runtime, work::<Etcd>(&order)),
@@ -86,7 +86,7 @@ fn say(line: &str) -> anyhow::Result<()> {
 #[derive(Default)]
 struct Tally {
     latencies: Histogram,
-    outcome: Outcome,
+    outcome: ClientOutcome,
 }
 
 /// When the window begins and ends.
@@ -111,7 +111,7 @@ struct Writer<T> {
     tally: Rc<RefCell<Tally>>,
 }
 
-async fn work<T>(order: &Order) -> anyhow::Result<Outcome>
+async fn work<T>(order: &ClientPlan) -> anyhow::Result<ClientOutcome>
 where
     T: Target,
 {
@@ -159,7 +159,7 @@ where
     }
     let tally = tally.take();
     let cpu_s = CpuTime::now(&[std::process::id()])?.since(cpu_before).processes_s;
-    Ok(Outcome { latencies: tally.latencies.counts(), cpu_s, ..tally.outcome })
+    Ok(ClientOutcome { latencies: tally.latencies.counts(), cpu_s, ..tally.outcome })
 }
 
 impl<T> Writer<T>

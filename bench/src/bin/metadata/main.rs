@@ -29,7 +29,7 @@ use measure::{Load, Measured, measure};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
-use table::Figures;
+use table::SystemResults;
 use target::System;
 
 /// The factor between successive open-loop rates. Four steps double the rate.
@@ -110,12 +110,12 @@ fn with_slow_syncs(args: &Args, dir: &Path) -> anyhow::Result<()> {
 }
 
 /// Runs the closed loop, alternating between the systems for `rounds` rounds.
-fn take_turns<'a, C>(clusters: C, rounds: usize, what: &str, load: &Load) -> anyhow::Result<Figures>
+fn take_turns<'a, C>(clusters: C, rounds: usize, what: &str, load: &Load) -> anyhow::Result<SystemResults>
 where
     C: IntoIterator<Item = &'a mut Cluster>,
 {
     let mut clusters: Vec<&mut Cluster> = clusters.into_iter().collect();
-    let mut figures: Figures = clusters.iter().map(|cluster| (cluster.system, Measured::default())).collect();
+    let mut figures: SystemResults = clusters.iter().map(|cluster| (cluster.system, Measured::default())).collect();
     for _ in 0..rounds {
         for (cluster, (system, sum)) in clusters.iter_mut().zip(&mut figures) {
             let seen = measure(cluster, load)?;
@@ -128,12 +128,12 @@ where
 }
 
 /// Runs the open loop at increasing rates, until no system keeps up.
-fn climb(clusters: &mut [Cluster], args: &Args, writers: usize, closed: &Figures) -> anyhow::Result<Vec<(usize, f64, Figures)>> {
+fn climb(clusters: &mut [Cluster], args: &Args, writers: usize, closed: &SystemResults) -> anyhow::Result<Vec<(usize, f64, SystemResults)>> {
     let slowest = closed.iter().map(|(_, seen)| seen.commits_a_second()).fold(f64::INFINITY, f64::min);
     let (mut rate, mut rows) = ((slowest * RATE_FIRST).max(10.0), Vec::new());
     let mut is_out = vec![false; clusters.len()];
     while is_out.contains(&false) {
-        let mut figures = Figures::new();
+        let mut figures = SystemResults::new();
         for (cluster, is_out) in clusters.iter_mut().zip(&mut is_out).filter(|(_, is_out)| !**is_out) {
             let seen = measure(cluster, &args.open(writers, rate))?;
             table::progress(&format!("{writers} writers, {rate:.0}/s due"), cluster.system, &seen);

@@ -1,6 +1,6 @@
 //! One measurement: client processes on one group, for one warm-up and one window.
 
-use crate::client::{Order, Outcome};
+use crate::client::{ClientPlan, ClientOutcome};
 use crate::cluster::Cluster;
 use crate::histogram::Histogram;
 use crate::machine::{CpuTime, cores};
@@ -108,7 +108,7 @@ pub(crate) fn measure(cluster: &mut Cluster, load: &Load) -> anyhow::Result<Meas
     let mut clients = Vec::new();
     for process in 0..processes {
         let (first, end) = (process * load.writers / processes, (process + 1) * load.writers / processes);
-        let order = Order {
+        let order = ClientPlan {
             system: cluster.system,
             addresses: addresses.clone(),
             writer_first: first,
@@ -132,7 +132,7 @@ pub(crate) fn measure(cluster: &mut Cluster, load: &Load) -> anyhow::Result<Meas
     let (elapsed, used) = (begun.elapsed(), CpuTime::now(&pids)?.since(before));
     let mut measured = Measured { window_s: load.window.as_secs_f64(), servers_cpu_s: used.processes_s, ..Measured::default() };
     for client in &mut clients {
-        let outcome: Outcome = serde_json::from_str(&client.answer()?).context("failed to parse a client process's result")?;
+        let outcome: ClientOutcome = serde_json::from_str(&client.answer()?).context("failed to parse a client process's result")?;
         measured.latencies.add(&outcome.latencies);
         measured.ended += outcome.ended;
         measured.due += outcome.due;
@@ -148,7 +148,7 @@ pub(crate) fn measure(cluster: &mut Cluster, load: &Load) -> anyhow::Result<Meas
 }
 
 impl Client {
-    fn start(order: &Order) -> anyhow::Result<Self> {
+    fn start(order: &ClientPlan) -> anyhow::Result<Self> {
         let program = std::env::current_exe().context("failed to locate the current binary")?;
         let mut command = Command::new(program);
         let mut process = command.arg("client").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("failed to start a client process")?;

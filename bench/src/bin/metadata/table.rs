@@ -4,10 +4,10 @@ use crate::measure::Measured;
 use crate::target::System;
 
 /// The results of each system for one load, in measurement order.
-pub(crate) type Figures = Vec<(System, Measured)>;
+pub(crate) type SystemResults = Vec<(System, Measured)>;
 
 /// Prints the closed-loop table: a label for each load, and its results.
-pub(crate) fn closed(rows: &[(String, Figures)]) {
+pub(crate) fn closed(rows: &[(String, SystemResults)]) {
     println!("\nClosed loop\n");
     println!("| writers | system | commits/s | p50 ms | p99 ms | p99.9 ms | servers' CPU µs a commit | clients' | other programs' share of CPU |");
     println!("|---|---|---|---|---|---|---|---|---|");
@@ -32,7 +32,7 @@ pub(crate) fn closed(rows: &[(String, Figures)]) {
 }
 
 /// Prints the open-loop table: writers, rate, and the results of the systems that were still measured at that rate.
-pub(crate) fn open(rows: &[(usize, f64, Figures)]) {
+pub(crate) fn open(rows: &[(usize, f64, SystemResults)]) {
     println!("\nOpen loop: latency since the write was due\n");
     println!("| writers | due/s | system | commits/s | p50 ms | p99 ms | p99.9 ms | keeps up | other programs' share of CPU |");
     println!("|---|---|---|---|---|---|---|---|---|");
@@ -68,7 +68,7 @@ pub(crate) fn open(rows: &[(usize, f64, Figures)]) {
 }
 
 /// Prints the slow-sync comparison: for each delay, the results with and then without shared syncs.
-pub(crate) fn slow_syncs(writers: usize, rows: &[(u64, Figures)]) {
+pub(crate) fn slow_syncs(writers: usize, rows: &[(u64, SystemResults)]) {
     println!("\nSiltstone with slow syncs, {writers} writers, closed loop\n");
     println!("| sync slower by | log | commits/s | p50 ms | p99 ms | p99.9 ms | other programs' share of CPU |\n|---|---|---|---|---|---|---|");
     for (delay_ms, figures) in rows {

@@ -13,7 +13,7 @@ use anyhow::{Context, ensure};
 use corpus::Question;
 use measure::{Random, bootstrap, mean, ndcg, top, two_fold, unjudged};
 use siltstone_embedder::{Embedder, StaticModel, pattern_text, query_text};
-use siltstone_vector::fusion::{Fusion, Outcome, WORDS_WEIGHT};
+use siltstone_vector::fusion::{Fusion, TextOutcome, WORDS_WEIGHT};
 use std::time::Instant;
 use words::{Scores, Words};
 
@@ -64,12 +64,12 @@ fn row(name: &str, questions: &[Question], ranked: impl Fn(usize) -> Vec<usize>)
     values
 }
 
-struct Found {
+struct ModelScores {
     vectors: f64,
     hybrid: f64,
 }
 
-fn model<M>(model: &M, texts: &[String], questions: &[Question], scores: &[Scores], words: &[f64]) -> anyhow::Result<Found>
+fn model<M>(model: &M, texts: &[String], questions: &[Question], scores: &[Scores], words: &[f64]) -> anyhow::Result<ModelScores>
 where
     M: Embedder,
 {
@@ -85,9 +85,9 @@ where
         .chunks_exact(dimension)
         .map(|question| documents.chunks_exact(dimension).map(|document| document.iter().zip(question).map(|(a, b)| a * b).sum()).collect())
         .collect();
-    let outcomes: Vec<Outcome> = texts.iter().map(|text| Outcome::of(text)).collect();
+    let outcomes: Vec<TextOutcome> = texts.iter().map(|text| TextOutcome::of(text)).collect();
     let fused = |weight: f32, index: usize| -> Vec<usize> {
-        let fusion = Fusion::with_weight(scores[index].bound, weight).asking_for(Outcome::of(&questions[index].text));
+        let fusion = Fusion::with_weight(scores[index].bound, weight).with_query_outcome(TextOutcome::of(&questions[index].text));
         let parts = similarities[index].iter().zip(&scores[index].documents).zip(&outcomes);
         top(&parts.map(|((similarity, words), outcome)| fusion.score_with(*similarity, *words, *outcome)).collect::<Vec<_>>())
     };
@@ -107,5 +107,5 @@ where
             println!("    {name} − {other}: {difference:+.3} (95 % of resamples: {low:+.3} to {high:+.3})");
         }
     }
-    Ok(Found { vectors: mean(&vectors), hybrid: mean(&validated) })
+    Ok(ModelScores { vectors: mean(&vectors), hybrid: mean(&validated) })
 }

@@ -6,7 +6,7 @@ use crate::table::Engine;
 use anyhow::bail;
 use bytes::Bytes;
 use siltstone_vector::{
-    BuildOptions, GRAPH_ROWS_MIN, Request, Residence, Strategy, VectorError, VectorIndex, Vectors, kernels, open_bytes, plan, run, write_hnsw,
+    BuildOptions, GRAPH_ROWS_MIN, VectorIndexRequest, Residency, Strategy, VectorError, VectorIndex, Vectors, kernels, open_bytes, plan, run, write_hnsw,
 };
 use std::time::Instant;
 
@@ -23,7 +23,7 @@ pub(crate) fn measure(data: &Data, bars: &[f32], options: &BuildOptions) -> anyh
     let started = Instant::now();
     let bytes = Bytes::from(write_hnsw(&data.set, options));
     let build_s = started.elapsed().as_secs_f64();
-    let index = open_bytes(&bytes, Residence::ALL)?;
+    let index = open_bytes(&bytes, Residency::ALL)?;
     let mut points = Vec::new();
     for effort in EFFORTS {
         let (recall, qps, visited) = search(index.as_ref(), data, bars, effort)?;
@@ -47,7 +47,7 @@ fn search(index: &dyn VectorIndex, data: &Data, bars: &[f32], effort: usize) -> 
         (hits, visited) = (0, 0);
         let started = Instant::now();
         for (query, bar) in data.queries.iter().zip(bars) {
-            let request = Request { effort: Some(effort), strategy: Some(Strategy::GraphUnderBitmap), ..Request::nearest(query, LIMIT) };
+            let request = VectorIndexRequest { effort: Some(effort), strategy: Some(Strategy::GraphUnderBitmap), ..VectorIndexRequest::nearest(query, LIMIT) };
             let answer = run::<VectorError, _>(index.search(&request)?.as_mut(), |_| Err(VectorError::Fetched { reason: "unexpected fetch" }))?;
             hits += answer.hits.iter().filter(|hit| 1.0 - hit.distance >= bar - TOLERANCE).count();
             visited += answer.work.rows_visited;
@@ -73,7 +73,7 @@ pub(crate) fn threshold(data: &Data) -> anyhow::Result<()> {
         let started = Instant::now();
         let bytes = Bytes::from(write_hnsw(&set, &BuildOptions::default()));
         let build_s = started.elapsed().as_secs_f64();
-        let index = open_bytes(&bytes, Residence::ALL)?;
+        let index = open_bytes(&bytes, Residency::ALL)?;
         let mut reached = None;
         for effort in EFFORTS {
             let (recall, qps, _) = search(index.as_ref(), data, &bars, effort)?;
@@ -103,7 +103,7 @@ fn exact(set: &Vectors, data: &Data) -> anyhow::Result<(f64, Vec<f32>)> {
         bars.clear();
         let started = Instant::now();
         for query in &data.queries {
-            bars.push(set.search(&Request::nearest(query, LIMIT))?.hits.last().map_or(-1.0, |hit| 1.0 - hit.distance));
+            bars.push(set.search(&VectorIndexRequest::nearest(query, LIMIT))?.hits.last().map_or(-1.0, |hit| 1.0 - hit.distance));
         }
         best = best.min(started.elapsed().as_secs_f64());
     }

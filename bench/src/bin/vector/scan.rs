@@ -1,7 +1,7 @@
 //! Measures the exact scan and the machine's memory bandwidth.
 
 use crate::data::Data;
-use siltstone_vector::Request;
+use siltstone_vector::VectorIndexRequest;
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
@@ -38,13 +38,13 @@ pub(crate) fn measure(data: &Data) -> anyhow::Result<Scanned> {
     let mut bars = Vec::new();
     let mut scored = 0;
     for query in &data.queries {
-        let answer = data.set.search(&Request::nearest(query, LIMIT))?;
+        let answer = data.set.search(&VectorIndexRequest::nearest(query, LIMIT))?;
         scored += answer.work.rows_scored;
         bars.push(answer.hits.last().map_or(-1.0, |hit| 1.0 - hit.distance));
     }
     let mean = started.elapsed() / data.queries.len() as u32;
     let one = best(|| {
-        black_box(data.set.search(&Request::nearest(&data.queries[0], LIMIT)).is_ok());
+        black_box(data.set.search(&VectorIndexRequest::nearest(&data.queries[0], LIMIT)).is_ok());
     });
     let gbps = |time: Duration| (data.vectors.len() * ROW_BYTES) as f64 / time.as_secs_f64() / 1e9;
     println!(

@@ -1,22 +1,22 @@
 use super::*;
 use std::borrow::Cow;
 
-fn maker() -> EntryMaker {
+fn maker() -> EntryFactory {
     let options = ImportOptions { namespace: "n".to_owned(), severity: Severity::WARN, pod: "p".to_owned(), ..ImportOptions::default() };
-    EntryMaker::new(&options, &SourceFacts::default())
+    EntryFactory::new(&options, &SourceMetadata::default())
 }
 
 #[test]
 fn typed_values_fill_fields() {
     let maker = maker();
     let mut gather = maker.gather(None);
-    gather.fill(gather.slot("timestamp").unwrap(), "timestamp", Given::Time(Some(5)));
-    gather.fill(gather.slot("severity").unwrap(), "severity", Given::Int(17));
-    gather.fill(gather.slot("pod").unwrap(), "pod", Given::Bytes(Cow::Borrowed(b"q")));
-    gather.fill(gather.slot("body").unwrap(), "body", Given::Bytes(Cow::Borrowed(b"\xff\x00")));
-    gather.attribute("time", &Given::Time(Some(7))).unwrap();
-    gather.attribute("bytes", &Given::Bytes(Cow::Borrowed(b"\xff\x00"))).unwrap();
-    let made = gather.finish(Record::Typed).unwrap();
+    gather.fill(gather.slot("timestamp").unwrap(), "timestamp", SourceValue::Time(Some(5)));
+    gather.fill(gather.slot("severity").unwrap(), "severity", SourceValue::Int(17));
+    gather.fill(gather.slot("pod").unwrap(), "pod", SourceValue::Bytes(Cow::Borrowed(b"q")));
+    gather.fill(gather.slot("body").unwrap(), "body", SourceValue::Bytes(Cow::Borrowed(b"\xff\x00")));
+    gather.attribute("time", &SourceValue::Time(Some(7))).unwrap();
+    gather.attribute("bytes", &SourceValue::Bytes(Cow::Borrowed(b"\xff\x00"))).unwrap();
+    let made = gather.finish(RecordText::Typed).unwrap();
     assert_eq!((made.entry.timestamp_ns, made.entry.severity, made.entry.pod.as_str()), (Some(5), Severity::ERROR, "q"));
     assert_eq!(made.entry.body, b"\xff\x00");
     assert_eq!(made.entry.attributes, [("time".to_owned(), Value::Int(7)), ("bytes".to_owned(), Value::Str("ff00".to_owned()))]);
@@ -27,8 +27,8 @@ fn typed_values_fill_fields() {
 fn fallbacks_fill_what_a_source_leaves_empty() {
     let maker = maker();
     let mut gather = maker.gather(None);
-    gather.fill(gather.slot("body").unwrap(), "body", Given::Bool(true));
-    let entry = gather.finish(Record::Typed).unwrap().entry;
+    gather.fill(gather.slot("body").unwrap(), "body", SourceValue::Bool(true));
+    let entry = gather.finish(RecordText::Typed).unwrap().entry;
     assert_eq!((entry.namespace.as_str(), entry.pod.as_str(), entry.severity, entry.body.as_slice()), ("n", "p", Severity::WARN, &b"true"[..]));
 }
 
@@ -36,9 +36,9 @@ fn fallbacks_fill_what_a_source_leaves_empty() {
 fn a_time_out_of_range_is_unreadable() {
     let maker = maker();
     let mut gather = maker.gather(None);
-    gather.fill(gather.slot("body").unwrap(), "body", Given::Bool(true));
-    gather.fill(gather.slot("timestamp").unwrap(), "timestamp", Given::Time(None));
-    let made = gather.finish(Record::Typed).unwrap();
+    gather.fill(gather.slot("body").unwrap(), "body", SourceValue::Bool(true));
+    gather.fill(gather.slot("timestamp").unwrap(), "timestamp", SourceValue::Time(None));
+    let made = gather.finish(RecordText::Typed).unwrap();
     assert!(made.notes.timestamp_unreadable);
     assert_eq!(made.entry.attributes.len(), 1);
 }

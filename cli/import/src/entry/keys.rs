@@ -1,12 +1,12 @@
 //! The keys that fill entry fields: first those of the mapping, then those used by common loggers and shippers.
 
-use super::given::{Given, bytes_of_list};
+use super::source_value::{SourceValue, bytes_of_list};
 use super::shard;
-use crate::mapping::{Field, Key};
+use crate::mapping::{Field, MappedKey};
 use crate::options::ImportOptions;
 use siltstone_core::Severity;
-use siltstone_line::severity::{self, Scale};
-use siltstone_line::timestamp::Stamp;
+use siltstone_line::severity::{self, SeverityScale};
+use siltstone_line::timestamp::ParsedTimestamp;
 use std::cell::Cell;
 
 /// Smaller numbers are durations or counts, not log timestamps.
@@ -117,16 +117,16 @@ const KNOWN: [(Field, &[&str]); 7] = [
 
 /// A key that fills a field.
 pub(super) struct KnownKey {
-    pub(super) key: Key,
+    pub(super) key: MappedKey,
     /// Whether the key comes from the mapping rather than from logger conventions.
     pub(super) is_mapped: bool,
     /// The numeric severity scale inferred from the source so far.
-    pub(super) scale: Cell<Scale>,
+    pub(super) scale: Cell<SeverityScale>,
 }
 
 /// The result of a key lookup.
 #[derive(Clone, Copy)]
-pub(crate) struct Slot {
+pub(crate) struct KeyMatch {
     /// The index of the key.
     pub(super) at: usize,
     /// Whether the source key matches exactly, including case.
@@ -134,7 +134,7 @@ pub(crate) struct Slot {
 }
 
 /// All keys that fill fields, in order of preference within each field.
-pub(super) struct Keys {
+pub(super) struct FieldKeys {
     keys: Vec<KnownKey>,
     /// Key indexes, bucketed by length and first letter, because every key of every record is looked up.
     buckets: [Vec<usize>; BUCKETS],
@@ -147,7 +147,7 @@ fn bucket(path: &str) -> usize {
     (path.len() * 7 + usize::from(first)) % BUCKETS
 }
 
-impl Keys {
+impl FieldKeys {
     pub(super) fn new(options: &ImportOptions) -> Self {
         let mapping = &options.mapping;
         let mut keys = Self { keys: Vec::new(), buckets: std::array::from_fn(|_| Vec::new()) };
@@ -175,17 +175,17 @@ impl Keys {
         keys
     }
 
-    fn push(&mut self, key: Key, is_mapped: bool) {
+    fn push(&mut self, key: MappedKey, is_mapped: bool) {
         self.buckets[bucket(&key.path)].push(self.keys.len());
-        self.keys.push(KnownKey { scale: Cell::new(Scale::of_key(&key.path)), key, is_mapped });
+        self.keys.push(KnownKey { scale: Cell::new(SeverityScale::of_key(&key.path)), key, is_mapped });
     }
 
     /// Looks up a key. Mapped keys are case-sensitive; conventional keys are not.
-    pub(super) fn slot(&self, path: &str) -> Option<Slot> {
+    pub(super) fn slot(&self, path: &str) -> Option<KeyMatch> {
         self.buckets[bucket(path)].iter().find_map(|&at| {
             let known = &self.keys[at];
             let is_spelled_so = known.key.path == path;
-            (is_spelled_so || !known.is_mapped && known.key.path.eq_ignore_ascii_case(path)).then_some(Slot { at, is_spelled_so })
+            (is_spelled_so || !known.is_mapped && known.key.path.eq_ignore_ascii_case(path)).then_some(KeyMatch { at, is_spelled_so })
         })
     }
 
@@ -211,27 +211,27 @@ impl KnownKey {
     }
 
     /// Parses a value as a timestamp. Returns `None` if the key is only conventional and the value is not a plausible timestamp.
-    pub(super) fn timestamp(&self, value: &Given<'_>, written_ns: Option<i64>, reference_ns: Option<i64>) -> Option<Stamp> {
+    pub(super) fn timestamp(&self, value: &SourceValue<'_>, written_ns: Option<i64>, reference_ns: Option<i64>) -> Option<ParsedTimestamp> {
         let stamp = value.timestamp(self.key.unit, written_ns.or(reference_ns));
         if self.is_mapped {
             return Some(stamp);
         }
-        let Stamp::At(ns) = stamp else { return Some(stamp).filter(|_| !self.is_weak()) };
+        let ParsedTimestamp::At(ns) = stamp else { return Some(stamp).filter(|_| !self.is_weak()) };
         let is_number = match value {
-            Given::Text(text) => text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.'),
-            value => matches!(value, Given::Int(_) | Given::Number(_) | Given::Float(_)),
+            SourceValue::Text(text) => text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.'),
+            value => matches!(value, SourceValue::Int(_) | SourceValue::Number(_) | SourceValue::Float(_)),
         };
         let is_duration = is_number && ns < YEAR_1973_NS;
         (!is_duration && written_ns.is_none_or(|written_ns| is_near(ns, written_ns))).then_some(stamp)
     }
 
     /// Returns whether a value can be the body: any value if the key is mapped, otherwise only text (including journald byte lists).
-    pub(super) fn is_body(&self, value: &Given<'_>) -> bool {
+    pub(super) fn is_body(&self, value: &SourceValue<'_>) -> bool {
         self.is_mapped
             || match value {
-                Given::Text(text) => !text.trim().is_empty(),
-                Given::Bytes(bytes) => !bytes.trim_ascii().is_empty(),
-                Given::Json(json) => bytes_of_list(json).is_some(),
+                SourceValue::Text(text) => !text.trim().is_empty(),
+                SourceValue::Bytes(bytes) => !bytes.trim_ascii().is_empty(),
+                SourceValue::Json(json) => bytes_of_list(json).is_some(),
                 _ => false,
             }
     }
@@ -242,7 +242,7 @@ impl KnownKey {
     }
 
     /// Parses a value as a severity.
-    pub(super) fn severity(&self, value: &Given<'_>) -> Option<Severity> {
+    pub(super) fn severity(&self, value: &SourceValue<'_>) -> Option<Severity> {
         let of_number = |number: i64| {
             let mut scale = self.scale.get();
             let severity = scale.read(number);
@@ -252,12 +252,12 @@ impl KnownKey {
         let of_text = |text: &str| severity::of_text(text).or_else(|| of_number(text.trim().parse().ok()?));
         match value {
             // MongoDB writes its levels in uppercase; a lowercase letter under "s" could be anything.
-            Given::Text(text) if self.is_weak() && text.len() == 1 && !text.as_bytes()[0].is_ascii_uppercase() => None,
-            Given::Text(text) => of_text(text),
-            Given::Bytes(bytes) => of_text(std::str::from_utf8(bytes).ok()?),
-            Given::Number(text) => of_number(text.parse().ok()?),
-            Given::Int(number) => of_number(*number),
-            Given::Bool(_) | Given::Float(_) | Given::Time(_) | Given::Json(_) => None,
+            SourceValue::Text(text) if self.is_weak() && text.len() == 1 && !text.as_bytes()[0].is_ascii_uppercase() => None,
+            SourceValue::Text(text) => of_text(text),
+            SourceValue::Bytes(bytes) => of_text(std::str::from_utf8(bytes).ok()?),
+            SourceValue::Number(text) => of_number(text.parse().ok()?),
+            SourceValue::Int(number) => of_number(*number),
+            SourceValue::Bool(_) | SourceValue::Float(_) | SourceValue::Time(_) | SourceValue::Json(_) => None,
         }
     }
 }

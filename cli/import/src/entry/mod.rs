@@ -1,26 +1,26 @@
 //! Builds an entry from the keys and values of one line or row. The mapping, logger conventions, defaults and rejection rules are shared by all
 //! formats.
 
-mod given;
+mod source_value;
 mod keys;
-mod made;
+mod parsed_entry;
 mod shard;
 mod tags;
 
-pub(crate) use given::{Given, text_or_hexadecimal};
-pub(crate) use keys::{Slot, is_near};
-pub(crate) use made::{Made, Notes, Outer};
+pub(crate) use source_value::{SourceValue, text_or_hexadecimal};
+pub(crate) use keys::{KeyMatch, is_near};
+pub(crate) use parsed_entry::{ParsedEntry, ParseNotes, LineEnvelope};
 
-use crate::batch::RefusalReason;
-use crate::input::SourceFacts;
+use crate::batch::LineRejectionReason;
+use crate::input::SourceMetadata;
 use crate::limits::ENTRY_BYTES_MAX;
 use crate::mapping::Field;
 use crate::options::ImportOptions;
-use keys::Keys;
-use made::vector_of;
-use shard::Shard;
+use keys::FieldKeys;
+use parsed_entry::vector_of;
+use shard::ShardFields;
 use siltstone_core::{Entry, EntryVector, Severity, Value};
-use siltstone_line::timestamp::Stamp;
+use siltstone_line::timestamp::ParsedTimestamp;
 use std::borrow::Cow;
 use std::collections::HashMap;
 use tags::{PathTags, deployment_of_pod};
@@ -34,23 +34,23 @@ const FOUND_USUAL: usize = 8;
 
 /// Why a line or row was rejected.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Refused {
-    pub(crate) reason: RefusalReason,
+pub(crate) struct RecordRejection {
+    pub(crate) reason: LineRejectionReason,
     pub(crate) detail: String,
 }
 
-impl Refused {
-    pub(crate) fn because(reason: RefusalReason) -> Self {
+impl RecordRejection {
+    pub(crate) fn because(reason: LineRejectionReason) -> Self {
         Self { reason, detail: String::new() }
     }
 }
 
 /// An entry, or the reason for rejecting it.
-pub(crate) type Outcome = Result<Made, Refused>;
+pub(crate) type EntryResult = Result<ParsedEntry, RecordRejection>;
 
 /// Builds the entries of one source.
-pub(crate) struct EntryMaker {
-    keys: Keys,
+pub(crate) struct EntryFactory {
+    keys: FieldKeys,
     /// Whether the body is explicitly mapped. If so, a record with none of its keys is rejected.
     is_body_mapped: bool,
     /// Whether every entry gets a vector, which makes the body optional.
@@ -64,8 +64,8 @@ pub(crate) struct EntryMaker {
     fallback: Entry,
 }
 
-impl EntryMaker {
-    pub(crate) fn new(options: &ImportOptions, facts: &SourceFacts) -> Self {
+impl EntryFactory {
+    pub(crate) fn new(options: &ImportOptions, facts: &SourceMetadata) -> Self {
         let tags = facts.path.as_deref().map(PathTags::of).unwrap_or_default();
         let given_or = |given: &str, told: &str| if given.is_empty() { told.to_owned() } else { given.to_owned() };
         let deployment = if options.pod.is_empty() { deployment_of_pod(&tags.pod).unwrap_or_default() } else { "" };
@@ -78,7 +78,7 @@ impl EntryMaker {
             ..Entry::default()
         };
         Self {
-            keys: Keys::new(options),
+            keys: FieldKeys::new(options),
             is_body_mapped: options.mapping.names(Field::Body),
             has_vectors: options.vectors.is_some(),
             vector_columns: options.vector_columns.clone(),
@@ -99,9 +99,9 @@ impl EntryMaker {
     }
 
     /// Builds an entry from a bare body and the timestamp and severity detected in it.
-    pub(crate) fn entry_of_body(&self, body: &[u8], timestamp_ns: Option<i64>, severity: Option<Severity>, notes: Notes) -> Outcome {
+    pub(crate) fn entry_of_body(&self, body: &[u8], timestamp_ns: Option<i64>, severity: Option<Severity>, notes: ParseNotes) -> EntryResult {
         if self.fallback.namespace.is_empty() {
-            return Err(Refused::because(RefusalReason::NamespaceMissing));
+            return Err(RecordRejection::because(LineRejectionReason::NamespaceMissing));
         }
         let severity = severity.unwrap_or(self.fallback.severity);
         // Most tags are empty, and even cloning an empty string has a cost.
@@ -117,7 +117,7 @@ impl EntryMaker {
             attributes: Vec::new(),
             vectors: Vec::new(),
         };
-        Ok(Made::new(entry, notes))
+        Ok(ParsedEntry::new(entry, notes))
     }
 
     /// Returns the field that a key fills.
@@ -126,9 +126,9 @@ impl EntryMaker {
     }
 
     /// Finds the timestamp and severity among the fields of a line.
-    pub(crate) fn time_and_severity<'f, F>(&self, fields: F, outer: &Outer) -> (Option<Stamp>, Option<Severity>)
+    pub(crate) fn time_and_severity<'f, F>(&self, fields: F, outer: &LineEnvelope) -> (Option<ParsedTimestamp>, Option<Severity>)
     where
-        F: Iterator<Item = (Cow<'f, str>, Given<'f>)>,
+        F: Iterator<Item = (Cow<'f, str>, SourceValue<'f>)>,
     {
         let (mut stamp, mut severity) = (None, None);
         for (name, value) in fields {
@@ -157,14 +157,14 @@ impl EntryMaker {
     }
 
     /// Starts collecting the keys and values of one record. `written_ns` is its write time, if known.
-    pub(crate) fn gather<'a>(&'a self, written_ns: Option<i64>) -> Gather<'a> {
-        Gather { maker: self, written_ns, found: Vec::with_capacity(FOUND_USUAL), attributes: Vec::new(), vectors: Vec::new(), bytes: 0 }
+    pub(crate) fn gather<'a>(&'a self, written_ns: Option<i64>) -> RecordBuilder<'a> {
+        RecordBuilder { maker: self, written_ns, found: Vec::with_capacity(FOUND_USUAL), attributes: Vec::new(), vectors: Vec::new(), bytes: 0 }
     }
 }
 
 /// The source text of a record.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Record<'a> {
+pub(crate) enum RecordText<'a> {
     /// A JSON object. Its text contains all names and values, so queries can find them there.
     Object(&'a str),
     /// A table row. Its column names are not part of the text.
@@ -174,11 +174,11 @@ pub(crate) enum Record<'a> {
 }
 
 /// Collects the keys and values of one record and turns them into an entry.
-pub(crate) struct Gather<'a> {
-    maker: &'a EntryMaker,
+pub(crate) struct RecordBuilder<'a> {
+    maker: &'a EntryFactory,
     written_ns: Option<i64>,
     /// The values of keys that fill fields.
-    found: Vec<Found<'a>>,
+    found: Vec<FieldCandidate<'a>>,
     attributes: Vec<(String, Value)>,
     vectors: Vec<EntryVector>,
     /// The size of the attributes so far.
@@ -186,17 +186,17 @@ pub(crate) struct Gather<'a> {
 }
 
 /// A value under a key that fills a field.
-struct Found<'a> {
+struct FieldCandidate<'a> {
     /// The index of the key.
     at: usize,
     /// The key as spelled in the source, if different.
     name: Option<Box<str>>,
-    value: Given<'a>,
+    value: SourceValue<'a>,
 }
 
-impl<'a> Gather<'a> {
+impl<'a> RecordBuilder<'a> {
     /// Looks up a key that fills a field.
-    pub(crate) fn slot(&self, path: &str) -> Option<Slot> {
+    pub(crate) fn slot(&self, path: &str) -> Option<KeyMatch> {
         self.maker.keys.slot(path)
     }
 
@@ -207,54 +207,54 @@ impl<'a> Gather<'a> {
 
     /// Adds the value of a key that fills a field. If the key is repeated, the last value wins.
     #[inline]
-    pub(crate) fn fill(&mut self, slot: Slot, path: &str, value: Given<'a>) {
-        let Slot { at, is_spelled_so } = slot;
-        let is_same = |found: &&mut Found<'_>| found.at == at && found.name.as_deref() == (!is_spelled_so).then_some(path);
+    pub(crate) fn fill(&mut self, slot: KeyMatch, path: &str, value: SourceValue<'a>) {
+        let KeyMatch { at, is_spelled_so } = slot;
+        let is_same = |found: &&mut FieldCandidate<'_>| found.at == at && found.name.as_deref() == (!is_spelled_so).then_some(path);
         match self.found.iter_mut().find(is_same) {
             Some(found) => found.value = value,
-            None if is_spelled_so => self.found.push(Found { at, name: None, value }),
-            None => self.found.push(Found { at, name: Some(path.into()), value }),
+            None if is_spelled_so => self.found.push(FieldCandidate { at, name: None, value }),
+            None => self.found.push(FieldCandidate { at, name: Some(path.into()), value }),
         }
     }
 
     /// Adds any other value as an attribute.
-    pub(crate) fn attribute(&mut self, path: &str, value: &Given<'_>) -> Result<(), Refused> {
+    pub(crate) fn attribute(&mut self, path: &str, value: &SourceValue<'_>) -> Result<(), RecordRejection> {
         self.bytes += path.len() + value.bytes();
         if self.bytes > ENTRY_BYTES_MAX {
             let detail = format!("more than {ENTRY_BYTES_MAX} bytes when flattened");
-            return Err(Refused { reason: RefusalReason::EntryTooLarge, detail });
+            return Err(RecordRejection { reason: LineRejectionReason::EntryTooLarge, detail });
         }
         self.attributes.push((path.to_owned(), value.to_value()));
         Ok(())
     }
 
     /// Adds a vector.
-    pub(crate) fn vector(&mut self, field: &str, values: Vec<f32>) -> Result<(), Refused> {
+    pub(crate) fn vector(&mut self, field: &str, values: Vec<f32>) -> Result<(), RecordRejection> {
         self.vectors.push(vector_of(field, values)?);
         Ok(())
     }
 
     /// Builds the entry. For each field, the first key with a usable value wins; other values become attributes. If the record has no message,
     /// its source text becomes the body.
-    pub(crate) fn finish(mut self, record: Record<'_>) -> Outcome {
+    pub(crate) fn finish(mut self, record: RecordText<'_>) -> EntryResult {
         let maker = self.maker;
         let mut found = std::mem::take(&mut self.found);
         found.sort_by_key(|found| found.at);
         let mut entry = Entry::default();
-        let (mut body, mut severity, mut notes) = (None, None, Notes::default());
-        let mut shard = Shard::default();
-        for Found { at, name, value } in &mut found {
+        let (mut body, mut severity, mut notes) = (None, None, ParseNotes::default());
+        let mut shard = ShardFields::default();
+        for FieldCandidate { at, name, value } in &mut found {
             let known = maker.keys.get(*at);
             match known.key.field {
                 Field::Timestamp => match known.timestamp(value, self.written_ns, maker.reference_ns) {
-                    Some(Stamp::At(ns)) if entry.timestamp_ns.is_none() => {
+                    Some(ParsedTimestamp::At(ns)) if entry.timestamp_ns.is_none() => {
                         entry.timestamp_ns = Some(ns);
                         continue;
                     }
-                    Some(Stamp::At(_)) | None => {}
+                    Some(ParsedTimestamp::At(_)) | None => {}
                     Some(stamp) => {
                         notes.timestamp_unreadable = true;
-                        notes.zone_unknown |= stamp == Stamp::UnknownZone;
+                        notes.zone_unknown |= stamp == ParsedTimestamp::UnknownZone;
                     }
                 },
                 Field::Severity => match known.severity(value) {
@@ -301,7 +301,7 @@ impl<'a> Gather<'a> {
             }
         }
         if entry.namespace.is_empty() {
-            return Err(Refused::because(RefusalReason::NamespaceMissing));
+            return Err(RecordRejection::because(LineRejectionReason::NamespaceMissing));
         }
         if maker.is_of_shards {
             let entry = Entry { severity: maker.fallback.severity, vectors: self.vectors, ..entry };
@@ -318,23 +318,23 @@ impl<'a> Gather<'a> {
             (Some(body), _) => body,
             // An entry with a vector is searchable without a body, for example a reference to a log shard.
             (None, _) if maker.has_vectors || !self.vectors.is_empty() => Vec::new(),
-            (None, Record::Object(line)) if !maker.is_body_mapped && !is_only_time_and_tags => {
+            (None, RecordText::Object(line)) if !maker.is_body_mapped && !is_only_time_and_tags => {
                 self.attributes.clear();
                 line.as_bytes().to_vec()
             }
-            (None, Record::Row(row)) if !maker.is_body_mapped => row.as_bytes().to_vec(),
-            (None, _) => return Err(Refused::because(RefusalReason::BodyMissing)),
+            (None, RecordText::Row(row)) if !maker.is_body_mapped => row.as_bytes().to_vec(),
+            (None, _) => return Err(RecordRejection::because(LineRejectionReason::BodyMissing)),
         };
         entry.vectors = self.vectors;
         entry.attributes = self.attributes;
         keep_last_of_each_name(&mut entry.attributes);
-        within_limit(Made::new(entry, notes))
+        within_limit(ParsedEntry::new(entry, notes))
     }
 }
 
-fn within_limit(made: Made) -> Outcome {
+fn within_limit(made: ParsedEntry) -> EntryResult {
     if made.bytes > ENTRY_BYTES_MAX {
-        return Err(Refused { reason: RefusalReason::EntryTooLarge, detail: format!("{} bytes exceed the limit of {ENTRY_BYTES_MAX}", made.bytes) });
+        return Err(RecordRejection { reason: LineRejectionReason::EntryTooLarge, detail: format!("{} bytes exceed the limit of {ENTRY_BYTES_MAX}", made.bytes) });
     }
     Ok(made)
 }

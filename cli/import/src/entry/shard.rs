@@ -3,15 +3,15 @@
 //!
 //! The shards themselves are never opened.
 
-use super::given::Given;
+use super::source_value::SourceValue;
 use super::keys::KnownKey;
-use super::made::{Made, Notes};
-use super::{Refused, keep_last_of_each_name};
-use crate::batch::RefusalReason;
-use crate::mapping::{Field, Key, Mapping};
+use super::parsed_entry::{ParsedEntry, ParseNotes};
+use super::{RecordRejection, keep_last_of_each_name};
+use crate::batch::LineRejectionReason;
+use crate::mapping::{Field, MappedKey, Mapping};
 use jiff::Timestamp;
 use siltstone_core::{Entry, Value};
-use siltstone_line::timestamp::Stamp;
+use siltstone_line::timestamp::ParsedTimestamp;
 use std::collections::BTreeSet;
 
 /// Common column names in object listings, in order of preference. Sources: Amazon S3 Inventory; Spark, Iceberg and Delta manifests; and common
@@ -148,14 +148,14 @@ const FIXED: [&str; 7] = ["namespace", "deployment", "pod", "container", "severi
 const LABELS: &str = "loki.labels";
 
 /// Returns all spellings of a known name: without underscores (which also matches `startTime`) and, for times, with a unit suffix.
-pub(super) fn spellings(mapping: &Mapping, field: Field, name: &str) -> Vec<Key> {
+pub(super) fn spellings(mapping: &Mapping, field: Field, name: &str) -> Vec<MappedKey> {
     let units: &[&str] = if matches!(field, Field::Start | Field::End) { &["", "_s", "_ms", "_us", "_ns"] } else { &[""] };
     let mut keys = Vec::new();
     for unit in units {
         let key = mapping.key(field, &format!("{name}{unit}"));
         let joined = key.path.replace('_', "");
         if joined != key.path {
-            keys.push(Key { path: joined, ..key.clone() });
+            keys.push(MappedKey { path: joined, ..key.clone() });
         }
         keys.push(key);
     }
@@ -164,16 +164,16 @@ pub(super) fn spellings(mapping: &Mapping, field: Field, name: &str) -> Vec<Key>
 
 /// The shard properties found in a row.
 #[derive(Default)]
-pub(super) struct Shard {
+pub(super) struct ShardFields {
     uri: Option<String>,
     bytes: Option<i64>,
     start_ns: Option<i64>,
     end_ns: Option<i64>,
 }
 
-impl Shard {
+impl ShardFields {
     /// Stores the value if it is the first valid one for the key's field. Returns whether it was used.
-    pub(super) fn take(&mut self, known: &KnownKey, value: &Given<'_>, reference_ns: Option<i64>, notes: &mut Notes) -> bool {
+    pub(super) fn take(&mut self, known: &KnownKey, value: &SourceValue<'_>, reference_ns: Option<i64>, notes: &mut ParseNotes) -> bool {
         let place = match known.key.field {
             Field::Uri => {
                 let uri = Some(value).filter(|value| self.uri.is_none() && value.is_scalar()).map(|value| value.clone().take_text());
@@ -195,13 +195,13 @@ impl Shard {
             return false;
         }
         match known.timestamp(value, None, reference_ns) {
-            Some(Stamp::At(ns)) => {
+            Some(ParsedTimestamp::At(ns)) => {
                 *place = Some(ns);
                 true
             }
             Some(stamp) => {
                 notes.timestamp_unreadable = true;
-                notes.zone_unknown |= stamp == Stamp::UnknownZone;
+                notes.zone_unknown |= stamp == ParsedTimestamp::UnknownZone;
                 false
             }
             None => false,
@@ -209,9 +209,9 @@ impl Shard {
     }
 
     /// Builds the shard's entry, with all other columns as tags.
-    pub(super) fn into_entry(self, mut entry: Entry, columns: Vec<(String, Value)>, mut notes: Notes) -> Result<Made, Refused> {
+    pub(super) fn into_entry(self, mut entry: Entry, columns: Vec<(String, Value)>, mut notes: ParseNotes) -> Result<ParsedEntry, RecordRejection> {
         let Self { uri, bytes, start_ns, end_ns } = self;
-        let uri = uri.ok_or_else(|| Refused::because(RefusalReason::UriMissing))?;
+        let uri = uri.ok_or_else(|| RecordRejection::because(LineRejectionReason::UriMissing))?;
         let (mut attributes, labels) = tags_of(columns);
         let uri = with_bucket(uri, &attributes);
         entry.timestamp_ns = start_ns.or(end_ns);
@@ -232,11 +232,11 @@ impl Shard {
         notes.timestamp_unreadable &= entry.timestamp_ns.is_none();
         notes.zone_unknown &= notes.timestamp_unreadable;
         notes.is_alone = true;
-        Ok(Made::new(entry, notes))
+        Ok(ParsedEntry::new(entry, notes))
     }
 }
 
-fn size_of_value(value: &Given<'_>) -> Option<i64> {
+fn size_of_value(value: &SourceValue<'_>) -> Option<i64> {
     let size = match value.to_value() {
         Value::Int(size) => size,
         Value::Float(size) if size.fract() == 0.0 && size.abs() < 9e18 => size as i64,

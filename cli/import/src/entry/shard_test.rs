@@ -1,10 +1,10 @@
 use super::*;
-use crate::batch::Refusals;
+use crate::batch::RejectedLines;
 use crate::input::{Input, SourceId};
 use crate::options::ImportOptions;
 use crate::source::ImportSource;
 
-fn read(lines: &str, maps: &[&str]) -> (Vec<Entry>, Refusals) {
+fn read(lines: &str, maps: &[&str]) -> (Vec<Entry>, RejectedLines) {
     let mut mapping = Mapping::of_shards();
     maps.iter().for_each(|map| mapping.assign(map).unwrap());
     let options = ImportOptions { mapping, namespace: "shards".to_owned(), ..ImportOptions::default() };
@@ -87,7 +87,7 @@ fn tags_with_a_column_of_their_own_are_the_labels() {
 fn a_row_without_a_uri_and_a_line_that_is_no_row_are_refused() {
     let (entries, refused) = read("{\"uri\":\"s3://logs/a\",\"time\":1772424000}\n{\"size\":5}\nplain text\n\n{\"uri\":\"s3://logs/b\"}\n", &[]);
     let reasons: Vec<_> = refused.samples().iter().map(|refusal| (refusal.line, refusal.reason)).collect();
-    assert_eq!(reasons, [(2, RefusalReason::UriMissing), (3, RefusalReason::InvalidJson)]);
+    assert_eq!(reasons, [(2, LineRejectionReason::UriMissing), (3, LineRejectionReason::InvalidJson)]);
     let times: Vec<_> = entries.iter().map(|entry| entry.timestamp_ns).collect();
     assert_eq!(times, [Some(1_772_424_000_000_000_000), None], "a shard has no time of its neighbour");
 }

@@ -17,7 +17,7 @@ impl PathTags {
     pub(crate) fn of(path: &Path) -> Self {
         let mut names = path.iter().rev().map(|name| name.to_str().unwrap_or_default());
         let (file, container, pod) = (names.next().unwrap_or_default(), names.next().unwrap_or_default(), names.next().unwrap_or_default());
-        of_pod_folder(pod, container, file).or_else(|| of_container_file(file)).unwrap_or_default()
+        of_pod_directory(pod, container, file).or_else(|| of_container_file(file)).unwrap_or_default()
     }
 
     fn new(namespace: &str, pod: &str, container: &str) -> Option<Self> {
@@ -28,7 +28,7 @@ impl PathTags {
 }
 
 /// Parses `NAMESPACE_POD_UID`, `CONTAINER` and `0.log`, optionally with a rotation suffix.
-fn of_pod_folder(folder: &str, container: &str, file: &str) -> Option<PathTags> {
+fn of_pod_directory(folder: &str, container: &str, file: &str) -> Option<PathTags> {
     let (restarts, _) = file.split_once(".log")?;
     let mut parts = folder.split('_');
     let (Some(namespace), Some(pod), Some(uid), None) = (parts.next(), parts.next(), parts.next(), parts.next()) else { return None };

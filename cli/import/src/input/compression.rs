@@ -1,6 +1,6 @@
 //! Decompression. Like the command-line tools, it reads concatenated gzip members and zstd frames.
 
-use crate::input::raw::{Raw, ReadFault};
+use crate::input::raw::{RawReader, ReadFault};
 use flate2::bufread::GzDecoder;
 use std::fmt;
 use std::io::{self, BufRead, Read};
@@ -42,19 +42,19 @@ impl Compression {
 
 /// The decompressed bytes of a source.
 pub(crate) enum Decompressed {
-    Plain(Raw),
+    Plain(RawReader),
     /// `None` between two members, and after the last one.
     Gzip {
-        member: Option<Box<GzDecoder<Raw>>>,
-        rest: Option<Raw>,
+        member: Option<Box<GzDecoder<RawReader>>>,
+        rest: Option<RawReader>,
     },
-    Zstd(Box<zstd::stream::read::Decoder<'static, Raw>>),
+    Zstd(Box<zstd::stream::read::Decoder<'static, RawReader>>),
     /// Reading failed. The error is returned once, when the reader reaches this point.
     Failed(Option<io::Error>),
 }
 
 impl Decompressed {
-    pub(crate) fn new(mut raw: Raw) -> io::Result<(Self, Compression)> {
+    pub(crate) fn new(mut raw: RawReader) -> io::Result<(Self, Compression)> {
         let compression = Compression::of_start(raw.peek(Compression::START_BYTES)?);
         if compression != Compression::None {
             raw.wait_through_pauses();
@@ -73,7 +73,7 @@ impl Decompressed {
 /// # Errors
 /// Fails if the first bytes cannot be read.
 pub fn decompressed(stream: Box<dyn Read + Send>) -> io::Result<Box<dyn Read + Send>> {
-    let (content, _) = Decompressed::new(Raw::new(stream, None))?;
+    let (content, _) = Decompressed::new(RawReader::new(stream, None))?;
     Ok(Box::new(content))
 }
 
@@ -102,7 +102,7 @@ impl Read for Decompressed {
 }
 
 /// Returns whether another gzip member follows. Trailing zeros are padding, as left by tapes and block devices.
-fn has_next_member(raw: &mut Raw) -> io::Result<bool> {
+fn has_next_member(raw: &mut RawReader) -> io::Result<bool> {
     loop {
         let next = raw.peek(2)?;
         match next {

@@ -2,8 +2,8 @@
 //! reader version yield the same name. A resumable source has a key under which the metadata group stores its read position.
 
 use crate::input::detect::Format;
-use crate::input::rotation::Unrotated;
-use crate::mapping::{Key, Mapping};
+use crate::input::rotation::UnrotatedName;
+use crate::mapping::{MappedKey, Mapping};
 use crate::options::ImportOptions;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -67,7 +67,7 @@ pub(crate) fn hash_content(file: &mut File, progress: &mut dyn FnMut(HashProgres
 }
 
 /// The identity of a source, excluding the import options.
-pub(crate) enum Identity {
+pub(crate) enum SourceIdentity {
     Content(ContentId),
     Id(SourceId),
 }
@@ -75,7 +75,7 @@ pub(crate) enum Identity {
 /// Returns the producer name for a source that is read from its start: [`PRODUCER_PREFIX`] and 32 hexadecimal digits. With 128 bits, the sources
 /// of one principal do not collide.
 pub(crate) fn producer_of(
-    identity: &Identity,
+    identity: &SourceIdentity,
     path: Option<&Path>,
     options: &ImportOptions,
     format: Format,
@@ -84,12 +84,12 @@ pub(crate) fn producer_of(
     let mut hasher = blake3::Hasher::new_derive_key("siltstone import producer");
     // Two different files may have the same content.
     if let Some(path) = path {
-        hasher.update(b"file").update(key_of(&Place::of(path).0, options).as_bytes());
+        hasher.update(b"file").update(key_of(&LogLocation::of(path).0, options).as_bytes());
     }
     match identity {
-        Identity::Content(content) => hasher.update(b"content").update(content.hash.as_bytes()),
-        Identity::Id(SourceId::Given(id)) => hasher.update(b"given").update(blake3::hash(id.as_bytes()).as_bytes()),
-        Identity::Id(SourceId::Run(id)) => hasher.update(b"run").update(blake3::hash(id.as_bytes()).as_bytes()),
+        SourceIdentity::Content(content) => hasher.update(b"content").update(content.hash.as_bytes()),
+        SourceIdentity::Id(SourceId::Given(id)) => hasher.update(b"given").update(blake3::hash(id.as_bytes()).as_bytes()),
+        SourceIdentity::Id(SourceId::Run(id)) => hasher.update(b"run").update(blake3::hash(id.as_bytes()).as_bytes()),
     };
     hasher.update(options.digest(format).as_bytes());
     if let Some((field, content)) = vectors {
@@ -105,13 +105,13 @@ pub const PRODUCER_PREFIX: &str = "import-";
 /// the user-supplied id.
 ///
 /// Only options that the user chose are included, not the reader version or its defaults, so that a newer binary resumes where an older one stopped.
-pub(crate) fn key_of(place: &Place<'_>, options: &ImportOptions) -> String {
+pub(crate) fn key_of(place: &LogLocation<'_>, options: &ImportOptions) -> String {
     let mut hasher = blake3::Hasher::new_derive_key("siltstone import source");
     match place {
-        Place::File { folder, name } => {
+        LogLocation::File { folder, name } => {
             hasher.update(b"file").update(blake3::hash(folder.as_os_str().as_encoded_bytes()).as_bytes()).update(blake3::hash(name).as_bytes())
         }
-        Place::Id(id) => hasher.update(b"given").update(blake3::hash(id.as_bytes()).as_bytes()),
+        LogLocation::Id(id) => hasher.update(b"given").update(blake3::hash(id.as_bytes()).as_bytes()),
     };
     hasher.update(&[options.format.map_or(u8::MAX, |format| format as u8), options.severity.number(), u8::from(options.detect_timestamps)]);
     for text in [&options.namespace, &options.deployment, &options.pod, &options.container] {
@@ -125,26 +125,26 @@ pub(crate) fn key_of(place: &Place<'_>, options: &ImportOptions) -> String {
 }
 
 /// The location of a log.
-pub(crate) enum Place<'a> {
+pub(crate) enum LogLocation<'a> {
     /// A directory and a file name without rotation suffixes.
     File { folder: &'a Path, name: Vec<u8> },
     /// A user-supplied id.
     Id(&'a str),
 }
 
-impl<'a> Place<'a> {
+impl<'a> LogLocation<'a> {
     /// Returns the location for a canonical file path, and the digits of any date that rotation added to the name.
     pub(crate) fn of(path: &'a Path) -> (Self, String) {
-        let Unrotated { name, date } = Unrotated::of(path.file_name().unwrap_or_default().as_encoded_bytes());
+        let UnrotatedName { name, date } = UnrotatedName::of(path.file_name().unwrap_or_default().as_encoded_bytes());
         (Self::File { folder: path.parent().unwrap_or(Path::new("")), name }, date)
     }
 }
 
 /// Returns the keys of the fields whose mapping differs from the default.
-pub(crate) fn chosen_keys(mapping: &Mapping) -> Vec<Key> {
+pub(crate) fn chosen_keys(mapping: &Mapping) -> Vec<MappedKey> {
     let (mut keys, default) = (mapping.keys(), Mapping::default().keys());
-    let is_default = |key: &Key| {
-        let of_field = |keys: &[Key]| keys.iter().filter(|other| other.field == key.field).cloned().collect::<Vec<_>>();
+    let is_default = |key: &MappedKey| {
+        let of_field = |keys: &[MappedKey]| keys.iter().filter(|other| other.field == key.field).cloned().collect::<Vec<_>>();
         of_field(&mapping.keys()) == of_field(&default)
     };
     keys.retain(|key| !is_default(key));

@@ -15,11 +15,11 @@ pub use identity::{HashProgress, PRODUCER_PREFIX, SourceId};
 pub use pause::Pause;
 
 pub(crate) use compression::Decompressed;
-pub(crate) use identity::{ContentId, Identity, Place, hash_content, key_of, producer_of};
-pub(crate) use open::{Begun, Content, Opened, open, open_file};
+pub(crate) use identity::{ContentId, SourceIdentity, LogLocation, hash_content, key_of, producer_of};
+pub(crate) use open::{SampledStream, Content, OpenedSource, open, open_file};
 pub(crate) use pause::is_pause;
-pub(crate) use raw::{Raw, ReadFault, fault_to_error};
-pub(crate) use released::{End as ReleasedEnd, Released, released_producer};
+pub(crate) use raw::{RawReader, ReadFault, fault_to_error};
+pub(crate) use released::{End as ReleasedEnd, FirstReleaseReader, released_producer};
 
 use std::fmt;
 use std::fs::File;
@@ -28,7 +28,7 @@ use std::path::PathBuf;
 
 /// Source metadata that helps with parsing but is not part of the content identity.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct SourceFacts {
+pub struct SourceMetadata {
     /// The canonical path of a file; Kubernetes log directories identify the pod. `None` for a stream.
     pub path: Option<PathBuf>,
     /// The approximate write time in nanoseconds since the Unix epoch: a file's modification time, or else the caller's clock. Used for dates

@@ -3,10 +3,10 @@
 use crate::error::ImportError;
 use crate::input::compression::{Compression, Decompressed};
 use crate::input::detect::{Format, PARQUET_MAGIC, SAMPLE_BYTES, format_of};
-use crate::input::identity::{ContentId, HashProgress, Identity, hash_content};
+use crate::input::identity::{ContentId, HashProgress, SourceIdentity, hash_content};
 use crate::input::pause::is_pause;
-use crate::input::raw::{Raw, fault_to_error};
-use crate::input::{Input, SourceFacts, SourceId};
+use crate::input::raw::{RawReader, fault_to_error};
+use crate::input::{Input, SourceMetadata, SourceId};
 use crate::options::ImportOptions;
 use std::fs::File;
 use std::io::{self, Cursor, Read, Seek, SeekFrom, Write};
@@ -16,10 +16,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
 /// An opened source, positioned at its start.
-pub(crate) struct Opened {
+pub(crate) struct OpenedSource {
     pub(crate) name: String,
-    pub(crate) facts: SourceFacts,
-    pub(crate) identity: Identity,
+    pub(crate) facts: SourceMetadata,
+    pub(crate) identity: SourceIdentity,
     pub(crate) compression: Compression,
     pub(crate) format: Format,
     pub(crate) content: Content,
@@ -42,31 +42,31 @@ pub(crate) enum Content {
 }
 
 /// Opens a source that is identified by its content or its id.
-pub(crate) fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnMut(HashProgress)) -> Result<Opened, ImportError> {
+pub(crate) fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnMut(HashProgress)) -> Result<OpenedSource, ImportError> {
     let name = input.name();
-    let mut facts = SourceFacts { path: None, reference_ns: options.now_ns };
+    let mut facts = SourceMetadata { path: None, reference_ns: options.now_ns };
     let is_copy = matches!(input, Input::Copy { .. });
     let (stream, identity, file): (Box<dyn Read + Send>, _, _) = match input {
-        Input::Stdin { id } => (Box::new(io::stdin()), Identity::Id(id), None),
-        Input::Stream { id, stream, .. } => (stream, Identity::Id(id), None),
+        Input::Stdin { id } => (Box::new(io::stdin()), SourceIdentity::Id(id), None),
+        Input::Stream { id, stream, .. } => (stream, SourceIdentity::Id(id), None),
         Input::File(path) | Input::Growing { path, .. } | Input::Copy { path, .. } => {
             let mut file = open_file(&path, &name, options, &mut facts)?;
             if is_copy {
                 // The next run uses a different copy.
-                facts = SourceFacts { path: Some(name.clone().into()), reference_ns: options.now_ns };
+                facts = SourceMetadata { path: Some(name.clone().into()), reference_ns: options.now_ns };
             }
             let content = hash_content(&mut file, progress).map_err(|error| fault_to_error(error, &name, 0))?;
             let twin = file.try_clone().map_err(|error| ImportError::Open { source_name: name.clone(), error })?;
-            (Box::new(file), Identity::Content(content), Some((twin, content)))
+            (Box::new(file), SourceIdentity::Content(content), Some((twin, content)))
         }
     };
     let expected = file.as_ref().map(|(_, content)| *content);
-    let mut raw = Raw::new(stream, expected);
-    if matches!(identity, Identity::Id(SourceId::Given(_))) {
+    let mut raw = RawReader::new(stream, expected);
+    if matches!(identity, SourceIdentity::Id(SourceId::Given(_))) {
         // The next run must produce the same batches, regardless of when the bytes arrive.
         raw.wait_through_pauses();
     }
-    let begun = Begun::new(raw, &name, options)?;
+    let begun = SampledStream::new(raw, &name, options)?;
     let (compression, format, raw_bytes) = (begun.compression, begun.format, Arc::clone(&begun.raw_bytes));
     let raw_bytes_total = expected.map(|content| content.bytes);
     let content = match (format, file) {
@@ -74,11 +74,11 @@ pub(crate) fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnM
         (Format::Parquet, _) => Content::File { file: spool(begun.into_stream(), &name, &raw_bytes)?, expected: None },
         _ => Content::Stream(Box::new(begun.into_stream())),
     };
-    Ok(Opened { name, facts, identity, compression, format, content, raw_bytes, raw_bytes_total })
+    Ok(OpenedSource { name, facts, identity, compression, format, content, raw_bytes, raw_bytes_total })
 }
 
 /// Opens a regular file and records its metadata.
-pub(crate) fn open_file(path: &Path, name: &str, options: &ImportOptions, facts: &mut SourceFacts) -> Result<File, ImportError> {
+pub(crate) fn open_file(path: &Path, name: &str, options: &ImportOptions, facts: &mut SourceMetadata) -> Result<File, ImportError> {
     let open_error = |error| ImportError::Open { source_name: name.to_owned(), error };
     // Check before opening, because opening a pipe would block until it has a writer.
     let kind = std::fs::metadata(path).map_err(open_error)?;
@@ -94,7 +94,7 @@ pub(crate) fn open_file(path: &Path, name: &str, options: &ImportOptions, facts:
 }
 
 /// A stream whose first bytes have been read to detect its format.
-pub(crate) struct Begun {
+pub(crate) struct SampledStream {
     pub(crate) compression: Compression,
     pub(crate) format: Format,
     /// The first bytes of the content.
@@ -106,8 +106,8 @@ pub(crate) struct Begun {
     is_plain_parquet: bool,
 }
 
-impl Begun {
-    pub(crate) fn new(mut raw: Raw, name: &str, options: &ImportOptions) -> Result<Self, ImportError> {
+impl SampledStream {
+    pub(crate) fn new(mut raw: RawReader, name: &str, options: &ImportOptions) -> Result<Self, ImportError> {
         let raw_bytes = raw.counter();
         let read_error = |error| fault_to_error(error, name, raw_bytes.load(Ordering::Relaxed));
         let is_plain_parquet = raw.peek(PARQUET_MAGIC.len()).map_err(read_error)?.starts_with(PARQUET_MAGIC);

@@ -42,7 +42,7 @@ pub(crate) fn fault_to_error(error: io::Error, source_name: &str, bytes: u64) ->
 }
 
 /// A buffered stream that supports peeking, counts bytes, and verifies its hash at the end.
-pub(crate) struct Raw {
+pub(crate) struct RawReader {
     stream: Box<dyn Read + Send>,
     buffer: Vec<u8>,
     start: usize,
@@ -54,7 +54,7 @@ pub(crate) struct Raw {
     is_patient: bool,
 }
 
-impl Raw {
+impl RawReader {
     /// Wraps a stream. If `expected` is set, different content causes an error at the end.
     pub(crate) fn new(stream: Box<dyn Read + Send>, expected: Option<ContentId>) -> Self {
         let check = expected.map(|content| (blake3::Hasher::new(), content));
@@ -134,7 +134,7 @@ impl Raw {
     }
 }
 
-impl BufRead for Raw {
+impl BufRead for RawReader {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         if self.start == self.end {
             self.fill()?;
@@ -147,7 +147,7 @@ impl BufRead for Raw {
     }
 }
 
-impl Read for Raw {
+impl Read for RawReader {
     fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
         // Bypass the buffer if the destination is at least as large.
         if self.start == self.end && to.len() >= BUFFER_BYTES {

@@ -4,10 +4,10 @@
 //! This code must never change. Not reproduced here: Parquet batching, which is unchanged, and the exact size of a nested JSON entry. That size
 //! affects a batch only when lines exceed 500 bytes, and matters only if the import was interrupted there.
 
-use crate::input::identity::{Identity, SourceId, chosen_keys};
+use crate::input::identity::{SourceIdentity, SourceId, chosen_keys};
 use crate::input::{Format, is_pause};
 use crate::lines::{Line, Lines};
-use crate::mapping::{Field, Key, Mapping};
+use crate::mapping::{Field, MappedKey, Mapping};
 use crate::options::ImportOptions;
 use serde_json::value::RawValue;
 use siltstone_line::timestamp::TimeUnit;
@@ -29,7 +29,7 @@ enum Kind {
 }
 
 /// Returns the producer name that the first release used for a source.
-pub(crate) fn released_producer(identity: &Identity, options: &ImportOptions, format: Format, vectors: Option<(&str, &blake3::Hash)>) -> String {
+pub(crate) fn released_producer(identity: &SourceIdentity, options: &ImportOptions, format: Format, vectors: Option<(&str, &blake3::Hash)>) -> String {
     let kind = match format {
         Format::Text => Kind::Text,
         Format::Ndjson => Kind::Ndjson,
@@ -38,7 +38,7 @@ pub(crate) fn released_producer(identity: &Identity, options: &ImportOptions, fo
     producer(identity, options, kind, vectors)
 }
 
-fn producer(identity: &Identity, options: &ImportOptions, kind: Kind, vectors: Option<(&str, &blake3::Hash)>) -> String {
+fn producer(identity: &SourceIdentity, options: &ImportOptions, kind: Kind, vectors: Option<(&str, &blake3::Hash)>) -> String {
     let mut digest = blake3::Hasher::new_derive_key("siltstone import options");
     let version: u32 = if kind == Kind::Parquet { 2 } else { 1 };
     digest.update(&version.to_le_bytes());
@@ -58,9 +58,9 @@ fn producer(identity: &Identity, options: &ImportOptions, kind: Kind, vectors: O
     }
     let mut producer = blake3::Hasher::new_derive_key("siltstone import producer");
     match identity {
-        Identity::Content(content) => producer.update(b"content").update(content.hash.as_bytes()),
-        Identity::Id(SourceId::Given(id)) => producer.update(b"given").update(blake3::hash(id.as_bytes()).as_bytes()),
-        Identity::Id(SourceId::Run(id)) => producer.update(b"run").update(blake3::hash(id.as_bytes()).as_bytes()),
+        SourceIdentity::Content(content) => producer.update(b"content").update(content.hash.as_bytes()),
+        SourceIdentity::Id(SourceId::Given(id)) => producer.update(b"given").update(blake3::hash(id.as_bytes()).as_bytes()),
+        SourceIdentity::Id(SourceId::Run(id)) => producer.update(b"run").update(blake3::hash(id.as_bytes()).as_bytes()),
     };
     producer.update(digest.finalize().as_bytes());
     if let Some((field, content)) = vectors {
@@ -70,10 +70,10 @@ fn producer(identity: &Identity, options: &ImportOptions, kind: Kind, vectors: O
 }
 
 /// The first release's line reader.
-pub(crate) struct Released<'a> {
+pub(crate) struct FirstReleaseReader<'a> {
     options: &'a ImportOptions,
     format: Kind,
-    keys: Vec<Key>,
+    keys: Vec<MappedKey>,
 }
 
 /// The end of one of its batches.
@@ -87,7 +87,7 @@ pub(crate) struct End {
     pub(crate) entries: u64,
 }
 
-impl<'a> Released<'a> {
+impl<'a> FirstReleaseReader<'a> {
     pub(crate) fn new(options: &'a ImportOptions, source_name: &str, sample: &[u8]) -> Self {
         let format = match options.format {
             Some(Format::Text) => Kind::Text,
@@ -98,7 +98,7 @@ impl<'a> Released<'a> {
     }
 
     /// Returns the producer name under which the first release sent the entries.
-    pub(crate) fn producer(&self, identity: &Identity) -> String {
+    pub(crate) fn producer(&self, identity: &SourceIdentity) -> String {
         producer(identity, self.options, self.format, None)
     }
 
@@ -170,12 +170,12 @@ fn has_value(object: &Object<'_>, path: &str) -> bool {
 }
 
 /// Returns the keys that the first release looked for: its own defaults, unless the user chose others.
-fn keys(mapping: &Mapping) -> Vec<Key> {
+fn keys(mapping: &Mapping) -> Vec<MappedKey> {
     let chosen = chosen_keys(mapping);
     let mut keys = Vec::new();
     for field in Field::ALL {
-        let own: Vec<Key> = chosen.iter().filter(|key| key.field == field).cloned().collect();
-        let default = |path: &str, unit| Key { path: path.to_owned(), field, unit };
+        let own: Vec<MappedKey> = chosen.iter().filter(|key| key.field == field).cloned().collect();
+        let default = |path: &str, unit| MappedKey { path: path.to_owned(), field, unit };
         match field {
             _ if !own.is_empty() => keys.extend(own),
             Field::Timestamp => keys.extend([default("timestamp_ms", Some(TimeUnit::Millis)), default("timestamp", None)]),
@@ -216,16 +216,16 @@ mod tests {
     use crate::input::ContentId;
 
     fn ends(options: &ImportOptions, name: &str, text: &str) -> Vec<u64> {
-        let released = Released::new(options, name, text.as_bytes());
+        let released = FirstReleaseReader::new(options, name, text.as_bytes());
         let ends = released.batch_ends(&mut Lines::new(text.as_bytes()), usize::MAX, |_, _, _| {}).unwrap();
         ends.iter().map(|end| end.offset).collect()
     }
 
     #[test]
     fn the_producer_has_the_name_that_the_release_gave_it() {
-        let content = Identity::Content(ContentId { hash: blake3::hash(b"a\n"), bytes: 2 });
+        let content = SourceIdentity::Content(ContentId { hash: blake3::hash(b"a\n"), bytes: 2 });
         let options = ImportOptions { namespace: "n".to_owned(), ..ImportOptions::default() };
-        assert_eq!(Released::new(&options, "a.txt", b"a\n").producer(&content), "7108e57b487d6ec7c3744aed82c6780a");
+        assert_eq!(FirstReleaseReader::new(&options, "a.txt", b"a\n").producer(&content), "7108e57b487d6ec7c3744aed82c6780a");
     }
 
     #[test]

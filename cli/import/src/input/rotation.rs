@@ -5,7 +5,7 @@
 
 /// A file name without rotation suffixes.
 #[derive(PartialEq, Eq, Debug)]
-pub(crate) struct Unrotated {
+pub(crate) struct UnrotatedName {
     /// The name of the log while it is being written.
     pub(crate) name: Vec<u8>,
     /// The digits of an added date, or empty. A file keeps its date across rotations, whereas `.1` becomes `.2`.
@@ -23,7 +23,7 @@ const EPOCH_DIGITS: usize = 10;
 /// The longest extension after a date: `.ndjson`.
 const EXTENSION_BYTES_MAX: usize = 8;
 
-impl Unrotated {
+impl UnrotatedName {
     pub(crate) fn of(file_name: &[u8]) -> Self {
         let mut name = file_name;
         while let Some(shorter) = COMPRESSIONS.iter().find_map(|extension| name.strip_suffix(*extension)).filter(|shorter| is_name(shorter)) {
@@ -99,7 +99,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn unrotated(name: &str) -> (String, String) {
-        let Unrotated { name, date } = Unrotated::of(name.as_bytes());
+        let UnrotatedName { name, date } = UnrotatedName::of(name.as_bytes());
         (String::from_utf8(name).unwrap(), date)
     }
 
@@ -152,8 +152,8 @@ mod tests {
     proptest! {
         #[test]
         fn no_name_makes_it_panic_and_none_becomes_empty(name in proptest::collection::vec(any::<u8>(), 1..40), text in "[a1.0-9T_-]{1,30}") {
-            prop_assert!(!Unrotated::of(&name).name.is_empty());
-            prop_assert!(!Unrotated::of(text.as_bytes()).name.is_empty());
+            prop_assert!(!UnrotatedName::of(&name).name.is_empty());
+            prop_assert!(!UnrotatedName::of(text.as_bytes()).name.is_empty());
         }
     }
 }

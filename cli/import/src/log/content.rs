@@ -1,8 +1,8 @@
 //! Reads a log from a stored position, after verifying that the position belongs to this log.
 
-use crate::input::{Compression, Decompressed, Follow, Raw, ReadFault, Released, ReleasedEnd, is_pause};
-use crate::lines::{Begin, Lines, TAIL_BYTES};
-use siltstone_format::manifest::{Fingerprint, ReadPosition};
+use crate::input::{Compression, Decompressed, Follow, RawReader, ReadFault, FirstReleaseReader, ReleasedEnd, is_pause};
+use crate::lines::{LineReadStart, Lines, TAIL_BYTES};
+use siltstone_format::manifest::{FileFingerprint, ReadPosition};
 use std::fs::File;
 use std::io::{self, Cursor, Read, Seek, SeekFrom};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ const CONTEXT_BYTES: u64 = 64 << 10;
 const PASS_BYTES: usize = 64 << 10;
 
 /// Where a log's bytes come from.
-pub(super) enum Origin {
+pub(super) enum LogOrigin {
     File {
         file: File,
         /// Follows the file past its current end; `None` to stop there.
@@ -40,7 +40,7 @@ pub(super) struct ContentAt {
     pub(super) raw_bytes_total: Option<u64>,
 }
 
-impl Origin {
+impl LogOrigin {
     /// Returns the content after a position, or `None` if the position belongs to another log.
     pub(super) fn at(&mut self, position: &ReadPosition) -> io::Result<Option<ContentAt>> {
         let begin = begin_of(position);
@@ -62,13 +62,13 @@ impl Origin {
                     Some(follow) => follow(file),
                     None => Box::new(file),
                 };
-                let raw = Raw::from(stream, begin.offset);
+                let raw = RawReader::from(stream, begin.offset);
                 let raw_bytes = raw.counter();
                 Ok(Some(ContentAt { stream: Box::new(raw), before, raw_bytes, raw_bytes_total: Some(bytes) }))
             }
             Self::File { file, .. } => {
                 file.seek(SeekFrom::Start(0))?;
-                let raw = Raw::new(Box::new(file.try_clone()?), None);
+                let raw = RawReader::new(Box::new(file.try_clone()?), None);
                 let (raw_bytes, raw_bytes_total) = (raw.counter(), Some(file.metadata()?.len()));
                 let (mut stream, _) = Decompressed::new(raw)?;
                 let before = pass(&mut stream, begin.offset, context as usize)?;
@@ -88,18 +88,18 @@ impl Origin {
     }
 
     /// Returns whether `tail` matches the bytes before an offset. Always true for a stream, which cannot be checked without consuming it.
-    pub(super) fn may_have(&self, offset: u64, tail: Fingerprint) -> io::Result<bool> {
+    pub(super) fn may_have(&self, offset: u64, tail: FileFingerprint) -> io::Result<bool> {
         let Self::File { file, compression, .. } = self else { return Ok(true) };
         let mut twin = Self::File { file: file.try_clone()?, follow: None, compression: *compression };
         Ok(twin.at(&ReadPosition { offset, tail, ..ReadPosition::default() })?.is_some())
     }
 
     /// Returns the first release's batch ends, up to the newest batch that the server accepted.
-    pub(super) fn released_ends(&mut self, released: &Released<'_>, newest: usize, settled: usize) -> io::Result<Vec<ReleasedEnd>> {
+    pub(super) fn released_ends(&mut self, released: &FirstReleaseReader<'_>, newest: usize, settled: usize) -> io::Result<Vec<ReleasedEnd>> {
         match self {
             Self::File { file, .. } => {
                 file.seek(SeekFrom::Start(0))?;
-                let (stream, _) = Decompressed::new(Raw::new(Box::new(file.try_clone()?), None))?;
+                let (stream, _) = Decompressed::new(RawReader::new(Box::new(file.try_clone()?), None))?;
                 released.batch_ends(&mut Lines::new(stream), newest, |_, _, _| {})
             }
             Self::Stream { stream, offset, .. } => {
@@ -149,12 +149,12 @@ impl Read for Recorder {
     }
 }
 
-pub(super) const fn begin_of(position: &ReadPosition) -> Begin {
-    Begin { offset: position.offset, lines: position.lines, open_bytes: position.open_bytes }
+pub(super) const fn begin_of(position: &ReadPosition) -> LineReadStart {
+    LineReadStart { offset: position.offset, lines: position.lines, open_bytes: position.open_bytes }
 }
 
-fn ends_with(text: &[u8], tail: &Fingerprint) -> bool {
-    text.len().checked_sub(tail.bytes as usize).is_some_and(|from| tail.bytes == 0 || Fingerprint::of(&text[from..]) == *tail)
+fn ends_with(text: &[u8], tail: &FileFingerprint) -> bool {
+    text.len().checked_sub(tail.bytes as usize).is_some_and(|from| tail.bytes == 0 || FileFingerprint::of(&text[from..]) == *tail)
 }
 
 /// Skips `bytes` bytes and returns the last `kept` of them, or `None` if the stream is shorter.

@@ -5,12 +5,12 @@
 //! sequence numbers, however its version parses the lines, and the server accepts each batch once (AK-2). Nothing past the last stored end was
 //! sent, so the text from there on can be split freely.
 //!
-//! Not handled here: sending batches and storing positions. The caller must send a batch only after a [`Ledger::position`] that includes its end
+//! Not handled here: sending batches and storing positions. The caller must send a batch only after a [`BatchLedger::position`] that includes its end
 //! has been stored, and never 64 or more sequence numbers ahead of an unacknowledged batch.
 
-use super::refused::{KeptRefusals, RefusalCounts, add_refusal_counts};
-use crate::batch::{Batch, RefusalReason};
-use siltstone_format::manifest::{Fingerprint, ReadPosition, SEQUENCE_WINDOW};
+use super::rejections::{StoredRejections, RejectionCounts, add_rejection_counts};
+use crate::batch::{Batch, LineRejectionReason};
+use siltstone_format::manifest::{FileFingerprint, ReadPosition, SEQUENCE_WINDOW};
 use std::collections::VecDeque;
 
 /// For these reasons the server rejects all entries of a namespace until permission is granted or the namespace is created. It tracks sequence
@@ -27,20 +27,20 @@ pub struct BatchEnd {
     /// The number of complete lines up to the offset.
     pub lines: u64,
     /// The fingerprint of the start of the log.
-    pub head: Fingerprint,
+    pub head: FileFingerprint,
     /// The fingerprint of the bytes before the offset.
-    pub tail: Fingerprint,
+    pub tail: FileFingerprint,
 }
 
 /// Tracks which batches of a log may have been sent and which are acknowledged.
 #[derive(Clone, Debug)]
-pub struct Ledger {
+pub struct BatchLedger {
     /// Everything before this position is acknowledged.
     position: ReadPosition,
     /// The rejections before that position.
-    refusals: KeptRefusals,
+    refusals: StoredRejections,
     /// The rejections before this import started reading.
-    earlier: KeptRefusals,
+    earlier: StoredRejections,
     /// The batches after the position that this import has read.
     read: VecDeque<ReadBatch>,
     /// The ends of further batches that an earlier import may have sent.
@@ -54,9 +54,9 @@ struct ReadBatch {
     /// The number of its entries that are stored, once the server has responded.
     taken: Option<u64>,
     /// Rejections by the reader and by the server.
-    refused: RefusalCounts,
+    refused: RejectionCounts,
     /// Why the last line was rejected, if it is unterminated.
-    open_line: Option<RefusalReason>,
+    open_line: Option<LineRejectionReason>,
     has_grown_line: bool,
 }
 
@@ -66,10 +66,10 @@ impl ReadBatch {
     }
 }
 
-impl Ledger {
+impl BatchLedger {
     /// Resumes from a stored position.
     #[must_use]
-    pub fn new(mut position: ReadPosition, refusals: KeptRefusals) -> Self {
+    pub fn new(mut position: ReadPosition, refusals: StoredRejections) -> Self {
         let later_ends = std::mem::take(&mut position.batch_ends).into();
         Self { position, earlier: refusals.clone(), refusals, read: VecDeque::new(), later_ends }
     }
@@ -88,10 +88,10 @@ impl Ledger {
     }
 
     /// Records the response to a batch: how many of its entries are stored, and which the server rejected.
-    pub fn answered(&mut self, sequence: u64, taken: u64, refused: &RefusalCounts) {
+    pub fn answered(&mut self, sequence: u64, taken: u64, refused: &RejectionCounts) {
         if let Some(batch) = self.read.iter_mut().find(|batch| batch.sequence == sequence) {
             batch.taken = Some(taken);
-            add_refusal_counts(&mut batch.refused, refused);
+            add_rejection_counts(&mut batch.refused, refused);
         }
         self.advance();
     }
@@ -103,7 +103,7 @@ impl Ledger {
                 return;
             }
             self.refusals.close_line(batch.has_grown_line);
-            add_refusal_counts(&mut self.refusals.counts, &batch.refused);
+            add_rejection_counts(&mut self.refusals.counts, &batch.refused);
             self.refusals.open_line = batch.open_line.map(|reason| reason.as_str().to_owned());
             let BatchEnd { offset, open_bytes, lines, head, tail } = end;
             let position = &mut self.position;
@@ -119,12 +119,12 @@ impl Ledger {
     pub fn encode(&self) -> Vec<u8> {
         let is_held_back = self.read.front().is_some_and(ReadBatch::is_worth_a_retry);
         let read_to = self.read.back().filter(|_| is_held_back).map(|batch| (batch.end.offset, batch.end.tail));
-        KeptRefusals { read_to, ..self.refusals.clone() }.encode(&self.position())
+        StoredRejections { read_to, ..self.refusals.clone() }.encode(&self.position())
     }
 
     /// Returns the rejections from earlier imports, for lines that this import does not read.
     #[must_use]
-    pub const fn refused_earlier(&self) -> &RefusalCounts {
+    pub const fn refused_earlier(&self) -> &RejectionCounts {
         &self.earlier.counts
     }
 

@@ -1,5 +1,5 @@
 use super::*;
-use crate::batch::{Batch, Summary};
+use crate::batch::{Batch, SourceSummary};
 use flate2::write::GzEncoder;
 use proptest::prelude::*;
 use siltstone_format::manifest::{ProducerState, SEQUENCE_WINDOW};
@@ -41,13 +41,13 @@ impl Group {
 }
 
 /// The steps remaining until a simulated crash, which can happen between any two steps.
-struct Life {
+struct CrashSchedule {
     steps: usize,
     /// Selects which request completes next.
     dice: u64,
 }
 
-impl Life {
+impl CrashSchedule {
     fn step(&mut self) -> Option<()> {
         self.steps = self.steps.checked_sub(1)?;
         Some(())
@@ -71,23 +71,23 @@ fn open(path: &Path) -> LogSource {
 }
 
 /// Imports a file as the CLI does. Returns `None` if the simulated process crashed first.
-fn import(path: &Path, group: &mut Group, life: &mut Life) -> Option<Summary> {
+fn import(path: &Path, group: &mut Group, life: &mut CrashSchedule) -> Option<SourceSummary> {
     const IN_FLIGHT: usize = 3;
     let log = open(path);
     let key = log.key().to_owned();
     let known = group.known(&key);
     let names: Vec<&str> = known.iter().map(|(name, _)| name.as_str()).collect();
     let new_name = log.file_key(&names);
-    let positions: Vec<_> = known.iter().map(|(_, position)| (position.clone(), KeptRefusals::default())).collect();
+    let positions: Vec<_> = known.iter().map(|(_, position)| (position.clone(), StoredRejections::default())).collect();
     let (file, mut source) = match log.read_on(&positions).unwrap() {
-        ReadOn::Known(index, source) => (known[index].0.clone(), source),
-        ReadOn::New(log) => {
+        ResumeOutcome::Known(index, source) => (known[index].0.clone(), source),
+        ResumeOutcome::New(log) => {
             group.names += 1;
             (new_name, Box::new(log.read_all(format!("producer {}", group.names)).unwrap()))
         }
     };
     let producer = source.producer().to_owned();
-    let mut ledger = Ledger::new(source.position().clone(), KeptRefusals::default());
+    let mut ledger = BatchLedger::new(source.position().clone(), StoredRejections::default());
     let mut sent: Vec<Batch> = Vec::new();
     loop {
         life.step()?;
@@ -105,7 +105,7 @@ fn import(path: &Path, group: &mut Group, life: &mut Life) -> Option<Summary> {
             let batch = sent.swap_remove(life.roll(sent.len()));
             let taken = group.write(&producer, &batch);
             life.step()?;
-            ledger.answered(batch.sequence, taken, &RefusalCounts::new());
+            ledger.answered(batch.sequence, taken, &RejectionCounts::new());
         }
         if is_end {
             break;
@@ -117,8 +117,8 @@ fn import(path: &Path, group: &mut Group, life: &mut Life) -> Option<Summary> {
     Some(source.summary().clone())
 }
 
-fn import_all(path: &Path, group: &mut Group) -> Summary {
-    import(path, group, &mut Life { steps: usize::MAX, dice: 1 }).unwrap()
+fn import_all(path: &Path, group: &mut Group) -> SourceSummary {
+    import(path, group, &mut CrashSchedule { steps: usize::MAX, dice: 1 }).unwrap()
 }
 
 fn gzip(text: &[u8]) -> Vec<u8> {
@@ -206,22 +206,22 @@ fn a_stream_with_an_id_is_read_on_and_another_one_under_its_id_is_an_error() {
     };
     for count in [3_000, 5_000] {
         let mut source = match open(&lines(count)).read_on(&known).unwrap() {
-            ReadOn::Known(_, source) => source,
-            ReadOn::New(log) => Box::new(log.read_all("p".to_owned()).unwrap()),
+            ResumeOutcome::Known(_, source) => source,
+            ResumeOutcome::New(log) => Box::new(log.read_all("p".to_owned()).unwrap()),
         };
-        let mut ledger = Ledger::new(source.position().clone(), KeptRefusals::default());
+        let mut ledger = BatchLedger::new(source.position().clone(), StoredRejections::default());
         while let Some(batch) = source.next_batch().unwrap() {
             ledger.read(&batch);
-            ledger.answered(batch.sequence, batch.entries.len() as u64, &RefusalCounts::new());
+            ledger.answered(batch.sequence, batch.entries.len() as u64, &RejectionCounts::new());
         }
         assert_eq!(ledger.entries(), count as u64);
-        known = vec![KeptRefusals::decode(&ledger.encode()).unwrap()];
+        known = vec![StoredRejections::decode(&ledger.encode()).unwrap()];
     }
     let mut other = text;
     let middle = lines(4_990).len();
     other[middle] = b'?';
     assert!(matches!(open(&other).read_on(&known), Err(ImportError::OtherContent { .. })));
-    assert!(matches!(open(b"something else\n").read_on(&known), Ok(ReadOn::New(_))));
+    assert!(matches!(open(b"something else\n").read_on(&known), Ok(ResumeOutcome::New(_))));
 }
 
 #[test]
@@ -267,7 +267,7 @@ proptest! {
             let stored = if name.ends_with("gz") { gzip(part) } else { part.to_vec() };
             let path = folder.write(name, &stored);
             // A crashed import may have read an unterminated line, which the next one reads again.
-            grown += import(&path, &mut group, &mut Life { steps: life, dice }).map_or(1, |summary| summary.lines_grown);
+            grown += import(&path, &mut group, &mut CrashSchedule { steps: life, dice }).map_or(1, |summary| summary.lines_grown);
         }
         prop_assert_eq!(group.positions.len(), 1);
         let whole: Vec<Vec<u8>> = text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()).map(<[u8]>::to_vec).collect();
@@ -287,7 +287,7 @@ proptest! {
     /// No in-flight request is so far ahead that the server would forget another one.
     #[test]
     fn a_ledger_keeps_every_end_behind_the_oldest_answer(answers in prop::collection::vec(any::<prop::sample::Index>(), 1..200)) {
-        let mut ledger = Ledger::new(ReadPosition::default(), KeptRefusals::default());
+        let mut ledger = BatchLedger::new(ReadPosition::default(), StoredRejections::default());
         let (mut waiting, mut next) = (Vec::new(), 1);
         for answer in answers {
             while waiting.first().is_none_or(|oldest| next < oldest + SEQUENCE_WINDOW) {
@@ -296,7 +296,7 @@ proptest! {
                 waiting.push(next);
                 next += 1;
             }
-            ledger.answered(waiting.remove(answer.index(waiting.len())), 1, &RefusalCounts::new());
+            ledger.answered(waiting.remove(answer.index(waiting.len())), 1, &RejectionCounts::new());
             let position = ledger.position();
             let oldest = waiting.first().copied().unwrap_or(next);
             prop_assert_eq!((position.sequence, position.offset), (oldest - 1, (oldest - 1) * 10));
@@ -308,13 +308,13 @@ proptest! {
 
 #[test]
 fn a_batch_that_may_be_taken_later_holds_the_position_while_the_server_knows_its_sequence_and_is_counted_then() {
-    let mut ledger = Ledger::new(ReadPosition::default(), KeptRefusals::default());
-    let (denied, none) = (RefusalCounts::from([("not_allowed".to_owned(), 2)]), RefusalCounts::new());
+    let mut ledger = BatchLedger::new(ReadPosition::default(), StoredRejections::default());
+    let (denied, none) = (RejectionCounts::from([("not_allowed".to_owned(), 2)]), RejectionCounts::new());
     for sequence in 1..=SEQUENCE_WINDOW {
         let end = BatchEnd { offset: sequence * 10, ..BatchEnd::default() };
         ledger.read(&Batch { sequence, end, entries: vec![siltstone_core::Entry::default()], ..Batch::default() });
         ledger.answered(sequence, 1, if sequence == 1 { &denied } else { &none });
-        let (position, refusals) = KeptRefusals::decode(&ledger.encode()).unwrap();
+        let (position, refusals) = StoredRejections::decode(&ledger.encode()).unwrap();
         assert_eq!((position.sequence, &refusals.counts), if sequence < SEQUENCE_WINDOW { (0, &none) } else { (sequence, &denied) });
     }
 }

@@ -5,22 +5,22 @@
 
 mod content;
 mod ledger;
-mod refused;
+mod rejections;
 
-pub use ledger::{BatchEnd, Ledger};
-pub use refused::{KeptRefusals, RefusalCounts, add_refusal_counts};
+pub use ledger::{BatchEnd, BatchLedger};
+pub use rejections::{StoredRejections, RejectionCounts, add_rejection_counts};
 
 use crate::error::ImportError;
 use crate::input::{
-    Begun, Compression, Format, HashProgress, Identity, Input, Place, Raw, Released, SourceFacts, SourceId, fault_to_error, hash_content, key_of,
+    SampledStream, Compression, Format, HashProgress, SourceIdentity, Input, LogLocation, RawReader, FirstReleaseReader, SourceMetadata, SourceId, fault_to_error, hash_content, key_of,
     open_file,
 };
 use crate::lines::Lines;
 use crate::options::ImportOptions;
-use crate::reader::{LineReader, Step};
-use crate::source::{ImportSource, SourceOfLines};
-use content::{ContentAt, Origin, begin_of};
-use siltstone_format::manifest::{Fingerprint, ReadPosition};
+use crate::reader::{LineReader, ReadItem};
+use crate::source::{ImportSource, LineSourceParts};
+use content::{ContentAt, LogOrigin, begin_of};
+use siltstone_format::manifest::{FileFingerprint, ReadPosition};
 use std::cmp::Reverse;
 use std::io::{self, Cursor, Read};
 
@@ -49,7 +49,7 @@ impl AnySource {
             return ImportSource::open(input, options, progress).map(Box::new).map(Self::Whole);
         }
         let name = input.name();
-        let mut facts = SourceFacts { path: None, reference_ns: options.now_ns };
+        let mut facts = SourceMetadata { path: None, reference_ns: options.now_ns };
         let (path, follow, id, stream): (_, _, _, Box<dyn Read + Send>) = match input {
             Input::File(path) | Input::Copy { path, .. } => (path, None, None, Box::new(io::empty())),
             Input::Growing { path, follow } => (path, Some(follow), None, Box::new(io::empty())),
@@ -57,29 +57,29 @@ impl AnySource {
             Input::Stream { id, stream, .. } => (std::path::PathBuf::new(), None, Some(id), stream),
         };
         if let Some(id) = id {
-            let begun = Begun::new(Raw::new(stream, None), &name, options)?;
+            let begun = SampledStream::new(RawReader::new(stream, None), &name, options)?;
             if begun.format == Format::Parquet {
                 let input = Input::Stream { name, id, stream: Box::new(begun.into_stream()) };
                 return ImportSource::open(input, options, progress).map(Box::new).map(Self::Whole);
             }
             let (SourceId::Given(text) | SourceId::Run(text)) = &id;
-            let key = key_of(&Place::Id(text), options);
+            let key = key_of(&LogLocation::Id(text), options);
             let (compression, format, sample) = (begun.compression, begun.format, begun.sample.clone());
             let raw_bytes = begun.raw_bytes.clone();
-            let origin = Origin::Stream { stream: Some(Box::new(begun.into_stream())), offset: 0, raw_bytes };
+            let origin = LogOrigin::Stream { stream: Some(Box::new(begun.into_stream())), offset: 0, raw_bytes };
             let (options, date, id) = (options.clone(), String::new(), Some(id));
             return Ok(Self::Log(Box::new(LogSource { name, facts, options, key, id, date, compression, format, sample, origin })));
         }
         let file = open_file(&path, &name, options, &mut facts)?;
         let twin = file.try_clone().map_err(|error| ImportError::Open { source_name: name.clone(), error })?;
-        let Begun { compression, format, sample, .. } = Begun::new(Raw::new(Box::new(twin), None), &name, options)?;
+        let SampledStream { compression, format, sample, .. } = SampledStream::new(RawReader::new(Box::new(twin), None), &name, options)?;
         if format == Format::Parquet {
             return ImportSource::open(Input::File(path), options, progress).map(Box::new).map(Self::Whole);
         }
         let path = facts.path.as_deref().unwrap_or(&path);
-        let (place, date) = Place::of(path);
+        let (place, date) = LogLocation::of(path);
         let key = key_of(&place, options);
-        let origin = Origin::File { file, follow, compression };
+        let origin = LogOrigin::File { file, follow, compression };
         let (options, id) = (options.clone(), None);
         Ok(Self::Log(Box::new(LogSource { name, facts, options, key, id, date, compression, format, sample, origin })))
     }
@@ -88,7 +88,7 @@ impl AnySource {
 /// A log that may have been read before.
 pub struct LogSource {
     name: String,
-    facts: SourceFacts,
+    facts: SourceMetadata,
     options: ImportOptions,
     key: String,
     /// The id, if this is a stream.
@@ -99,11 +99,11 @@ pub struct LogSource {
     format: Format,
     /// The first bytes of the content.
     sample: Vec<u8>,
-    origin: Origin,
+    origin: LogOrigin,
 }
 
 /// The result of trying to resume a log.
-pub enum ReadOn {
+pub enum ResumeOutcome {
     /// Resumed from the known position with this index.
     Known(usize, Box<ImportSource>),
     /// None of the known positions belongs to this log.
@@ -147,7 +147,7 @@ impl LogSource {
     ///
     /// # Errors
     /// Fails if the log cannot be read up to the position, or if a stream differs from the one previously imported with its id.
-    pub fn read_on(mut self, known: &[(ReadPosition, KeptRefusals)]) -> Result<ReadOn, ImportError> {
+    pub fn read_on(mut self, known: &[(ReadPosition, StoredRejections)]) -> Result<ResumeOutcome, ImportError> {
         let mut fitting: Vec<usize> = (0..known.len()).filter(|&index| fits(&known[index].0, &self.sample, &self.date)).collect();
         // Files with the same head are distinguished by the bytes before the position, so the furthest matching position wins.
         fitting.sort_by_key(|&index| Reverse(known[index].1.read_to.map_or(known[index].0.offset, |(offset, _)| offset)));
@@ -159,10 +159,10 @@ impl LogSource {
                 continue;
             }
             if let Some(content) = self.content_at(position)? {
-                return Ok(ReadOn::Known(index, Box::new(self.source(content, position))));
+                return Ok(ResumeOutcome::Known(index, Box::new(self.source(content, position))));
             }
         }
-        Ok(ReadOn::New(Box::new(self)))
+        Ok(ResumeOutcome::New(Box::new(self)))
     }
 
     /// Reads the log from its start as a new log, to be sent under this producer.
@@ -174,7 +174,7 @@ impl LogSource {
 
     /// Reads the log from its start as the first release did, identified by its whole content or its id. Used with servers that store no positions.
     pub fn read_whole(mut self, options: &ImportOptions, progress: &mut dyn FnMut(HashProgress)) -> Result<ImportSource, ImportError> {
-        if let Origin::Stream { stream, .. } = &mut self.origin {
+        if let LogOrigin::Stream { stream, .. } = &mut self.origin {
             let stream = stream.take().unwrap_or_else(|| Box::new(io::empty()));
             let id = self.id.unwrap_or_else(|| SourceId::Run(String::new()));
             let mut source = ImportSource::open(Input::Stream { name: self.name, id, stream }, options, progress)?;
@@ -191,27 +191,27 @@ impl LogSource {
     /// Returns the producer name that the first release, which stored no positions, used for this log. This hashes the whole file.
     pub fn released_producer(&mut self, progress: &mut dyn FnMut(HashProgress)) -> Result<String, ImportError> {
         let identity = match (&self.id, &mut self.origin) {
-            (Some(id), _) => Identity::Id(id.clone()),
-            (None, Origin::File { file, .. }) => {
-                Identity::Content(hash_content(file, progress).map_err(|error| fault_to_error(error, &self.name, 0))?)
+            (Some(id), _) => SourceIdentity::Id(id.clone()),
+            (None, LogOrigin::File { file, .. }) => {
+                SourceIdentity::Content(hash_content(file, progress).map_err(|error| fault_to_error(error, &self.name, 0))?)
             }
-            (None, Origin::Stream { .. }) => Identity::Id(SourceId::Run(String::new())),
+            (None, LogOrigin::Stream { .. }) => SourceIdentity::Id(SourceId::Run(String::new())),
         };
-        Ok(Released::new(&self.options, &self.name, &self.sample).producer(&identity))
+        Ok(FirstReleaseReader::new(&self.options, &self.name, &self.sample).producer(&identity))
     }
 
     /// Reconstructs the first release's read position, from which the log can be resumed. `newest` is the highest sequence number that the server
     /// accepted from that producer; it accepted all up to `settled`.
     pub fn released_position(&mut self, producer: String, newest: u64, settled: u64) -> Result<ReadPosition, ImportError> {
         let count = |sequence: u64| usize::try_from(sequence).unwrap_or(usize::MAX);
-        let released = Released::new(&self.options, &self.name, &self.sample);
+        let released = FirstReleaseReader::new(&self.options, &self.name, &self.sample);
         let ends = self.origin.released_ends(&released, count(newest), count(settled)).map_err(|error| fault_to_error(error, &self.name, 0))?;
         let settled = count(settled).min(ends.len());
         let last = settled.checked_sub(1).map(|last| ends[last]);
         Ok(ReadPosition {
             producer,
             date: self.date.clone(),
-            head: Fingerprint::of(self.head()),
+            head: FileFingerprint::of(self.head()),
             sequence: settled as u64,
             offset: last.map_or(0, |end| end.offset),
             lines: last.map_or(0, |end| end.lines),
@@ -243,19 +243,19 @@ impl LogSource {
         let mut head = sample;
         head.truncate(HEAD_BYTES);
         let position = ReadPosition { date, ..position.clone() };
-        ImportSource::of_lines(SourceOfLines { name, compression, format, raw_bytes, raw_bytes_total, lines, reader, head, position })
+        ImportSource::of_lines(LineSourceParts { name, compression, format, raw_bytes, raw_bytes_total, lines, reader, head, position })
     }
 }
 
 /// Returns whether a position may belong to a log that starts with `sample`. A rotated file keeps the date in its name.
 fn fits(position: &ReadPosition, sample: &[u8], date: &str) -> bool {
-    let Fingerprint { bytes, .. } = position.head;
+    let FileFingerprint { bytes, .. } = position.head;
     let is_dated_alike = position.date.is_empty() || position.date == date;
-    is_dated_alike && bytes > 0 && sample.get(..bytes as usize).is_some_and(|head| Fingerprint::of(head) == position.head)
+    is_dated_alike && bytes > 0 && sample.get(..bytes as usize).is_some_and(|head| FileFingerprint::of(head) == position.head)
 }
 
 /// Parses the complete lines of a text.
-fn read_text(reader: &mut LineReader, text: &[u8]) -> Vec<Step> {
+fn read_text(reader: &mut LineReader, text: &[u8]) -> Vec<ReadItem> {
     let mut steps = Vec::new();
     let mut lines = Lines::new(&text[..memchr::memrchr(b'\n', text).map_or(0, |at| at + 1)]);
     while let Ok(Some((line, place))) = lines.next() {

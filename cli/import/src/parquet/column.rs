@@ -1,6 +1,6 @@
 //! Reads a column that is not inside a list or map.
 
-use crate::entry::Given;
+use crate::entry::SourceValue;
 use parquet::basic::{ConvertedType, LogicalType, TimeUnit};
 use parquet::column::reader::{ColumnReader, ColumnReaderImpl};
 use parquet::data_type::{AsBytes, ByteArray, DataType, FixedLenByteArray, Int96};
@@ -15,7 +15,7 @@ pub(super) struct FlatColumn {
     /// The dotted path of the column, including enclosing structs.
     pub(super) name: String,
     description: ColumnDescPtr,
-    meaning: Meaning,
+    meaning: ColumnSemantics,
     reader: ColumnReader,
     /// The definition level of each decoded row. Empty for a required column.
     levels: Vec<i16>,
@@ -26,7 +26,7 @@ pub(super) struct FlatColumn {
 
 /// The logical interpretation of the physical values.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Meaning {
+enum ColumnSemantics {
     Plain,
     /// Bytes annotated as text; they may still be invalid UTF-8.
     Text,
@@ -65,7 +65,7 @@ impl FlatColumn {
             ColumnReader::FixedLenByteArrayColumnReader(_) => Values::FixedBytes(Vec::new()),
         };
         let name = description.path().parts().join(".");
-        let meaning = Meaning::of(&description);
+        let meaning = ColumnSemantics::of(&description);
         Ok(Self { name, description, meaning, reader, levels: Vec::new(), values, next_level: 0, next_value: 0 })
     }
 
@@ -94,7 +94,7 @@ impl FlatColumn {
     }
 
     /// Returns the column name and the value of the next decoded row, or `None` if it is null.
-    pub(super) fn next(&mut self) -> Option<(&str, Given<'_>)> {
+    pub(super) fn next(&mut self) -> Option<(&str, SourceValue<'_>)> {
         let level_max = self.description.max_def_level();
         if level_max > 0 {
             let level = *self.levels.get(self.next_level)?;
@@ -106,44 +106,44 @@ impl FlatColumn {
         let index = self.next_value;
         self.next_value += 1;
         let value = match &self.values {
-            Values::Bool(values) => values.get(index).map(|&value| Given::Bool(value)),
+            Values::Bool(values) => values.get(index).map(|&value| SourceValue::Bool(value)),
             Values::Int32(values) => self.int32(*values.get(index)?),
             Values::Int64(values) => self.int64(*values.get(index)?),
-            Values::Int96(values) => values.get(index).map(|value| Given::Time(int96_ns(value))),
-            Values::Float(values) => values.get(index).map(|&value| Given::Float(f64::from(value))),
-            Values::Double(values) => values.get(index).map(|&value| Given::Float(value)),
+            Values::Int96(values) => values.get(index).map(|value| SourceValue::Time(int96_ns(value))),
+            Values::Float(values) => values.get(index).map(|&value| SourceValue::Float(f64::from(value))),
+            Values::Double(values) => values.get(index).map(|&value| SourceValue::Float(value)),
             Values::Bytes(values) => self.bytes(values.get(index)?),
             Values::FixedBytes(values) => self.bytes(values.get(index)?),
         };
         value.map(|value| (self.name.as_str(), value))
     }
 
-    fn int32(&self, value: i32) -> Option<Given<'static>> {
+    fn int32(&self, value: i32) -> Option<SourceValue<'static>> {
         match self.meaning {
-            Meaning::Unsigned32 => Some(Given::Int(i64::from(value.cast_unsigned()))),
-            Meaning::Converted => given_of_field(&Field::convert_int32(&self.description, value)),
-            _ => Some(Given::Int(i64::from(value))),
+            ColumnSemantics::Unsigned32 => Some(SourceValue::Int(i64::from(value.cast_unsigned()))),
+            ColumnSemantics::Converted => source_value_of_field(&Field::convert_int32(&self.description, value)),
+            _ => Some(SourceValue::Int(i64::from(value))),
         }
     }
 
-    fn int64(&self, value: i64) -> Option<Given<'static>> {
+    fn int64(&self, value: i64) -> Option<SourceValue<'static>> {
         match self.meaning {
-            Meaning::Time(unit_ns) => Some(Given::Time(value.checked_mul(unit_ns))),
-            Meaning::Unsigned64 if value < 0 => Some(Given::Text(Cow::Owned(value.cast_unsigned().to_string()))),
-            Meaning::Converted => given_of_field(&Field::convert_int64(&self.description, value)),
-            _ => Some(Given::Int(value)),
+            ColumnSemantics::Time(unit_ns) => Some(SourceValue::Time(value.checked_mul(unit_ns))),
+            ColumnSemantics::Unsigned64 if value < 0 => Some(SourceValue::Text(Cow::Owned(value.cast_unsigned().to_string()))),
+            ColumnSemantics::Converted => source_value_of_field(&Field::convert_int64(&self.description, value)),
+            _ => Some(SourceValue::Int(value)),
         }
     }
 
-    fn bytes<'v>(&self, value: &'v ByteArray) -> Option<Given<'v>> {
+    fn bytes<'v>(&self, value: &'v ByteArray) -> Option<SourceValue<'v>> {
         match self.meaning {
-            Meaning::Converted => given_of_field(&Field::convert_byte_array(&self.description, value.clone()).ok()?),
-            Meaning::Uuid => Some(Given::Text(Cow::Owned(uuid(value.as_bytes())))),
-            Meaning::Text => Some(match std::str::from_utf8(value.as_bytes()) {
-                Ok(text) => Given::Text(Cow::Borrowed(text)),
-                Err(_) => Given::Bytes(Cow::Borrowed(value.as_bytes())),
+            ColumnSemantics::Converted => source_value_of_field(&Field::convert_byte_array(&self.description, value.clone()).ok()?),
+            ColumnSemantics::Uuid => Some(SourceValue::Text(Cow::Owned(uuid(value.as_bytes())))),
+            ColumnSemantics::Text => Some(match std::str::from_utf8(value.as_bytes()) {
+                Ok(text) => SourceValue::Text(Cow::Borrowed(text)),
+                Err(_) => SourceValue::Bytes(Cow::Borrowed(value.as_bytes())),
             }),
-            _ => Some(Given::Bytes(Cow::Borrowed(value.as_bytes()))),
+            _ => Some(SourceValue::Bytes(Cow::Borrowed(value.as_bytes()))),
         }
     }
 }
@@ -161,7 +161,7 @@ where
     reader.read_records(rows, Some(levels), None, values).map(|(records, _, _)| records)
 }
 
-impl Meaning {
+impl ColumnSemantics {
     fn of(description: &ColumnDescPtr) -> Self {
         if let Some(LogicalType::Timestamp(timestamp)) = description.logical_type_ref() {
             return Self::Time(match timestamp.unit {
@@ -207,25 +207,25 @@ fn uuid(bytes: &[u8]) -> String {
 }
 
 /// Converts a scalar field from the decoder.
-pub(super) fn given_of_field(field: &Field) -> Option<Given<'static>> {
+pub(super) fn source_value_of_field(field: &Field) -> Option<SourceValue<'static>> {
     Some(match field {
         Field::Null => return None,
-        Field::Bool(truth) => Given::Bool(*truth),
-        Field::Byte(number) => Given::Int((*number).into()),
-        Field::Short(number) => Given::Int((*number).into()),
-        Field::Int(number) => Given::Int((*number).into()),
-        Field::Long(number) => Given::Int(*number),
-        Field::UByte(number) => Given::Int((*number).into()),
-        Field::UShort(number) => Given::Int((*number).into()),
-        Field::UInt(number) => Given::Int((*number).into()),
-        Field::Float16(number) => Given::Float(f64::from(*number)),
-        Field::Float(number) => Given::Float(f64::from(*number)),
-        Field::Double(number) => Given::Float(*number),
-        Field::ULong(_) | Field::Decimal(_) => Given::of_number(&field.to_string()),
-        Field::Str(text) => Given::Text(Cow::Owned(text.clone())),
-        Field::Bytes(bytes) => Given::Bytes(Cow::Owned(bytes.data().to_vec())),
-        Field::TimestampMillis(value) => Given::Time(value.checked_mul(1_000_000)),
-        Field::TimestampMicros(value) => Given::Time(value.checked_mul(1_000)),
-        other => Given::Text(Cow::Owned(other.to_string().trim_matches('"').to_owned())),
+        Field::Bool(truth) => SourceValue::Bool(*truth),
+        Field::Byte(number) => SourceValue::Int((*number).into()),
+        Field::Short(number) => SourceValue::Int((*number).into()),
+        Field::Int(number) => SourceValue::Int((*number).into()),
+        Field::Long(number) => SourceValue::Int(*number),
+        Field::UByte(number) => SourceValue::Int((*number).into()),
+        Field::UShort(number) => SourceValue::Int((*number).into()),
+        Field::UInt(number) => SourceValue::Int((*number).into()),
+        Field::Float16(number) => SourceValue::Float(f64::from(*number)),
+        Field::Float(number) => SourceValue::Float(f64::from(*number)),
+        Field::Double(number) => SourceValue::Float(*number),
+        Field::ULong(_) | Field::Decimal(_) => SourceValue::of_number(&field.to_string()),
+        Field::Str(text) => SourceValue::Text(Cow::Owned(text.clone())),
+        Field::Bytes(bytes) => SourceValue::Bytes(Cow::Owned(bytes.data().to_vec())),
+        Field::TimestampMillis(value) => SourceValue::Time(value.checked_mul(1_000_000)),
+        Field::TimestampMicros(value) => SourceValue::Time(value.checked_mul(1_000)),
+        other => SourceValue::Text(Cow::Owned(other.to_string().trim_matches('"').to_owned())),
     })
 }

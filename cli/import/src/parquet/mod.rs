@@ -10,12 +10,12 @@
 mod column;
 mod nested;
 
-use crate::batch::RefusalReason;
-use crate::entry::{EntryMaker, Outcome, Record, Refused};
+use crate::batch::LineRejectionReason;
+use crate::entry::{EntryFactory, EntryResult, RecordText, RecordRejection};
 use crate::error::ImportError;
 use crate::input::{ContentId, HashProgress, fault_to_error, hash_content};
 use crate::limits::LINE_BYTES_MAX;
-use crate::lines::Place;
+use crate::lines::LineSpan;
 use column::FlatColumn;
 use nested::NestedColumns;
 use parquet::file::reader::{FileReader, SerializedFileReader};
@@ -34,13 +34,13 @@ pub(crate) struct ParquetRows {
     bytes_total: u64,
     rows_total: u64,
     row_group: usize,
-    group: Option<Group>,
+    group: Option<RowGroupColumns>,
     rows_done: u64,
     is_done: bool,
 }
 
 /// The columns of the row group that is being read.
-struct Group {
+struct RowGroupColumns {
     flat: Vec<FlatColumn>,
     nested: Option<NestedColumns>,
     rows_left: usize,
@@ -84,7 +84,7 @@ impl ParquetRows {
     }
 
     /// Returns the next row as an entry or a rejection.
-    pub(crate) fn next(&mut self, maker: &EntryMaker) -> Result<Option<(Outcome, Place)>, ImportError> {
+    pub(crate) fn next(&mut self, maker: &EntryFactory) -> Result<Option<(EntryResult, LineSpan)>, ImportError> {
         let fault = |detail, row| ImportError::Parquet { source_name: self.source_name.clone(), row, detail };
         loop {
             if let Some(group) = &mut self.group {
@@ -92,7 +92,7 @@ impl ParquetRows {
                     let rows_done = self.rows_done;
                     let (made, bytes) = guard(|| group.next(maker)).map_err(|detail| fault(detail, rows_done))?;
                     self.rows_done += 1;
-                    let place = Place::new(self.rows_done, rows_done, bytes);
+                    let place = LineSpan::new(self.rows_done, rows_done, bytes);
                     return Ok(Some((made, place)));
                 }
                 self.group = None;
@@ -102,7 +102,7 @@ impl ParquetRows {
                 return Ok(None);
             }
             let (reader, row_group) = (&self.reader, self.row_group);
-            let group = guard(|| Group::open(reader, row_group)).map_err(|detail| fault(detail, self.rows_done))?;
+            let group = guard(|| RowGroupColumns::open(reader, row_group)).map_err(|detail| fault(detail, self.rows_done))?;
             self.group = Some(group);
             self.row_group += 1;
         }
@@ -120,7 +120,7 @@ impl ParquetRows {
     }
 }
 
-impl Group {
+impl RowGroupColumns {
     fn open(reader: &SerializedFileReader<File>, row_group: usize) -> Result<Self, String> {
         let group = reader.get_row_group(row_group).map_err(|error| error.to_string())?;
         let rows_left = usize::try_from(group.metadata().num_rows()).map_err(|_| "a row group has a negative row count".to_owned())?;
@@ -137,7 +137,7 @@ impl Group {
     }
 
     /// Returns the next row as an entry or a rejection, and the size of its values.
-    fn next(&mut self, maker: &EntryMaker) -> Result<(Outcome, u64), String> {
+    fn next(&mut self, maker: &EntryFactory) -> Result<(EntryResult, u64), String> {
         if self.rows_decoded == 0 {
             let rows = self.rows_left.min(ROWS_AT_A_TIME);
             for column in &mut self.flat {
@@ -159,7 +159,7 @@ impl Group {
             bytes += value.bytes() as u64;
             if value.bytes() > 2 * LINE_BYTES_MAX {
                 let detail = format!("column {name} has about {} bytes; the limit is {LINE_BYTES_MAX}", value.bytes());
-                result = Err(Refused { reason: RefusalReason::LineTooLong, detail });
+                result = Err(RecordRejection { reason: LineRejectionReason::LineTooLong, detail });
                 continue;
             }
             if result.is_ok() {
@@ -176,10 +176,10 @@ impl Group {
             bytes += (values.len() * size_of::<f32>()) as u64;
             result = result.and_then(|()| gather.vector(&name, values));
         }
-        let made = result.and_then(|()| gather.finish(Record::Typed)).and_then(|made| {
+        let made = result.and_then(|()| gather.finish(RecordText::Typed)).and_then(|made| {
             if made.entry.body.len() > LINE_BYTES_MAX {
                 let detail = format!("the body has {} bytes; the limit is {LINE_BYTES_MAX}", made.entry.body.len());
-                return Err(Refused { reason: RefusalReason::LineTooLong, detail });
+                return Err(RecordRejection { reason: LineRejectionReason::LineTooLong, detail });
             }
             Ok(made)
         });

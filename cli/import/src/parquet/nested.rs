@@ -1,7 +1,7 @@
 //! Fields that contain lists or maps. Lists of floats become vectors, other lists JSON text. Structs and maps are flattened like JSON objects.
 
-use super::column::given_of_field;
-use crate::entry::{FLATTENED_LEVELS_MAX, Given, text_or_hexadecimal};
+use super::column::source_value_of_field;
+use crate::entry::{FLATTENED_LEVELS_MAX, SourceValue, text_or_hexadecimal};
 use parquet::basic::{LogicalType, Type as PhysicalType};
 use parquet::file::reader::RowGroupReader;
 use parquet::record::Field;
@@ -22,7 +22,7 @@ pub(super) struct NestedColumns {
 #[derive(Default)]
 pub(super) struct NestedValues {
     /// Values, by name.
-    pub(super) values: Vec<(String, Given<'static>)>,
+    pub(super) values: Vec<(String, SourceValue<'static>)>,
     /// Vectors, by name. A null element becomes NaN.
     pub(super) vectors: Vec<(String, Vec<f32>)>,
 }
@@ -62,7 +62,7 @@ impl NestedColumns {
 }
 
 /// Adds a field, or its nested fields, under dotted names.
-fn flatten(name: String, field: &Field, level: usize, to: &mut Vec<(String, Given<'static>)>) {
+fn flatten(name: String, field: &Field, level: usize, to: &mut Vec<(String, SourceValue<'static>)>) {
     match field {
         Field::Group(row) if level < FLATTENED_LEVELS_MAX => {
             row.get_column_iter().for_each(|(key, value)| flatten(format!("{name}.{key}"), value, level + 1, to));
@@ -73,9 +73,9 @@ fn flatten(name: String, field: &Field, level: usize, to: &mut Vec<(String, Give
         Field::Group(_) | Field::MapInternal(_) | Field::ListInternal(_) => {
             let mut text = String::new();
             write_json(field, &mut text);
-            to.push((name, Given::Json(Cow::Owned(text))));
+            to.push((name, SourceValue::Json(Cow::Owned(text))));
         }
-        scalar => to.extend(given_of_field(scalar).map(|value| (name, value))),
+        scalar => to.extend(source_value_of_field(scalar).map(|value| (name, value))),
     }
 }
 

@@ -1,7 +1,7 @@
 //! The files in `tests/data` were written by pyarrow and DuckDB, so the reader is checked against independent implementations.
 
 use super::*;
-use crate::batch::Refusals;
+use crate::batch::RejectedLines;
 use crate::input::{Format, Input, SourceId};
 use crate::options::ImportOptions;
 use crate::source::ImportSource;
@@ -16,7 +16,7 @@ fn golden(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(name)
 }
 
-fn read_all(input: Input, options: &ImportOptions) -> Result<(Vec<Entry>, Refusals), ImportError> {
+fn read_all(input: Input, options: &ImportOptions) -> Result<(Vec<Entry>, RejectedLines), ImportError> {
     let mut source = ImportSource::open(input, options, &mut |_| {})?;
     let mut entries = Vec::new();
     while let Some(batch) = source.next_batch()? {
@@ -39,7 +39,7 @@ fn the_rows_of_another_writer_are_typed_entries() {
         let input = Input::File(golden(&format!("rows_{codec}.parquet")));
         let (entries, refused) = read_all(input, &ImportOptions::default()).unwrap();
         let reasons: Vec<_> = refused.samples().iter().map(|refusal| (refusal.line, refusal.reason)).collect();
-        assert_eq!(reasons, [(3, RefusalReason::NamespaceMissing), (4, RefusalReason::BodyMissing)], "{codec}");
+        assert_eq!(reasons, [(3, LineRejectionReason::NamespaceMissing), (4, LineRejectionReason::BodyMissing)], "{codec}");
         let first = Entry {
             vectors: Vec::new(),
             namespace: "shop".into(),
@@ -138,7 +138,7 @@ fn many_rows_over_groups_and_pieces_stay_in_step() {
     let options = ImportOptions { namespace: "n".into(), ..ImportOptions::default() };
     for group_rows in [1, ROWS_AT_A_TIME - 1, ROWS_AT_A_TIME, ROWS_AT_A_TIME + 1, 1_000] {
         let (entries, refused) = read_all(stream(&written(&bodies, group_rows)), &options).unwrap();
-        assert_eq!(refused.counts().get(&RefusalReason::BodyMissing), Some(&143));
+        assert_eq!(refused.counts().get(&LineRejectionReason::BodyMissing), Some(&143));
         let expected = bodies.iter().zip(0..).filter_map(|(body, seq)| body.clone().map(|body| (body, Value::Int(seq))));
         assert!(entries.into_iter().map(|mut entry| (entry.body, entry.attributes.remove(0).1)).eq(expected), "{group_rows}");
     }
@@ -151,7 +151,7 @@ fn a_body_that_is_too_long_is_refused_and_one_that_is_no_text_is_kept() {
     let options = ImportOptions { namespace: "n".into(), ..ImportOptions::default() };
     let (entries, refused) = read_all(stream(&written(&bodies, 10)), &options).unwrap();
     let lines: Vec<_> = refused.samples().iter().map(|refusal| (refusal.line, refusal.reason)).collect();
-    assert_eq!(lines, [(1, RefusalReason::LineTooLong), (3, RefusalReason::LineTooLong)]);
+    assert_eq!(lines, [(1, LineRejectionReason::LineTooLong), (3, LineRejectionReason::LineTooLong)]);
     assert_eq!(entries.iter().map(|entry| entry.body.len()).collect::<Vec<_>>(), [LINE_BYTES_MAX, 2]);
 }
 
@@ -241,8 +241,8 @@ fn lists_of_floats_are_vectors_and_stand_in_for_a_body() {
     assert_eq!(entries.iter().map(|entry| entry.body.as_slice()).collect::<Vec<_>>(), [&b"a"[..], b"", b"no list", b"empty"]);
     assert!(entries[0].vectors[0].field == "embedding" && entries.iter().all(|entry| entry.attributes.is_empty()));
     let reasons: Vec<_> = refused.samples().iter().map(|refusal| (refusal.line, refusal.reason)).collect();
-    let invalid = RefusalReason::InvalidVector;
-    assert_eq!(reasons, [(5, RefusalReason::BodyMissing), (6, invalid), (7, invalid), (8, invalid)]);
+    let invalid = LineRejectionReason::InvalidVector;
+    assert_eq!(reasons, [(5, LineRejectionReason::BodyMissing), (6, invalid), (7, invalid), (8, invalid)]);
 
     // Lists stay text in columns that are not selected or that fill a field.
     let options = ImportOptions { vector_columns: Some(vec!["other".into()]), ..options };

@@ -3,8 +3,8 @@
 //! Sources: the Kubernetes CRI logging format (`TIME stream TAGS text`, where the tag `P` marks a partial line); Docker's `json-file` driver,
 //! whose lines end in `\n` unless they are partial; `docker compose logs` (`web-1  | text`); `kubectl logs --prefix` (`[pod/web-0/app] text`).
 
-use super::held::Stream;
-use crate::entry::Outer;
+use super::pending::OutputStream;
+use crate::entry::LineEnvelope;
 use crate::kind::LineKind;
 use serde::Deserialize;
 use siltstone_core::Value;
@@ -17,15 +17,15 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 const NAMES_BYTES_MAX: usize = 512;
 
 /// A full or partial line as written by a container runtime.
-pub(super) struct Wrapped<'a> {
-    pub(super) stream: Stream,
-    pub(super) outer: Outer,
+pub(super) struct ContainerLine<'a> {
+    pub(super) stream: OutputStream,
+    pub(super) outer: LineEnvelope,
     pub(super) text: Cow<'a, [u8]>,
     /// Whether the line continues in the next line of the same stream.
     pub(super) is_part: bool,
 }
 
-impl<'a> Wrapped<'a> {
+impl<'a> ContainerLine<'a> {
     /// Unwraps a line. Returns `None` if it has no envelope.
     pub(super) fn of(line: &'a [u8]) -> Option<Self> {
         match line.first()? {
@@ -40,8 +40,8 @@ impl<'a> Wrapped<'a> {
     fn of_cri(line: &'a [u8]) -> Option<Self> {
         let (time, rest) = time_before(line, |rest| rest.starts_with(b"std"))?;
         let (stream, rest) = match rest.strip_prefix(b"stdout ") {
-            Some(rest) => (Stream::Stdout, rest),
-            None => (Stream::Stderr, rest.strip_prefix(b"stderr ")?),
+            Some(rest) => (OutputStream::Stdout, rest),
+            None => (OutputStream::Stderr, rest.strip_prefix(b"stderr ")?),
         };
         // The last space is missing if an editor trimmed trailing whitespace.
         let (tags, text) = memchr::memchr(b' ', rest).map_or((rest, &b""[..]), |at| (&rest[..at], &rest[at + 1..]));
@@ -51,7 +51,7 @@ impl<'a> Wrapped<'a> {
             _ => return None,
         };
         let timestamp_ns = Some(timestamp_from_text(str::from_utf8(time).ok()?, None, None).ns()?);
-        let outer = Outer { timestamp_ns, attributes: vec![stream.attribute()], kind: Some(LineKind::Cri), ..Outer::default() };
+        let outer = LineEnvelope { timestamp_ns, attributes: vec![stream.attribute()], kind: Some(LineKind::Cri), ..LineEnvelope::default() };
         Some(Self { stream, outer, text: Cow::Borrowed(text), is_part })
     }
 
@@ -62,7 +62,7 @@ impl<'a> Wrapped<'a> {
             return None;
         }
         let DockerLine { log, stream, time, attrs } = serde_json::from_slice(line).ok()?;
-        let stream = if stream == "stderr" { Stream::Stderr } else { Stream::Stdout };
+        let stream = if stream == "stderr" { OutputStream::Stderr } else { OutputStream::Stdout };
         let timestamp_ns = Some(timestamp_from_text(&time, None, None).ns()?);
         let mut attributes = vec![stream.attribute()];
         attributes.extend(attrs.into_iter().map(|(name, value)| (format!("attrs.{name}"), Value::Str(value))));
@@ -71,7 +71,7 @@ impl<'a> Wrapped<'a> {
         if !is_part {
             text.pop_if(|byte| *byte == b'\r');
         }
-        let outer = Outer { timestamp_ns, attributes, kind: Some(LineKind::Docker), ..Outer::default() };
+        let outer = LineEnvelope { timestamp_ns, attributes, kind: Some(LineKind::Docker), ..LineEnvelope::default() };
         Some(Self { stream, outer, text: Cow::Owned(text), is_part })
     }
 
@@ -96,15 +96,15 @@ impl<'a> Wrapped<'a> {
     fn of_container(pod: &str, container: &str, text: &'a [u8]) -> Option<Self> {
         let mut hasher = DefaultHasher::new();
         (pod, container).hash(&mut hasher);
-        let outer = Outer { pod: pod.to_owned(), container: container.to_owned(), ..Outer::default() };
+        let outer = LineEnvelope { pod: pod.to_owned(), container: container.to_owned(), ..LineEnvelope::default() };
         // The last space is missing if the line is empty.
         let text = if text.is_empty() { text } else { text.strip_prefix(b" ")? };
-        Some(Self { stream: Stream::Container(hasher.finish()), outer, text: Cow::Borrowed(text), is_part: false })
+        Some(Self { stream: OutputStream::Container(hasher.finish()), outer, text: Cow::Borrowed(text), is_part: false })
     }
 }
 
 /// Splits a line into a JSON object and the timestamp before it, as written by `kubectl logs --timestamps`.
-pub(super) fn json_behind_time(line: &[u8]) -> Option<(&[u8], i64)> {
+pub(super) fn json_after_timestamp(line: &[u8]) -> Option<(&[u8], i64)> {
     let (time, object) = time_before(line, |rest| rest.starts_with(b"{"))?;
     Some((object, timestamp_from_text(str::from_utf8(time).ok()?, None, None).ns()?))
 }
@@ -116,7 +116,7 @@ fn time_before(line: &[u8], is_wanted: impl Fn(&[u8]) -> bool) -> Option<(&[u8],
     (is_wanted(rest) && !time.contains(&b' ')).then_some((time, rest))
 }
 
-impl Stream {
+impl OutputStream {
     /// Returns the stream as an attribute under its OpenTelemetry name.
     fn attribute(self) -> (String, Value) {
         ("log.iostream".to_owned(), Value::Str(if self == Self::Stderr { "stderr" } else { "stdout" }.to_owned()))

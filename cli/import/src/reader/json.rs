@@ -3,26 +3,26 @@
 //! Every value is first taken as a `RawValue` and parsed only as far as needed: strings without escapes are borrowed, numbers keep their digits,
 //! arrays are not parsed, and no tree is built.
 
-use crate::batch::RefusalReason;
-use crate::entry::{EntryMaker, FLATTENED_LEVELS_MAX, Gather, Given, Outcome, Record, Refused};
+use crate::batch::LineRejectionReason;
+use crate::entry::{EntryFactory, FLATTENED_LEVELS_MAX, RecordBuilder, SourceValue, EntryResult, RecordText, RecordRejection};
 use serde::de::{DeserializeSeed, Deserializer as _, Error as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::fmt;
 
 /// Builds an entry from a line. `written_ns` is its write time, if known.
-pub(crate) fn entry_from_json(line: &[u8], maker: &EntryMaker, written_ns: Option<i64>) -> Outcome {
+pub(crate) fn entry_from_json(line: &[u8], maker: &EntryFactory, written_ns: Option<i64>) -> EntryResult {
     let text = std::str::from_utf8(line)
-        .map_err(|error| Refused { reason: RefusalReason::InvalidUtf8, detail: format!("invalid byte at column {}", error.valid_up_to() + 1) })?;
+        .map_err(|error| RecordRejection { reason: LineRejectionReason::InvalidUtf8, detail: format!("invalid byte at column {}", error.valid_up_to() + 1) })?;
     let read = |object_text: &str| {
         let mut object = Object { line: object_text, gather: maker.gather(written_ns), path: String::new(), levels: 0, refused: None };
         match object.read(object_text) {
-            Ok(()) => object.gather.finish(Record::Object(text)),
-            Err(error) => Err(object.refused.unwrap_or_else(|| Refused { reason: RefusalReason::InvalidJson, detail: error.to_string() })),
+            Ok(()) => object.gather.finish(RecordText::Object(text)),
+            Err(error) => Err(object.refused.unwrap_or_else(|| RecordRejection { reason: LineRejectionReason::InvalidJson, detail: error.to_string() })),
         }
     };
     let outcome = read(text);
-    if matches!(&outcome, Err(refused) if refused.reason == RefusalReason::InvalidJson)
+    if matches!(&outcome, Err(refused) if refused.reason == LineRejectionReason::InvalidJson)
         && let Some(quoted) = quote_floats(text)
     {
         return read(&quoted);
@@ -76,14 +76,14 @@ pub(super) fn objects_of_line(line: &[u8]) -> Option<Vec<&str>> {
 
 /// How a line relates to a multi-line object that started before it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Further {
+pub(super) enum LineContinuation {
     Within,
     Last,
     /// The line is not part of the object.
     Foreign,
 }
 
-impl Further {
+impl LineContinuation {
     /// Decides by indentation, which all pretty-printers use.
     pub(super) fn of_object(object: &[u8], line: &[u8]) -> Self {
         let indentation = |text: &[u8]| text.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
@@ -99,12 +99,12 @@ impl Further {
 /// Reads an object, including nested objects, into a record builder.
 struct Object<'a> {
     line: &'a str,
-    gather: Gather<'a>,
+    gather: RecordBuilder<'a>,
     /// The keys of the enclosing objects, each followed by a dot.
     path: String,
     levels: usize,
     /// Why the line is rejected, if not for its syntax.
-    refused: Option<Refused>,
+    refused: Option<RecordRejection>,
 }
 
 impl<'a> Object<'a> {
@@ -121,7 +121,7 @@ impl<'a> Object<'a> {
             let begin = (part.as_ptr() as usize).saturating_sub(self.line.as_ptr() as usize);
             let text = error.to_string();
             let message = text.rfind(" at line ").map_or(text.as_str(), |at| &text[..at]);
-            Refused { reason: RefusalReason::InvalidJson, detail: format!("{message} at column {}", begin + error.column().max(1)) }
+            RecordRejection { reason: LineRejectionReason::InvalidJson, detail: format!("{message} at column {}", begin + error.column().max(1)) }
         });
         error
     }
@@ -143,30 +143,30 @@ impl<'a> Object<'a> {
         let slot = self.gather.slot(name);
         let value = match raw.as_bytes().first() {
             None | Some(b'n') => return Ok(()),
-            Some(b't') => Given::Bool(true),
-            Some(b'f') => Given::Bool(false),
+            Some(b't') => SourceValue::Bool(true),
+            Some(b'f') => SourceValue::Bool(false),
             Some(b'"') => {
                 // Most values are strings. Pass them on directly, because a value of unknown variant is copied piecewise.
-                let text = Given::Text(string(raw).map_err(|error| self.refuse(raw, error))?);
+                let text = SourceValue::Text(string(raw).map_err(|error| self.refuse(raw, error))?);
                 let Some(slot) = slot else { return self.attribute(name, &text) };
                 self.gather.fill(slot, name, text);
                 return Ok(());
             }
-            Some(b'[') => Given::Json(Cow::Borrowed(raw)),
+            Some(b'[') => SourceValue::Json(Cow::Borrowed(raw)),
             Some(b'{') => {
                 if self.levels < FLATTENED_LEVELS_MAX && !(slot.is_some() && self.gather.takes_whole(name)) {
                     return self.nested(name, raw);
                 }
-                Given::Json(Cow::Borrowed(raw))
+                SourceValue::Json(Cow::Borrowed(raw))
             }
-            Some(_) => Given::Number(raw),
+            Some(_) => SourceValue::Number(raw),
         };
         let Some(slot) = slot else { return self.attribute(name, &value) };
         self.gather.fill(slot, name, value);
         Ok(())
     }
 
-    fn attribute(&mut self, name: &str, value: &Given<'_>) -> Result<(), serde_json::Error> {
+    fn attribute(&mut self, name: &str, value: &SourceValue<'_>) -> Result<(), serde_json::Error> {
         self.gather.attribute(name, value).map_err(|refused| {
             self.refused = Some(refused);
             serde_json::Error::custom("rejected")

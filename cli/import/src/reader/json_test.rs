@@ -1,16 +1,16 @@
 use super::*;
-use crate::input::SourceFacts;
+use crate::input::SourceMetadata;
 use crate::limits::ENTRY_BYTES_MAX;
 use crate::mapping::Mapping;
 use crate::options::ImportOptions;
 use proptest::prelude::*;
 use siltstone_core::{Entry, Severity, Value};
 
-fn read_with(line: &str, options: &ImportOptions) -> Outcome {
-    entry_from_json(line.as_bytes(), &EntryMaker::new(options, &SourceFacts::default()), None)
+fn read_with(line: &str, options: &ImportOptions) -> EntryResult {
+    entry_from_json(line.as_bytes(), &EntryFactory::new(options, &SourceMetadata::default()), None)
 }
 
-fn read(line: &str) -> Outcome {
+fn read(line: &str) -> EntryResult {
     read_with(line, &ImportOptions { namespace: "fallback".to_owned(), ..ImportOptions::default() })
 }
 
@@ -136,7 +136,7 @@ fn a_body_may_be_anything_but_missing() {
     let mut mapped = ImportOptions { namespace: "n".to_owned(), ..ImportOptions::default() };
     mapped.mapping.assign("body=body").unwrap();
     for line in ["{}", r#"{"body":null}"#, r#"{"message":"x"}"#] {
-        assert_eq!(read_with(line, &mapped).unwrap_err().reason, RefusalReason::BodyMissing, "{line}");
+        assert_eq!(read_with(line, &mapped).unwrap_err().reason, LineRejectionReason::BodyMissing, "{line}");
     }
 }
 
@@ -144,7 +144,7 @@ fn a_body_may_be_anything_but_missing() {
 fn an_entry_without_a_namespace_is_refused_unless_one_is_given() {
     let without = ImportOptions::default();
     for line in [r#"{"body":"x"}"#, r#"{"body":"x","namespace":""}"#, r#"{"body":"x","namespace":null}"#, r#"{"body":"x","namespace":["a"]}"#] {
-        assert_eq!(read_with(line, &without).unwrap_err().reason, RefusalReason::NamespaceMissing, "{line}");
+        assert_eq!(read_with(line, &without).unwrap_err().reason, LineRejectionReason::NamespaceMissing, "{line}");
         assert_eq!(entry(line).namespace, "fallback");
     }
     assert_eq!(entry(r#"{"body":"x","namespace":7}"#).namespace, "7");
@@ -174,11 +174,11 @@ fn lines_that_are_no_objects_are_refused_with_the_column() {
         (r#"{"body":01}"#, 10),
     ] {
         let refused = read(line).unwrap_err();
-        assert_eq!(refused.reason, RefusalReason::InvalidJson, "{line}");
+        assert_eq!(refused.reason, LineRejectionReason::InvalidJson, "{line}");
         assert!(refused.detail.ends_with(&format!("at column {column}")), "{line}: {}", refused.detail);
     }
-    let refused = entry_from_json(b"{\"body\":\"a\xff\"}", &EntryMaker::new(&ImportOptions::default(), &SourceFacts::default()), None).unwrap_err();
-    assert_eq!((refused.reason, refused.detail.as_str()), (RefusalReason::InvalidUtf8, "invalid byte at column 11"));
+    let refused = entry_from_json(b"{\"body\":\"a\xff\"}", &EntryFactory::new(&ImportOptions::default(), &SourceMetadata::default()), None).unwrap_err();
+    assert_eq!((refused.reason, refused.detail.as_str()), (LineRejectionReason::InvalidUtf8, "invalid byte at column 11"));
 }
 
 #[test]
@@ -195,13 +195,13 @@ fn flattening_cannot_blow_up() {
     let leaves: String = (0..1_000).map(|n| format!(",\"k{n}\":1")).collect();
     let line = format!("{{\"body\":\"x\",\"{}\":{{\"k\":1{leaves}}}}}", "p".repeat(ENTRY_BYTES_MAX / 100));
     assert!(line.len() < 100_000);
-    assert_eq!(read(&line).unwrap_err().reason, RefusalReason::EntryTooLarge);
+    assert_eq!(read(&line).unwrap_err().reason, LineRejectionReason::EntryTooLarge);
 }
 
 proptest! {
     #[test]
     fn no_bytes_make_it_panic(line in proptest::collection::vec(any::<u8>(), 0..200)) {
-        let _ = entry_from_json(&line, &EntryMaker::new(&ImportOptions::default(), &SourceFacts::default()), None);
+        let _ = entry_from_json(&line, &EntryFactory::new(&ImportOptions::default(), &SourceMetadata::default()), None);
     }
 
     #[test]
@@ -209,7 +209,7 @@ proptest! {
         let line = pieces.concat();
         let is_object = serde_json::from_str::<serde_json::Map<String, serde_json::Value>>(&line).is_ok();
         let refused = read(&line).map_err(|refused| refused.reason);
-        prop_assert_eq!(is_object, refused.as_ref().err() != Some(&RefusalReason::InvalidJson), "{}: {:?}", line, refused);
+        prop_assert_eq!(is_object, refused.as_ref().err() != Some(&LineRejectionReason::InvalidJson), "{}: {:?}", line, refused);
     }
 
     #[test]

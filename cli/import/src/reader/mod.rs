@@ -5,35 +5,35 @@
 //! The output depends on the lines, the options and the source metadata, but not on how the bytes arrive.
 
 mod container;
-mod held;
+mod pending;
 mod json;
 mod table;
 mod text;
 mod trace;
 
-use crate::batch::RefusalReason;
-use crate::entry::{EntryMaker, Made, Outcome, Outer, Refused};
-use crate::input::{Format, SourceFacts};
+use crate::batch::LineRejectionReason;
+use crate::entry::{EntryFactory, ParsedEntry, EntryResult, LineEnvelope, RecordRejection};
+use crate::input::{Format, SourceMetadata};
 use crate::kind::LineKind;
 use crate::limits::LINE_BYTES_MAX;
-use crate::lines::{Line, Place};
+use crate::lines::{Line, LineSpan};
 use crate::options::ImportOptions;
-use container::{Wrapped, json_behind_time};
-use held::{Held, Part, Rest, Stream};
-use json::Further;
-use siltstone_line::plain::Plain;
+use container::{ContainerLine, json_after_timestamp};
+use pending::{PendingQueue, PartialRecord, ContinuationKind, OutputStream};
+use json::LineContinuation;
+use siltstone_line::plain::UncoloredPrefix;
 use siltstone_line::severity;
-use siltstone_line::timestamp::plainest_at_start;
-use table::Table;
-use text::{Start, without_colours};
-use trace::{Open, severity_of_trace};
+use siltstone_line::timestamp::iso_timestamp_at_start;
+use table::CsvTable;
+use text::{LineHeader, without_colours};
+use trace::{OpenEntry, severity_of_trace};
 
 /// The result of reading one or more lines.
-pub(crate) struct Step {
+pub(crate) struct ReadItem {
     /// An entry or a rejection; `None` for blank lines.
-    pub(crate) outcome: Option<Outcome>,
+    pub(crate) outcome: Option<EntryResult>,
     /// The position of the lines.
-    pub(crate) place: Place,
+    pub(crate) place: LineSpan,
 }
 
 /// How lines are parsed.
@@ -51,12 +51,12 @@ enum Mode {
 pub(crate) struct LineReader {
     mode: Mode,
     detect_timestamps: bool,
-    maker: EntryMaker,
-    held: Held,
+    maker: EntryFactory,
+    held: PendingQueue,
     /// The most recent timestamp, inherited by entries that have none.
     last_ns: Option<i64>,
     /// The structure of the source, inferred from its first line.
-    frame: Frame,
+    frame: SourceStructure,
     /// Whether the last line was text after a timestamp. If so, the next one probably is too.
     is_dated: bool,
 }
@@ -65,20 +65,20 @@ pub(crate) struct LineReader {
 const TITLE_LINES_MAX: usize = 5;
 
 /// The structure of a source, inferred from its first line.
-enum Frame {
+enum SourceStructure {
     /// Undecided. `titles` counts the undated text lines so far, which may be the title of a table.
     Unknown {
         titles: usize,
     },
     Lines,
-    Table(Table),
+    Table(CsvTable),
     /// One JSON array of objects, each on one or more lines.
     Array,
 }
 
 impl LineReader {
     /// Creates a reader. `format` applies only if it was set explicitly; otherwise each line is detected.
-    pub(crate) fn new(format: Format, options: &ImportOptions, facts: &SourceFacts) -> Self {
+    pub(crate) fn new(format: Format, options: &ImportOptions, facts: &SourceMetadata) -> Self {
         // A vectors file needs exactly one record per line.
         let mode = match format {
             _ if options.mapping.is_of_shards() => Mode::Json,
@@ -86,20 +86,20 @@ impl LineReader {
             Format::Text => Mode::Text,
             Format::Ndjson | Format::Parquet => Mode::Json,
         };
-        let maker = EntryMaker::new(options, facts);
+        let maker = EntryFactory::new(options, facts);
         Self {
             mode,
             detect_timestamps: options.detect_timestamps,
             maker,
-            held: Held::new(),
+            held: PendingQueue::new(),
             last_ns: None,
-            frame: Frame::Unknown { titles: 0 },
+            frame: SourceStructure::Unknown { titles: 0 },
             is_dated: false,
         }
     }
 
     /// Returns the entry factory, for records that are not lines.
-    pub(crate) const fn maker(&self) -> &EntryMaker {
+    pub(crate) const fn maker(&self) -> &EntryFactory {
         &self.maker
     }
 
@@ -110,18 +110,18 @@ impl LineReader {
     }
 
     /// Consumes the next line. Completed items must be removed before the next call.
-    pub(crate) fn take(&mut self, line: &Line<'_>, place: Place) {
+    pub(crate) fn take(&mut self, line: &Line<'_>, place: LineSpan) {
         while let Some((part, place, stream)) = self.held.take_lapsed_part(Some(place.number)) {
             self.read_part(part, stream, place);
         }
         match line {
-            Line::TooLong { bytes } => self.add(Err(too_long(*bytes)), None, Stream::Only, &place),
+            Line::TooLong { bytes } => self.add(Err(too_long(*bytes)), None, OutputStream::Only, &place),
             Line::Whole(line) if self.is_dated && self.read_dated(line, &place) => {}
             Line::Whole(line) => {
-                let wrapped = if self.mode == Mode::Detect { Wrapped::of(line) } else { None };
+                let wrapped = if self.mode == Mode::Detect { ContainerLine::of(line) } else { None };
                 match wrapped {
                     Some(wrapped) => self.read_wrapped(wrapped, place),
-                    None => self.read(line, &mut Outer::default(), Stream::Only, place),
+                    None => self.read(line, &mut LineEnvelope::default(), OutputStream::Only, place),
                 }
             }
         }
@@ -137,7 +137,7 @@ impl LineReader {
     }
 
     /// Returns the first completed item.
-    pub(crate) fn first(&mut self) -> Option<&mut Step> {
+    pub(crate) fn first(&mut self) -> Option<&mut ReadItem> {
         self.held.first()
     }
 
@@ -147,20 +147,20 @@ impl LineReader {
     }
 
     /// Drains the completed items.
-    pub(crate) fn steps(&mut self) -> impl Iterator<Item = Step> {
+    pub(crate) fn steps(&mut self) -> impl Iterator<Item = ReadItem> {
         std::iter::from_fn(|| {
             let first = self.first()?;
-            let step = Step { outcome: first.outcome.take(), place: first.place };
+            let step = ReadItem { outcome: first.outcome.take(), place: first.place };
             self.drop_first();
             Some(step)
         })
     }
 
-    fn read_wrapped(&mut self, wrapped: Wrapped<'_>, place: Place) {
-        let Wrapped { stream, mut outer, text, is_part } = wrapped;
-        let (part, place) = match self.held.take_part(stream, &[Rest::Line]) {
+    fn read_wrapped(&mut self, wrapped: ContainerLine<'_>, place: LineSpan) {
+        let ContainerLine { stream, mut outer, text, is_part } = wrapped;
+        let (part, place) = match self.held.take_part(stream, &[ContinuationKind::Line]) {
             None if !is_part => return self.read(&text, &mut outer, stream, place),
-            None => (Part::new(&text, Rest::Line, outer), place),
+            None => (PartialRecord::new(&text, ContinuationKind::Line, outer), place),
             Some((mut part, before, _)) => {
                 part.add(&text);
                 (part, before.and(&place))
@@ -170,23 +170,23 @@ impl LineReader {
     }
 
     /// Parses a pending record that is now complete or will not be continued.
-    fn read_part(&mut self, part: Part, stream: Stream, place: Place) {
-        let Part { text, bytes, rest, mut outer } = part;
+    fn read_part(&mut self, part: PartialRecord, stream: OutputStream, place: LineSpan) {
+        let PartialRecord { text, bytes, rest, mut outer } = part;
         if bytes > LINE_BYTES_MAX {
             return self.add(Err(too_long(bytes as u64)), None, stream, &place);
         }
         match rest {
-            Rest::Line => self.read(&text, &mut outer, stream, place),
-            Rest::Row => {
+            ContinuationKind::Line => self.read(&text, &mut outer, stream, place),
+            ContinuationKind::Row => {
                 // If the last cell was never closed, its quote was a literal character and each line is a row.
-                let is_open = matches!(&self.frame, Frame::Table(table) if table.is_open_behind(&text, false));
+                let is_open = matches!(&self.frame, SourceStructure::Table(table) if table.is_open_after(&text, false));
                 let mut place = place;
                 for row in text.split(|byte| is_open && *byte == b'\n') {
                     self.read_row(row, place);
                     place = place.again();
                 }
             }
-            Rest::Object => {
+            ContinuationKind::Object => {
                 if !self.read_json(&text, &mut outer, stream, place) {
                     self.read_text(&text, &mut outer, stream, place);
                 }
@@ -195,7 +195,7 @@ impl LineReader {
     }
 
     /// Parses a line whose runtime envelope has been removed.
-    fn read(&mut self, line: &[u8], outer: &mut Outer, stream: Stream, place: Place) {
+    fn read(&mut self, line: &[u8], outer: &mut LineEnvelope, stream: OutputStream, place: LineSpan) {
         match self.mode {
             Mode::Detect => self.detect(line, outer, stream, place),
             Mode::Text if line.is_empty() => self.add_blank(stream, place),
@@ -204,15 +204,15 @@ impl LineReader {
             Mode::Json => {
                 let mut outcome = json::entry_from_json(line, &self.maker, None);
                 if let Ok(made) = &mut outcome {
-                    made.put_within(outer, LineKind::Json);
+                    made.apply_envelope(outer, LineKind::Json);
                 }
                 self.add(outcome, None, stream, &place);
             }
         }
     }
 
-    fn detect(&mut self, line: &[u8], outer: &mut Outer, stream: Stream, place: Place) {
-        if let Some((part, before, _)) = self.held.take_part(stream, &[Rest::Object, Rest::Row]) {
+    fn detect(&mut self, line: &[u8], outer: &mut LineEnvelope, stream: OutputStream, place: LineSpan) {
+        if let Some((part, before, _)) = self.held.take_part(stream, &[ContinuationKind::Object, ContinuationKind::Row]) {
             return self.read_further(part, before, line, outer, stream, place);
         }
         // The RFC 7464 record separator, as written by `journalctl -o json-seq`.
@@ -221,26 +221,26 @@ impl LineReader {
         if text.is_empty() {
             return self.add_blank(stream, place);
         }
-        if let Frame::Unknown { titles } = self.frame {
-            let may_begin = stream == Stream::Only && self.last_ns.is_none() && titles <= TITLE_LINES_MAX;
-            self.frame = if may_begin { Frame::behind_titles(titles, line, &self.maker) } else { Frame::Lines };
+        if let SourceStructure::Unknown { titles } = self.frame {
+            let may_begin = stream == OutputStream::Only && self.last_ns.is_none() && titles <= TITLE_LINES_MAX;
+            self.frame = if may_begin { SourceStructure::after_titles(titles, line, &self.maker) } else { SourceStructure::Lines };
             // Excel specifies the delimiter on a separate line.
             let is_hint = matches!(text, [b's', b'e', b'p', b'=', _]);
-            if is_hint || matches!(self.frame, Frame::Table(_) | Frame::Array) {
+            if is_hint || matches!(self.frame, SourceStructure::Table(_) | SourceStructure::Array) {
                 return self.add_blank(stream, place);
             }
         }
         match &self.frame {
-            Frame::Table(table) if table.is_open_behind(line, false) => {
-                return self.hold(Part::new(line, Rest::Row, std::mem::take(outer)), stream, place);
+            SourceStructure::Table(table) if table.is_open_after(line, false) => {
+                return self.hold(PartialRecord::new(line, ContinuationKind::Row, std::mem::take(outer)), stream, place);
             }
-            Frame::Table(_) => return self.read_row(line, place),
-            Frame::Array if text == b"]" => return self.add_blank(stream, place),
+            SourceStructure::Table(_) => return self.read_row(line, place),
+            SourceStructure::Array if text == b"]" => return self.add_blank(stream, place),
             _ => {}
         }
         let (object, behind_time) = match text[0] {
             b'{' => (line, None),
-            b'0'..=b'9' => json_behind_time(line).map_or((&b""[..], None), |(object, timestamp_ns)| (object, Some(timestamp_ns))),
+            b'0'..=b'9' => json_after_timestamp(line).map_or((&b""[..], None), |(object, timestamp_ns)| (object, Some(timestamp_ns))),
             b'[' if text.starts_with(b"[{") && self.read_objects(text, outer, stream, place) => return,
             _ => (&b""[..], None),
         };
@@ -259,20 +259,20 @@ impl LineReader {
             // The first line of a multi-line object, unless it continues a text entry.
             let written_ns = outer.timestamp_ns;
             if text == b"{" && !self.held.open(stream, place.number).is_some_and(|item| item.takes(line, line, written_ns)) {
-                return self.hold(Part::new(line, Rest::Object, std::mem::take(outer)), stream, place);
+                return self.hold(PartialRecord::new(line, ContinuationKind::Object, std::mem::take(outer)), stream, place);
             }
         }
         self.read_text(line, outer, stream, place);
     }
 
     /// Parses a continuation line of a row or an object.
-    fn read_further(&mut self, mut part: Part, before: Place, line: &[u8], outer: &mut Outer, stream: Stream, place: Place) {
+    fn read_further(&mut self, mut part: PartialRecord, before: LineSpan, line: &[u8], outer: &mut LineEnvelope, stream: OutputStream, place: LineSpan) {
         let further = match &self.frame {
-            Frame::Table(table) if table.is_open_behind(line, true) => Further::Within,
-            Frame::Table(_) => Further::Last,
-            _ => Further::of_object(&part.text, line),
+            SourceStructure::Table(table) if table.is_open_after(line, true) => LineContinuation::Within,
+            SourceStructure::Table(_) => LineContinuation::Last,
+            _ => LineContinuation::of_object(&part.text, line),
         };
-        if further == Further::Foreign || part.bytes + line.len() >= LINE_BYTES_MAX {
+        if further == LineContinuation::Foreign || part.bytes + line.len() >= LINE_BYTES_MAX {
             // The record was never closed.
             self.read_part(part, stream, before);
             return self.read(line, outer, stream, place);
@@ -280,18 +280,18 @@ impl LineReader {
         part.add(b"\n");
         part.add(line);
         let place = before.and(&place);
-        if further == Further::Last { self.read_part(part, stream, place) } else { self.hold(part, stream, place) }
+        if further == LineContinuation::Last { self.read_part(part, stream, place) } else { self.hold(part, stream, place) }
     }
 
     /// Parses a JSON object. Returns whether the line is one.
-    fn read_json(&mut self, line: &[u8], outer: &mut Outer, stream: Stream, place: Place) -> bool {
+    fn read_json(&mut self, line: &[u8], outer: &mut LineEnvelope, stream: OutputStream, place: LineSpan) -> bool {
         // Objects copied out of an array often keep their trailing commas.
         let line = line.trim_ascii_end().strip_suffix(b",").unwrap_or(line);
         let mut outcome = json::entry_from_json(line, &self.maker, outer.timestamp_ns);
-        if matches!(&outcome, Err(refused) if refused.reason == RefusalReason::InvalidUtf8) {
+        if matches!(&outcome, Err(refused) if refused.reason == LineRejectionReason::InvalidUtf8) {
             outcome = json::entry_from_json(String::from_utf8_lossy(line).as_bytes(), &self.maker, outer.timestamp_ns);
         }
-        if matches!(&outcome, Err(refused) if refused.reason == RefusalReason::InvalidJson) {
+        if matches!(&outcome, Err(refused) if refused.reason == LineRejectionReason::InvalidJson) {
             return false;
         }
         self.add_record(outcome, outer, LineKind::Json, stream, place);
@@ -299,20 +299,20 @@ impl LineReader {
     }
 
     /// Adds the entry for a record, applying its envelope.
-    fn add_record(&mut self, mut outcome: Outcome, outer: &mut Outer, kind: LineKind, stream: Stream, place: Place) {
+    fn add_record(&mut self, mut outcome: EntryResult, outer: &mut LineEnvelope, kind: LineKind, stream: OutputStream, place: LineSpan) {
         if let Ok(made) = &mut outcome {
             self.read_raw(made, outer);
-            made.put_within(outer, kind);
+            made.apply_envelope(outer, kind);
         }
         self.add(outcome, None, stream, &place);
     }
 
     /// Extracts a missing timestamp or severity from a message that may be an application's entire log line.
-    fn read_raw(&self, made: &mut Made, outer: &Outer) {
+    fn read_raw(&self, made: &mut ParsedEntry, outer: &LineEnvelope) {
         if !made.notes.is_raw || made.notes.has_severity && made.entry.timestamp_ns.is_some() {
             return;
         }
-        let start = Start::of(&without_colours(&made.entry.body), self.detect_timestamps, &self.maker, outer);
+        let start = LineHeader::of(&without_colours(&made.entry.body), self.detect_timestamps, &self.maker, outer);
         if !made.notes.has_severity {
             made.entry.severity = start.severity.unwrap_or(made.entry.severity);
         }
@@ -322,7 +322,7 @@ impl LineReader {
     }
 
     /// Parses a line of several JSON objects. Returns whether the line is one.
-    fn read_objects(&mut self, line: &[u8], outer: &Outer, stream: Stream, place: Place) -> bool {
+    fn read_objects(&mut self, line: &[u8], outer: &LineEnvelope, stream: OutputStream, place: LineSpan) -> bool {
         let Some(objects) = json::objects_of_line(line) else { return false };
         let mut place = place;
         for object in objects {
@@ -333,40 +333,40 @@ impl LineReader {
         true
     }
 
-    fn read_row(&mut self, row: &[u8], place: Place) {
-        let Frame::Table(table) = &self.frame else { return };
+    fn read_row(&mut self, row: &[u8], place: LineSpan) {
+        let SourceStructure::Table(table) = &self.frame else { return };
         if table.is_blank(row) {
-            return self.add_blank(Stream::Only, place);
+            return self.add_blank(OutputStream::Only, place);
         }
         let outcome = table.entry(row, &self.maker);
-        self.add_record(outcome, &mut Outer::default(), LineKind::Csv, Stream::Only, place);
+        self.add_record(outcome, &mut LineEnvelope::default(), LineKind::Csv, OutputStream::Only, place);
     }
 
     /// Fast path for a line that is certainly text after a timestamp. Skips the other checks and produces the same entry as [`read`](Self::read).
-    fn read_dated(&mut self, line: &[u8], place: &Place) -> bool {
-        let Some((stamp, time_bytes)) = plainest_at_start(line, self.maker.reference_ns(None)) else { return false };
+    fn read_dated(&mut self, line: &[u8], place: &LineSpan) -> bool {
+        let Some((stamp, time_bytes)) = iso_timestamp_at_start(line, self.maker.reference_ns(None)) else { return false };
         // The timestamp may be followed by a container stream name, an object or a request.
         let is_text = matches!(line[time_bytes..], [b' ', behind, ..] if !matches!(behind, b's' | b'{' | b'"'));
         if !is_text || self.held.has_parts() {
             return false;
         }
         let severity = match severity::behind_time(line, time_bytes) {
-            None if Plain::of(line).is_some() => return false,
+            None if UncoloredPrefix::of(line).is_some() => return false,
             None => severity::of_plain(line, Some(time_bytes)),
             severity => severity,
         };
-        let start = Start { kind: LineKind::Dated, stamp: Some(stamp), severity };
+        let start = LineHeader { kind: LineKind::Dated, stamp: Some(stamp), severity };
         let mut outcome = self.maker.entry_of_body(line, stamp.ns(), severity, start.notes());
         if let Ok(made) = &mut outcome {
             made.kinds = [Some(start.kind), None];
         }
-        self.add(outcome, Some(Open::dated(severity.unwrap_or_default())), Stream::Only, place);
+        self.add(outcome, Some(OpenEntry::dated(severity.unwrap_or_default())), OutputStream::Only, place);
         true
     }
 
-    fn read_text(&mut self, line: &[u8], outer: &mut Outer, stream: Stream, place: Place) {
+    fn read_text(&mut self, line: &[u8], outer: &mut LineEnvelope, stream: OutputStream, place: LineSpan) {
         let plain = without_colours(line);
-        let start = Start::of(&plain, self.detect_timestamps, &self.maker, outer);
+        let start = LineHeader::of(&plain, self.detect_timestamps, &self.maker, outer);
         let (joins, written_ns) = (self.mode == Mode::Detect && self.detect_timestamps, outer.timestamp_ns);
         if joins
             && start.kind == LineKind::Text
@@ -375,17 +375,17 @@ impl LineReader {
         {
             return item.add_line(line, &place);
         }
-        self.is_dated = joins && start.kind == LineKind::Dated && stream == Stream::Only && matches!(self.frame, Frame::Lines);
+        self.is_dated = joins && start.kind == LineKind::Dated && stream == OutputStream::Only && matches!(self.frame, SourceStructure::Lines);
         let severity = start.severity.or_else(|| severity_of_trace(&plain));
         let mut outcome = self.maker.entry_of_body(line, start.timestamp_ns(outer), severity, start.notes());
         if let Ok(made) = &mut outcome {
-            made.put_within(outer, start.kind);
+            made.apply_envelope(outer, start.kind);
         }
-        let open = joins.then(|| Open::new(&plain, start.stamp.is_some(), severity.unwrap_or_default(), written_ns));
+        let open = joins.then(|| OpenEntry::new(&plain, start.stamp.is_some(), severity.unwrap_or_default(), written_ns));
         self.add(outcome, open, stream, &place);
     }
 
-    fn add(&mut self, mut outcome: Outcome, open: Option<Open>, stream: Stream, place: &Place) {
+    fn add(&mut self, mut outcome: EntryResult, open: Option<OpenEntry>, stream: OutputStream, place: &LineSpan) {
         if let Ok(made) = &mut outcome {
             made.take_time(self.last_ns);
             self.last_ns = made.entry.timestamp_ns.or(self.last_ns);
@@ -393,21 +393,21 @@ impl LineReader {
         self.held.push_entry(outcome, open, stream, place);
     }
 
-    fn add_blank(&mut self, stream: Stream, place: Place) {
+    fn add_blank(&mut self, stream: OutputStream, place: LineSpan) {
         match self.held.open(stream, place.number) {
             Some(item) => item.add_blank(&place),
             None => self.held.push_blank(stream, place),
         }
     }
 
-    fn hold(&mut self, part: Part, stream: Stream, place: Place) {
+    fn hold(&mut self, part: PartialRecord, stream: OutputStream, place: LineSpan) {
         self.held.push_part(part, stream, place);
     }
 }
 
-impl Frame {
-    fn behind_titles(titles: usize, line: &[u8], maker: &EntryMaker) -> Self {
-        match Table::of_header(line, maker) {
+impl SourceStructure {
+    fn after_titles(titles: usize, line: &[u8], maker: &EntryFactory) -> Self {
+        match CsvTable::of_header(line, maker) {
             Some(table) => Self::Table(table),
             None if titles == 0 && line.trim_ascii() == b"[" => Self::Array,
             None => Self::Unknown { titles: titles + 1 },
@@ -415,8 +415,8 @@ impl Frame {
     }
 }
 
-fn too_long(bytes: u64) -> Refused {
-    Refused { reason: RefusalReason::LineTooLong, detail: format!("{bytes} bytes exceed the limit of {LINE_BYTES_MAX}") }
+fn too_long(bytes: u64) -> RecordRejection {
+    RecordRejection { reason: LineRejectionReason::LineTooLong, detail: format!("{bytes} bytes exceed the limit of {LINE_BYTES_MAX}") }
 }
 
 #[cfg(test)]

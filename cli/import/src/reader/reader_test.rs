@@ -18,12 +18,12 @@ fn options() -> ImportOptions {
 /// The output of a source.
 pub(super) struct Read {
     pub(super) entries: Vec<Entry>,
-    refused: Vec<Refused>,
+    refused: Vec<RecordRejection>,
     kinds: Vec<LineKind>,
     lines: u64,
 }
 
-fn read_with(text: &[u8], options: &ImportOptions, facts: &SourceFacts) -> Read {
+fn read_with(text: &[u8], options: &ImportOptions, facts: &SourceMetadata) -> Read {
     let mut reader = LineReader::new(options.format.unwrap_or(Format::Text), options, facts);
     let mut lines = Lines::new(text);
     let mut ready = Vec::new();
@@ -35,7 +35,7 @@ fn read_with(text: &[u8], options: &ImportOptions, facts: &SourceFacts) -> Read 
     ready.extend(reader.steps());
     assert_eq!(reader.held_from(), None);
     let (mut read, mut bytes) = (Read { entries: Vec::new(), refused: Vec::new(), kinds: Vec::new(), lines: 0 }, 0);
-    for Step { outcome, place } in ready {
+    for ReadItem { outcome, place } in ready {
         match outcome {
             Some(Ok(made)) => {
                 read.kinds.extend(made.kinds.into_iter().flatten());
@@ -53,7 +53,7 @@ fn read_with(text: &[u8], options: &ImportOptions, facts: &SourceFacts) -> Read 
 }
 
 pub(super) fn read(text: &str) -> Read {
-    read_with(text.as_bytes(), &options(), &SourceFacts { path: None, reference_ns: Some(MINUTE_NS) })
+    read_with(text.as_bytes(), &options(), &SourceMetadata { path: None, reference_ns: Some(MINUTE_NS) })
 }
 
 /// Returns each entry's second within the test minute, its severity and its body.
@@ -259,7 +259,7 @@ fn the_objects_of_common_loggers_are_understood() {
         assert_eq!(entry.namespace, "shop", "{line}");
     }
     let kubernetes = r#"{"log":"ready\n","kubernetes":{"namespace_name":"bank","pod_name":"till-0","container_name":"app"}}"#;
-    let entry = &read_with(kubernetes.as_bytes(), &ImportOptions::default(), &SourceFacts::default()).entries[0];
+    let entry = &read_with(kubernetes.as_bytes(), &ImportOptions::default(), &SourceMetadata::default()).entries[0];
     assert_eq!((entry.namespace.as_str(), entry.pod.as_str(), entry.container.as_str(), &entry.body[..]), ("bank", "till-0", "app", &b"ready"[..]));
 }
 
@@ -294,11 +294,11 @@ fn a_mapping_wins_over_habits() {
     let mut options = options();
     options.mapping = Mapping::from_text("body = \"what\"\ntimestamp = \"when\"").unwrap();
     let line = br#"{"what":"paid","message":"m","when":1772424125,"time":1772424126,"level":"warn"}"#;
-    let entry = &read_with(line, &options, &SourceFacts::default()).entries[0];
+    let entry = &read_with(line, &options, &SourceMetadata::default()).entries[0];
     assert_eq!((&entry.body[..], entry.timestamp_ns, entry.severity), (&b"paid"[..], Some(MINUTE_NS + 5 * SECOND_NS), Severity::WARN));
     assert_eq!(entry.attributes.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>(), ["message", "time"]);
-    let refused = read_with(br#"{"message":"m"}"#, &options, &SourceFacts::default()).refused;
-    assert_eq!(refused[0].reason, RefusalReason::BodyMissing);
+    let refused = read_with(br#"{"message":"m"}"#, &options, &SourceMetadata::default()).refused;
+    assert_eq!(refused[0].reason, LineRejectionReason::BodyMissing);
 }
 
 #[test]
@@ -371,7 +371,7 @@ fn kinds_of_text_give_their_time_and_severity() {
 #[test]
 fn the_folders_of_a_node_give_the_tags_unless_the_options_do() {
     let path = PathBuf::from("/var/log/pods/bank_till-7d4b9c6f5d-x2x4z_8f0c3f1e-5f0a-4a3c-9b0e-2d7c6a1b4e5f/app/0.log");
-    let facts = SourceFacts { path: Some(path), reference_ns: None };
+    let facts = SourceMetadata { path: Some(path), reference_ns: None };
     let tags = |options: &ImportOptions| {
         let entry = read_with(b"2026-03-02T04:02:01Z stdout F ready\n", options, &facts).entries.remove(0);
         [entry.namespace, entry.deployment, entry.pod, entry.container]
@@ -384,11 +384,11 @@ fn the_folders_of_a_node_give_the_tags_unless_the_options_do() {
 #[test]
 fn an_asked_for_format_is_kept_to() {
     let text = "2026-03-02T04:02:01Z stdout F ready\n\tat x\n \n{\"msg\":\"a\"}\n";
-    let as_text = read_with(text.as_bytes(), &ImportOptions { format: Some(Format::Text), ..options() }, &SourceFacts::default());
+    let as_text = read_with(text.as_bytes(), &ImportOptions { format: Some(Format::Text), ..options() }, &SourceMetadata::default());
     assert_eq!(as_text.entries.iter().map(|entry| &entry.body[..]).collect::<Vec<_>>(), text.lines().map(str::as_bytes).collect::<Vec<_>>());
-    let as_json = read_with(text.as_bytes(), &ImportOptions { format: Some(Format::Ndjson), ..options() }, &SourceFacts::default());
+    let as_json = read_with(text.as_bytes(), &ImportOptions { format: Some(Format::Ndjson), ..options() }, &SourceMetadata::default());
     assert_eq!((as_json.entries.len(), as_json.refused.len()), (1, 2));
-    let undated = read_with(b"2026-03-02T04:02:01Z a\nb\n", &ImportOptions { detect_timestamps: false, ..options() }, &SourceFacts::default());
+    let undated = read_with(b"2026-03-02T04:02:01Z a\nb\n", &ImportOptions { detect_timestamps: false, ..options() }, &SourceMetadata::default());
     assert_eq!(undated.entries.iter().map(|entry| entry.timestamp_ns).collect::<Vec<_>>(), [None, None]);
 }
 
@@ -433,7 +433,7 @@ proptest! {
     #[test]
     fn no_bytes_make_it_panic_or_lose_a_line(text in proptest::collection::vec(any::<u8>(), 1..400)) {
         prop_assume!(!text.starts_with(b"\xef\xbb\xbf"));
-        let Read { lines, .. } = read_with(&text, &options(), &SourceFacts::default());
+        let Read { lines, .. } = read_with(&text, &options(), &SourceMetadata::default());
         prop_assert_eq!(lines as usize, text.split_inclusive(|byte| *byte == b'\n').count());
     }
 
@@ -446,7 +446,7 @@ proptest! {
     #[test]
     fn what_is_not_looked_for_behind_a_line_with_a_time_is_not_there(text in any_log()) {
         let read = |looks_for_all: bool| {
-            let mut reader = LineReader::new(Format::Text, &options(), &SourceFacts { path: None, reference_ns: Some(MINUTE_NS) });
+            let mut reader = LineReader::new(Format::Text, &options(), &SourceMetadata { path: None, reference_ns: Some(MINUTE_NS) });
             let (mut lines, mut steps) = (Lines::new(text.as_bytes()), Vec::new());
             while let Some((line, place)) = lines.next().unwrap() {
                 reader.is_dated &= !looks_for_all;
@@ -455,7 +455,7 @@ proptest! {
             }
             reader.finish();
             steps.extend(reader.steps());
-            let seen = |Step { outcome, place }| (outcome.map(|made| made.map(|made| (made.entry, made.bytes, made.notes, made.kinds))), place);
+            let seen = |ReadItem { outcome, place }| (outcome.map(|made| made.map(|made| (made.entry, made.bytes, made.notes, made.kinds))), place);
             steps.into_iter().map(seen).collect::<Vec<_>>()
         };
         prop_assert_eq!(read(false), read(true));
@@ -463,7 +463,7 @@ proptest! {
 
     #[test]
     fn what_is_held_back_is_just_what_was_not_given(text in any_log()) {
-        let mut reader = LineReader::new(Format::Text, &options(), &SourceFacts::default());
+        let mut reader = LineReader::new(Format::Text, &options(), &SourceMetadata::default());
         let mut lines = Lines::new(text.as_bytes());
         let mut given = 0;
         while let Some((line, place)) = lines.next().unwrap() {

@@ -1,12 +1,12 @@
 //! CSV tables as exported by spreadsheets and consoles: a header, then one record per row. Source: RFC 4180. Semicolons and tabs are accepted
 //! too, because spreadsheets use them in locales with a decimal comma.
 
-use crate::entry::{EntryMaker, Given, Outcome, Record};
+use crate::entry::{EntryFactory, SourceValue, EntryResult, RecordText};
 use crate::mapping::Field;
 use std::borrow::Cow;
 
 /// The header of a table.
-pub(super) struct Table {
+pub(super) struct CsvTable {
     delimiter: char,
     /// Whether a space follows each delimiter, as in hand-written tables. It is not part of the cell.
     is_spaced: bool,
@@ -15,9 +15,9 @@ pub(super) struct Table {
     message: usize,
 }
 
-impl Table {
+impl CsvTable {
     /// Parses a header line. A header contains only names, one of which must be a timestamp column.
-    pub(super) fn of_header(line: &[u8], maker: &EntryMaker) -> Option<Self> {
+    pub(super) fn of_header(line: &[u8], maker: &EntryFactory) -> Option<Self> {
         let line = str::from_utf8(line).ok()?;
         [(',', false), (';', false), ('\t', false), (',', true), (';', true)].into_iter().find_map(|(delimiter, is_spaced)| {
             let mut names: Vec<String> = cells(line, delimiter, is_spaced).iter().map(|name| name.trim_end().to_owned()).collect();
@@ -38,7 +38,7 @@ impl Table {
     }
 
     /// Returns whether a quoted cell is still open at the end of this line.
-    pub(super) fn is_open_behind(&self, line: &[u8], mut is_quoted: bool) -> bool {
+    pub(super) fn is_open_after(&self, line: &[u8], mut is_quoted: bool) -> bool {
         let mut begins_cell = true;
         let mut bytes = line.iter().peekable();
         while let Some(&byte) = bytes.next() {
@@ -58,20 +58,20 @@ impl Table {
     }
 
     /// Builds an entry from a record.
-    pub(super) fn entry(&self, record: &[u8], maker: &EntryMaker) -> Outcome {
+    pub(super) fn entry(&self, record: &[u8], maker: &EntryFactory) -> EntryResult {
         let record = String::from_utf8_lossy(record);
         let mut gather = maker.gather(None);
         for (name, cell) in self.names.iter().zip(self.columns(&record)) {
             if cell.is_empty() {
                 continue;
             }
-            let value = Given::Text(cell);
+            let value = SourceValue::Text(cell);
             match gather.slot(name) {
                 Some(slot) => gather.fill(slot, name, value),
                 None => gather.attribute(name, &value)?,
             }
         }
-        gather.finish(Record::Row(&record))
+        gather.finish(RecordText::Row(&record))
     }
 
     /// Returns one cell per column. Surplus cells are assumed to come from an unquoted message that contains delimiters.

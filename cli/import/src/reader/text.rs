@@ -1,25 +1,25 @@
 //! Extracts the timestamp and level from a plain text line. The body remains the line, byte for byte.
 
-use crate::entry::{EntryMaker, Given, Notes, Outer, is_near};
+use crate::entry::{EntryFactory, SourceValue, ParseNotes, LineEnvelope, is_near};
 use crate::kind::LineKind;
 use siltstone_core::Severity;
-use siltstone_line::plain::Plain;
+use siltstone_line::plain::UncoloredPrefix;
 use siltstone_line::severity::{self, is_only_a_level};
-use siltstone_line::timestamp::{Stamp, plainest_at_start, timestamp_at_start};
+use siltstone_line::timestamp::{ParsedTimestamp, iso_timestamp_at_start, timestamp_at_start};
 use std::borrow::Cow;
 
 /// The format, timestamp and severity detected at the start of a line.
-pub(super) struct Start {
+pub(super) struct LineHeader {
     pub(super) kind: LineKind,
-    pub(super) stamp: Option<Stamp>,
+    pub(super) stamp: Option<ParsedTimestamp>,
     pub(super) severity: Option<Severity>,
 }
 
-impl Start {
+impl LineHeader {
     /// Parses the start of a line without colors. `outer` is its envelope.
-    pub(super) fn of(line: &[u8], detect_timestamps: bool, maker: &EntryMaker, outer: &Outer) -> Self {
+    pub(super) fn of(line: &[u8], detect_timestamps: bool, maker: &EntryFactory, outer: &LineEnvelope) -> Self {
         let reference_ns = maker.reference_ns(outer.timestamp_ns);
-        let plainest = if detect_timestamps { plainest_at_start(line, reference_ns) } else { None };
+        let plainest = if detect_timestamps { iso_timestamp_at_start(line, reference_ns) } else { None };
         // Structured fields start with a name or a bracket.
         if detect_timestamps
             && plainest.is_none()
@@ -36,12 +36,12 @@ impl Start {
     }
 
     /// Parses a line that consists only of fields. Objects that reach this point are bodies of other records, or not strict JSON.
-    fn of_fields(line: &[u8], maker: &EntryMaker, outer: &Outer) -> Option<Self> {
+    fn of_fields(line: &[u8], maker: &EntryFactory, outer: &LineEnvelope) -> Option<Self> {
         let (kind, (stamp, severity)) = if siltstone_line::is_logfmt(line) {
-            let pairs = siltstone_line::logfmt(line).map(|pair| (Cow::Borrowed(pair.key), Given::Text(pair.value)));
+            let pairs = siltstone_line::logfmt(line).map(|pair| (Cow::Borrowed(pair.key), SourceValue::Text(pair.value)));
             (LineKind::Logfmt, maker.time_and_severity(pairs, outer))
         } else if line.starts_with(b"{") && siltstone_line::object_in(line).is_some() {
-            let fields = siltstone_line::fields(line).into_iter().map(|(name, value)| (Cow::Owned(name), Given::from(value)));
+            let fields = siltstone_line::fields(line).into_iter().map(|(name, value)| (Cow::Owned(name), SourceValue::from(value)));
             (LineKind::Json, maker.time_and_severity(fields, outer))
         } else {
             return None;
@@ -50,14 +50,14 @@ impl Start {
     }
 
     /// Returns the timestamp, unless it is far from the write time, which means that it lacks its zone.
-    pub(super) fn timestamp_ns(&self, outer: &Outer) -> Option<i64> {
-        let ns = self.stamp.and_then(Stamp::ns)?;
+    pub(super) fn timestamp_ns(&self, outer: &LineEnvelope) -> Option<i64> {
+        let ns = self.stamp.and_then(ParsedTimestamp::ns)?;
         outer.timestamp_ns.is_none_or(|written_ns| is_near(ns, written_ns)).then_some(ns)
     }
 
-    pub(super) fn notes(&self) -> Notes {
+    pub(super) fn notes(&self) -> ParseNotes {
         let timestamp_unreadable = self.stamp.is_some_and(|stamp| stamp.ns().is_none());
-        Notes { timestamp_unreadable, zone_unknown: self.stamp == Some(Stamp::UnknownZone), ..Notes::default() }
+        ParseNotes { timestamp_unreadable, zone_unknown: self.stamp == Some(ParsedTimestamp::UnknownZone), ..ParseNotes::default() }
     }
 }
 
@@ -78,7 +78,7 @@ fn kind_of(line: &[u8], is_dated: bool, behind_time: &[u8]) -> LineKind {
 
 /// Strips color codes. For a colored line, only the start is returned, which is where timestamps and levels appear.
 pub(super) fn without_colours(line: &[u8]) -> Cow<'_, [u8]> {
-    Plain::of(line).map_or(Cow::Borrowed(line), |plain| Cow::Owned(plain.bytes().to_vec()))
+    UncoloredPrefix::of(line).map_or(Cow::Borrowed(line), |plain| Cow::Owned(plain.bytes().to_vec()))
 }
 
 /// Returns the leading level of an undated line, and whether it is in logger style (`ERROR `, `[warn]`) rather than message style (`Error: `).

@@ -5,25 +5,25 @@ use crate::limits::LINE_BYTES_MAX;
 use siltstone_core::Severity;
 
 /// An application writes the lines of an entry together. A line that the runtime received this much later starts another entry.
-const AT_ONCE_NS: u64 = 500_000_000;
+const LINE_GAP_NS_MAX: u64 = 500_000_000;
 
 /// Beyond this many lines, an entry accepts only stack frames. Longer text is unlikely to come from a single log call.
 const LINES_MAX: u64 = 500;
 
 /// An entry that may get more lines.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Open {
+pub(super) struct OpenEntry {
     /// Whether it started with a timestamp.
     is_dated: bool,
     severity: Severity,
-    trace: Trace,
+    trace: StackTraceState,
     /// When its last line was written, if the runtime recorded that.
     written_ns: Option<i64>,
 }
 
 /// The kind of stack trace seen so far, and its parser state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Trace {
+enum StackTraceState {
     None,
     /// Java, JavaScript, .NET, Ruby and similar: frames are indented.
     Indented,
@@ -37,19 +37,19 @@ enum Trace {
     Rust,
 }
 
-impl Open {
+impl OpenEntry {
     pub(super) fn new(line: &[u8], is_dated: bool, severity: Severity, written_ns: Option<i64>) -> Self {
-        let trace = match Trace::of_first_line(line) {
+        let trace = match StackTraceState::of_first_line(line) {
             Some((trace, _)) => trace,
-            None if is_category(line) => Trace::Indented,
-            None => Trace::None,
+            None if is_category(line) => StackTraceState::Indented,
+            None => StackTraceState::None,
         };
         Self { is_dated, severity, trace, written_ns }
     }
 
     /// Returns the state for a line that starts with a timestamp, and therefore not with a trace.
     pub(super) const fn dated(severity: Severity) -> Self {
-        Self { is_dated: true, severity, trace: Trace::None, written_ns: None }
+        Self { is_dated: true, severity, trace: StackTraceState::None, written_ns: None }
     }
 
     /// Returns whether an undated line continues the entry. `lines` is the entry's line count; `bytes` is its size including this line.
@@ -62,7 +62,7 @@ impl Open {
             return true;
         }
         let is_frame = self.trace.goes_on(line);
-        let is_at_once = self.written_ns.zip(written_ns).is_none_or(|(before, now)| now.abs_diff(before) < AT_ONCE_NS);
+        let is_at_once = self.written_ns.zip(written_ns).is_none_or(|(before, now)| now.abs_diff(before) < LINE_GAP_NS_MAX);
         let may_follow = self.is_dated && is_at_once && lines < LINES_MAX;
         let is_taken = is_frame || (may_follow && (line[0].is_ascii_whitespace() || !self.is_ended_by(line)));
         if is_taken {
@@ -80,27 +80,27 @@ impl Open {
         let is_trouble = |severity| severity >= Severity::ERROR && (Severity::TRACE..Severity::WARN).contains(&self.severity);
         match level_at_start(line) {
             Some((severity, is_of_logger)) => is_of_logger || is_trouble(severity),
-            None => Trace::of_first_line(line).is_some_and(|(_, severity)| is_trouble(severity)),
+            None => StackTraceState::of_first_line(line).is_some_and(|(_, severity)| is_trouble(severity)),
         }
     }
 }
 
 /// Returns the severity of an uncaught error from the first line of its trace.
 pub(super) fn severity_of_trace(line: &[u8]) -> Option<Severity> {
-    Trace::of_first_line(line).map(|(_, severity)| severity)
+    StackTraceState::of_first_line(line).map(|(_, severity)| severity)
 }
 
-impl Trace {
+impl StackTraceState {
     fn of_first_line(line: &[u8]) -> Option<(Self, Severity)> {
-        const BEGINNINGS: [(&[u8], Trace, Severity); 8] = [
-            (b"Traceback (most recent call last)", Trace::Python, Severity::ERROR),
-            (b"panic: ", Trace::Go, Severity::FATAL),
-            (b"fatal error: ", Trace::Go, Severity::FATAL),
-            (b"SIGSEGV: ", Trace::Go, Severity::FATAL),
-            (b"Exception in thread ", Trace::Indented, Severity::ERROR),
-            (b"Unhandled ", Trace::Indented, Severity::ERROR),
-            (b"Uncaught ", Trace::Indented, Severity::ERROR),
-            (b"thread '", Trace::Rust, Severity::ERROR),
+        const BEGINNINGS: [(&[u8], StackTraceState, Severity); 8] = [
+            (b"Traceback (most recent call last)", StackTraceState::Python, Severity::ERROR),
+            (b"panic: ", StackTraceState::Go, Severity::FATAL),
+            (b"fatal error: ", StackTraceState::Go, Severity::FATAL),
+            (b"SIGSEGV: ", StackTraceState::Go, Severity::FATAL),
+            (b"Exception in thread ", StackTraceState::Indented, Severity::ERROR),
+            (b"Unhandled ", StackTraceState::Indented, Severity::ERROR),
+            (b"Uncaught ", StackTraceState::Indented, Severity::ERROR),
+            (b"thread '", StackTraceState::Rust, Severity::ERROR),
         ];
         // Most lines start with the digits of a timestamp.
         line.first().filter(|first| first.is_ascii_alphabetic())?;

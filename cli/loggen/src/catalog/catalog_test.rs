@@ -1,8 +1,8 @@
 use super::*;
 use std::collections::HashSet;
 
-fn all_sections() -> Vec<Sections> {
-    services().iter().map(|service| Sections::read(service.messages).unwrap_or_else(|what| panic!("{}: {what}", service.name))).collect()
+fn all_sections() -> Vec<WorkloadMessages> {
+    services().iter().map(|service| WorkloadMessages::read(service.messages).unwrap_or_else(|what| panic!("{}: {what}", service.name))).collect()
 }
 
 const REQUEST_SECTIONS: [Section; 2] = [Section::Request, Section::Failed];

@@ -16,7 +16,7 @@ pub(crate) struct IncidentSpec {
     /// Lines at fixed times.
     pub(crate) script: Vec<Script>,
     /// The effect on requests.
-    pub(crate) damage: Option<Damage>,
+    pub(crate) damage: Option<RequestImpact>,
     /// The workloads and phrases unique to this incident, in order of appearance.
     pub(crate) evidence: Vec<(ServiceId, &'static str)>,
 }
@@ -54,7 +54,7 @@ pub(crate) enum ScriptLines {
 
 /// The effect on requests that pass through one of the workloads.
 #[derive(Clone, Debug)]
-pub(crate) struct Damage {
+pub(crate) struct RequestImpact {
     pub(crate) services: Vec<ServiceId>,
     pub(crate) failed_permille: u32,
     pub(crate) status: u16,
@@ -69,9 +69,9 @@ fn script(at_permille: u64, (namespace, name): (&str, &str), lines: ScriptLines)
     Script { at_permille, service: service_id(namespace, name), lines }
 }
 
-fn damage(services: &[(&str, &str)], failed_permille: u32, status: u16, latency_ms: u64) -> Option<Damage> {
+fn damage(services: &[(&str, &str)], failed_permille: u32, status: u16, latency_ms: u64) -> Option<RequestImpact> {
     let services = services.iter().map(|(namespace, name)| service_id(namespace, name)).collect();
-    Some(Damage { services, failed_permille, status, latency_ms })
+    Some(RequestImpact { services, failed_permille, status, latency_ms })
 }
 
 fn evidence(evidence: &[(&str, &str, &'static str)]) -> Vec<(ServiceId, &'static str)> {

@@ -77,13 +77,13 @@ const SECTIONS: usize = Section::Evicted as usize + 1;
 
 /// The messages of one workload.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Sections {
+pub(crate) struct WorkloadMessages {
     messages: Vec<Message>,
     /// For each section, the cumulative weights and message indexes.
     weights: [Vec<(u64, usize)>; SECTIONS],
 }
 
-impl Sections {
+impl WorkloadMessages {
     /// Parses message files.
     ///
     /// # Errors

@@ -6,9 +6,9 @@ mod requests;
 mod services;
 
 pub(crate) use incidents::{IncidentSpec, ScriptLines, incidents};
-pub(crate) use messages::{Section, Sections};
+pub(crate) use messages::{Section, WorkloadMessages};
 pub(crate) use requests::{RequestSpec, requests};
-pub(crate) use services::{Kind, NODES, ServiceSpec, services};
+pub(crate) use services::{WorkloadKind, NODES, ServiceSpec, services};
 
 /// An index into [`services()`].
 pub(crate) type ServiceId = usize;

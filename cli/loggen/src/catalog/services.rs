@@ -2,7 +2,7 @@
 
 /// The controller kind of a workload, which determines its pod names.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Kind {
+pub(crate) enum WorkloadKind {
     /// `cart-7d9f8c6b5-x2x4z`: rolled out occasionally.
     Deployment,
     /// `postgres-0`
@@ -17,7 +17,7 @@ pub(crate) struct ServiceSpec {
     pub(crate) namespace: &'static str,
     pub(crate) name: &'static str,
     pub(crate) container: &'static str,
-    pub(crate) kind: Kind,
+    pub(crate) kind: WorkloadKind,
     pub(crate) replicas: usize,
     /// The workload's relative share of housekeeping lines.
     pub(crate) weight: u64,
@@ -42,13 +42,13 @@ const fn app(
     version: (u32, u32),
     messages: &'static [&'static str],
 ) -> ServiceSpec {
-    ServiceSpec { namespace, name, container: "server", kind: Kind::Deployment, replicas, weight, version, is_instrumented: true, messages }
+    ServiceSpec { namespace, name, container: "server", kind: WorkloadKind::Deployment, replicas, weight, version, is_instrumented: true, messages }
 }
 
 /// Third-party software.
 const fn infra(
     (namespace, name, container): (&'static str, &'static str, &'static str),
-    kind: Kind,
+    kind: WorkloadKind,
     replicas: usize,
     weight: u64,
     version: (u32, u32),
@@ -62,7 +62,7 @@ pub(crate) const NODES: usize = 12;
 
 /// Returns all workloads. Weights follow Zipf's law, both within and across namespaces.
 pub(crate) fn services() -> &'static [ServiceSpec] {
-    use Kind::{DaemonSet, Deployment, StatefulSet};
+    use WorkloadKind::{DaemonSet, Deployment, StatefulSet};
     const SERVICES: &[ServiceSpec] = &[
         infra(("shop", "ingress-nginx", "controller"), Deployment, 4, 2_400, (1, 12), messages!("shop/ingress-nginx")),
         app("shop", "frontend", 6, 500, (7, 14), messages!("shop/frontend")),

@@ -3,14 +3,14 @@
 use super::words::{AGENTS, BOTS, COUNTRIES, COUPONS, CURRENCIES, FIRST_NAMES, LAST_NAMES, MAIL_HOSTS, REFERERS, TOPICS};
 use super::{Entity, Part, PlaceSlot, RequestSlot, Slot, Template};
 use crate::rng::{Rng, mix};
-use crate::stamp::{Stamper, TimeFormat, push_number};
+use crate::stamp::{TimestampFormatter, TimeFormat, push_number};
 
 /// The alphabet of Kubernetes' generated names: no vowels and no look-alike characters.
 pub(crate) const NAME_ALPHABET: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
 
 /// A pod and where it runs.
 #[derive(Clone, Debug)]
-pub(crate) struct Place {
+pub(crate) struct PodInfo {
     pub(crate) pod: String,
     /// The pod name without its final suffix.
     pub(crate) replica_set: String,
@@ -32,7 +32,7 @@ pub(crate) struct Request<'a> {
 
 /// Values that are constant for a run.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Facts {
+pub(crate) struct RunConstants {
     pub(crate) bad_node: String,
     pub(crate) certificate_end_us: i64,
     pub(crate) certificate_new_us: i64,
@@ -40,21 +40,21 @@ pub(crate) struct Facts {
 
 /// All inputs for rendering a line.
 #[derive(Clone, Debug)]
-pub(crate) struct Scene<'a> {
+pub(crate) struct RenderContext<'a> {
     pub(crate) time_us: i64,
     /// The seed for entities, shared by all lines of one request.
     pub(crate) seed: u64,
     /// The generator for all other values.
     pub(crate) noise: Rng,
-    pub(crate) place: &'a Place,
-    pub(crate) subject: &'a Place,
+    pub(crate) place: &'a PodInfo,
+    pub(crate) subject: &'a PodInfo,
     pub(crate) request: Option<Request<'a>>,
-    pub(crate) facts: &'a Facts,
+    pub(crate) facts: &'a RunConstants,
 }
 
 impl Template {
     /// Appends the message.
-    pub(crate) fn render(&self, out: &mut String, scene: &mut Scene<'_>, stamper: &mut Stamper) {
+    pub(crate) fn render(&self, out: &mut String, scene: &mut RenderContext<'_>, stamper: &mut TimestampFormatter) {
         for part in &self.parts {
             match part {
                 Part::Text(text) => out.push_str(text),
@@ -64,8 +64,8 @@ impl Template {
     }
 }
 
-impl Scene<'_> {
-    fn fill(&mut self, out: &mut String, slot: &Slot, stamper: &mut Stamper) {
+impl RenderContext<'_> {
+    fn fill(&mut self, out: &mut String, slot: &Slot, stamper: &mut TimestampFormatter) {
         match slot {
             Slot::Time(format) => stamper.write(out, *format, self.time_us, self.seed % 1_000),
             Slot::Entity(entity) => push_entity(out, *entity, self.seed),
@@ -103,7 +103,7 @@ impl Scene<'_> {
         }
     }
 
-    fn request_slot(&mut self, out: &mut String, slot: RequestSlot, stamper: &mut Stamper) {
+    fn request_slot(&mut self, out: &mut String, slot: RequestSlot, stamper: &mut TimestampFormatter) {
         // The catalog allows these slots only in request lines.
         let Some(request) = self.request else { return };
         match slot {
@@ -205,7 +205,7 @@ fn push_person(out: &mut String, user: u64, separator: &str) {
     push_number(out, user % 100, 0);
 }
 
-fn push_place(out: &mut String, slot: PlaceSlot, place: &Place) {
+fn push_place(out: &mut String, slot: PlaceSlot, place: &PodInfo) {
     match slot {
         PlaceSlot::Pod => out.push_str(&place.pod),
         PlaceSlot::Node => out.push_str(&place.node),

@@ -1,10 +1,10 @@
-use super::render::{Facts, Place, Request, Scene};
+use super::render::{RunConstants, PodInfo, Request, RenderContext};
 use super::*;
 use crate::rng::Rng;
-use crate::stamp::Stamper;
+use crate::stamp::TimestampFormatter;
 
-fn place() -> Place {
-    Place {
+fn place() -> PodInfo {
+    PodInfo {
         pod: "cart-7d9f8c6b5-x2x4z".to_owned(),
         replica_set: "cart-7d9f8c6b5".to_owned(),
         node: "worker-a-01".to_owned(),
@@ -17,12 +17,12 @@ fn place() -> Place {
 
 fn render(text: &'static str, seed: u64, noise: u64) -> String {
     let place = place();
-    let facts = Facts { bad_node: "worker-c-02".to_owned(), certificate_end_us: 0, certificate_new_us: 86_400_000_000 };
+    let facts = RunConstants { bad_node: "worker-c-02".to_owned(), certificate_end_us: 0, certificate_new_us: 86_400_000_000 };
     let route = Template::parse("/products/<sku>").expect("a template");
     let request = Some(Request { method: "GET", route: &route, status: 200, latency_ms: 1_042 });
-    let mut scene = Scene { time_us: 0, seed, noise: Rng::new(noise), place: &place, subject: &place, request, facts: &facts };
+    let mut scene = RenderContext { time_us: 0, seed, noise: Rng::new(noise), place: &place, subject: &place, request, facts: &facts };
     let mut out = String::new();
-    Template::parse(text).expect("a template").render(&mut out, &mut scene, &mut Stamper::new());
+    Template::parse(text).expect("a template").render(&mut out, &mut scene, &mut TimestampFormatter::new());
     out
 }
 

@@ -9,13 +9,13 @@ use siltstone_proto::v1::CostRow;
 const PRODUCT: &str = "Siltstone";
 
 /// An incrementally written export. Both methods return the next bytes of the file.
-pub(super) trait Export {
+pub(super) trait CostExport {
     fn add(&mut self, rows: &[CostRow]) -> Result<Vec<u8>, Failure>;
     fn finish(self: Box<Self>) -> Result<Vec<u8>, Failure>;
 }
 
 /// A column value. All values in a column have the same variant.
-pub(super) enum Cell {
+pub(super) enum FocusValue {
     /// An empty string is written as null.
     Text(String),
     Money(Micros),
@@ -24,8 +24,8 @@ pub(super) enum Cell {
 }
 
 /// Returns the column names and values of a row.
-pub(super) fn cells(row: &CostRow, account: &str) -> Vec<(&'static str, Cell)> {
-    let (text, cost, month) = (|text: &str| Cell::Text(text.to_owned()), || Cell::Money(Micros(row.cost_micros)), Period::month_of(row.hour_ms));
+pub(super) fn cells(row: &CostRow, account: &str) -> Vec<(&'static str, FocusValue)> {
+    let (text, cost, month) = (|text: &str| FocusValue::Text(text.to_owned()), || FocusValue::Money(Micros(row.cost_micros)), Period::month_of(row.hour_ms));
     let (service, category, subcategory, unit) = match row.resource.as_str() {
         name if name == Resource::Pods.as_str() => ("Siltstone pods", "Compute", "Containers", "Hours"),
         name if name == Resource::StoredBytes.as_str() => ("Siltstone object store", "Storage", "Object Storage", "GiB-Hours"),
@@ -37,26 +37,26 @@ pub(super) fn cells(row: &CostRow, account: &str) -> Vec<(&'static str, Cell)> {
         ("BillingAccountId", text(account)),
         ("BillingAccountName", text(account)),
         ("BillingCurrency", text("USD")),
-        ("BillingPeriodEnd", Cell::TimeMs(month.end_ms)),
-        ("BillingPeriodStart", Cell::TimeMs(month.start_ms)),
+        ("BillingPeriodEnd", FocusValue::TimeMs(month.end_ms)),
+        ("BillingPeriodStart", FocusValue::TimeMs(month.start_ms)),
         ("ChargeCategory", text("Usage")),
         ("ChargeClass", text("")),
-        ("ChargeDescription", Cell::Text(format!("{} of pool {}: {}", row.resource.replace('_', " "), row.pool, row.kind))),
+        ("ChargeDescription", FocusValue::Text(format!("{} of pool {}: {}", row.resource.replace('_', " "), row.pool, row.kind))),
         ("ChargeFrequency", text("Usage-Based")),
-        ("ChargePeriodEnd", Cell::TimeMs(row.hour_ms.saturating_add(HOUR_MS))),
-        ("ChargePeriodStart", Cell::TimeMs(row.hour_ms)),
-        ("ConsumedQuantity", Cell::Quantity(row.quantity)),
+        ("ChargePeriodEnd", FocusValue::TimeMs(row.hour_ms.saturating_add(HOUR_MS))),
+        ("ChargePeriodStart", FocusValue::TimeMs(row.hour_ms)),
+        ("ConsumedQuantity", FocusValue::Quantity(row.quantity)),
         ("ConsumedUnit", text(unit)),
         ("ContractedCost", cost()),
         ("EffectiveCost", cost()),
         ("InvoiceId", text("")),
         ("InvoiceIssuerName", text(PRODUCT)),
         ("ListCost", cost()),
-        ("PricingQuantity", Cell::Quantity(row.quantity)),
+        ("PricingQuantity", FocusValue::Quantity(row.quantity)),
         ("PricingUnit", text(unit)),
         ("ProviderName", text(PRODUCT)),
         ("PublisherName", text(PRODUCT)),
-        ("ResourceId", Cell::Text(format!("{account}/{}", row.pool))),
+        ("ResourceId", FocusValue::Text(format!("{account}/{}", row.pool))),
         ("ResourceName", text(&row.pool)),
         ("ResourceType", text("Pool")),
         ("ServiceCategory", text(category)),
@@ -64,7 +64,7 @@ pub(super) fn cells(row: &CostRow, account: &str) -> Vec<(&'static str, Cell)> {
         ("ServiceSubcategory", text(subcategory)),
         ("SubAccountId", text(&row.namespace)),
         ("SubAccountName", text(&row.namespace)),
-        ("Tags", Cell::Text(tags.to_string())),
+        ("Tags", FocusValue::Text(tags.to_string())),
         ("x_Kind", text(&row.kind)),
         ("x_Resource", text(&row.resource)),
         ("x_Team", text(&row.team)),
@@ -72,7 +72,7 @@ pub(super) fn cells(row: &CostRow, account: &str) -> Vec<(&'static str, Cell)> {
 }
 
 /// Returns the column names, each with a sample value of its type.
-pub(super) fn columns() -> Vec<(&'static str, Cell)> {
+pub(super) fn columns() -> Vec<(&'static str, FocusValue)> {
     cells(&CostRow::default(), "")
 }
 
@@ -88,14 +88,14 @@ impl Csv {
     }
 }
 
-impl Export for Csv {
+impl CostExport for Csv {
     fn add(&mut self, rows: &[CostRow]) -> Result<Vec<u8>, Failure> {
-        let field = |(_, cell): (_, Cell)| match cell {
-            Cell::Text(text) if text.contains([',', '"', '\n', '\r']) => format!("\"{}\"", text.replace('"', "\"\"")),
-            Cell::Text(text) => text,
-            Cell::Money(micros) => micros.to_string(),
-            Cell::Quantity(quantity) => format!("{quantity:.12}"),
-            Cell::TimeMs(time_ms) => hour_text(time_ms),
+        let field = |(_, cell): (_, FocusValue)| match cell {
+            FocusValue::Text(text) if text.contains([',', '"', '\n', '\r']) => format!("\"{}\"", text.replace('"', "\"\"")),
+            FocusValue::Text(text) => text,
+            FocusValue::Money(micros) => micros.to_string(),
+            FocusValue::Quantity(quantity) => format!("{quantity:.12}"),
+            FocusValue::TimeMs(time_ms) => hour_text(time_ms),
         };
         self.unwritten.extend(rows.iter().map(|row| cells(row, &self.account).into_iter().map(field).collect::<Vec<_>>().join(",") + "\n"));
         Ok(std::mem::take(&mut self.unwritten).into_bytes())

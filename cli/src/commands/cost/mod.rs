@@ -11,7 +11,7 @@ use crate::client::{Client, connect};
 use crate::failure::Failure;
 use crate::output::{Screen, printable};
 use clap::{Args, ValueEnum};
-use focus::Export;
+use focus::CostExport;
 use siltstone_core::Clock;
 use siltstone_cost::{DAY_MS, Period};
 use siltstone_proto::v1::{ConfigureCostsRequest, GetCostsRequest, GetCostsResponse};
@@ -94,7 +94,7 @@ pub(crate) async fn cost(args: &CostArgs, clock: &dyn Clock, screen: &mut Screen
     Ok(())
 }
 
-fn export_of(args: &CostArgs, screen: &Screen) -> Result<Option<Box<dyn Export>>, Failure> {
+fn export_of(args: &CostArgs, screen: &Screen) -> Result<Option<Box<dyn CostExport>>, Failure> {
     match args.output {
         CostOutput::Table | CostOutput::Json => Ok(None),
         _ if !args.by.is_empty() => Err(Failure::usage("--by does not apply to CSV and Parquet, which contain every row; use --output table or json")),

@@ -1,6 +1,6 @@
 //! FOCUS rows as Parquet: money as decimals, times as timestamps in UTC.
 
-use super::focus::{Cell, Export, cells, columns};
+use super::focus::{FocusValue, CostExport, cells, columns};
 use crate::failure::Failure;
 use parquet::basic::Compression;
 use parquet::data_type::{ByteArrayType, DoubleType, Int64Type};
@@ -27,10 +27,10 @@ impl From<ParquetError> for Failure {
 impl Parquet {
     pub(super) fn new(account: &str) -> Result<Self, Failure> {
         let fields = columns().into_iter().map(|(name, cell)| match cell {
-            Cell::Text(_) => format!("OPTIONAL BYTE_ARRAY {name} (STRING);"),
-            Cell::Money(_) => format!("REQUIRED INT64 {name} (DECIMAL(18,6));"),
-            Cell::Quantity(_) => format!("REQUIRED DOUBLE {name};"),
-            Cell::TimeMs(_) => format!("REQUIRED INT64 {name} (TIMESTAMP(MILLIS,true));"),
+            FocusValue::Text(_) => format!("OPTIONAL BYTE_ARRAY {name} (STRING);"),
+            FocusValue::Money(_) => format!("REQUIRED INT64 {name} (DECIMAL(18,6));"),
+            FocusValue::Quantity(_) => format!("REQUIRED DOUBLE {name};"),
+            FocusValue::TimeMs(_) => format!("REQUIRED INT64 {name} (TIMESTAMP(MILLIS,true));"),
         });
         let schema = parse_message_type(&format!("message focus {{ {} }}", fields.collect::<String>()))?;
         let properties = WriterProperties::builder().set_compression(Compression::SNAPPY).build();
@@ -38,7 +38,7 @@ impl Parquet {
     }
 }
 
-impl Export for Parquet {
+impl CostExport for Parquet {
     fn add(&mut self, rows: &[CostRow]) -> Result<Vec<u8>, Failure> {
         for rows in rows.chunks(GROUP_ROWS_MAX) {
             let mut rows: Vec<_> = rows.iter().map(|row| cells(row, &self.account).into_iter()).collect();
@@ -60,12 +60,12 @@ impl Export for Parquet {
     }
 }
 
-fn write(column: &mut SerializedColumnWriter<'_>, cell: Cell) -> Result<usize, ParquetError> {
+fn write(column: &mut SerializedColumnWriter<'_>, cell: FocusValue) -> Result<usize, ParquetError> {
     match cell {
-        Cell::Text(text) if text.is_empty() => column.typed::<ByteArrayType>().write_batch(&[], Some(&[0]), None),
-        Cell::Text(text) => column.typed::<ByteArrayType>().write_batch(&[text.into_bytes().into()], Some(&[1]), None),
-        Cell::Money(micros) => column.typed::<Int64Type>().write_batch(&[i64::try_from(micros.0).unwrap_or(i64::MAX)], None, None),
-        Cell::Quantity(quantity) => column.typed::<DoubleType>().write_batch(&[quantity], None, None),
-        Cell::TimeMs(time_ms) => column.typed::<Int64Type>().write_batch(&[time_ms], None, None),
+        FocusValue::Text(text) if text.is_empty() => column.typed::<ByteArrayType>().write_batch(&[], Some(&[0]), None),
+        FocusValue::Text(text) => column.typed::<ByteArrayType>().write_batch(&[text.into_bytes().into()], Some(&[1]), None),
+        FocusValue::Money(micros) => column.typed::<Int64Type>().write_batch(&[i64::try_from(micros.0).unwrap_or(i64::MAX)], None, None),
+        FocusValue::Quantity(quantity) => column.typed::<DoubleType>().write_batch(&[quantity], None, None),
+        FocusValue::TimeMs(time_ms) => column.typed::<Int64Type>().write_batch(&[time_ms], None, None),
     }
 }

@@ -1,9 +1,9 @@
 //! `import --follow`: reads files as they grow, across rotation, until the command is stopped.
 
-use super::patience::Stop;
+use super::retry::StopSignal;
 use super::source::Importer;
 use super::streams::Tail;
-use super::{Outcome, is_stdin};
+use super::{ImportOutcome, is_stdin};
 use crate::failure::Failure;
 use siltstone_import::Input;
 use std::fs::File;
@@ -21,14 +21,14 @@ const FILES_MAX: usize = 256;
 /// Interval between checks for whether a file exists or was replaced.
 const LOOK: Duration = Duration::from_millis(100);
 
-type Followed = (Outcome, Result<(), Failure>);
+type FollowResult = (ImportOutcome, Result<(), Failure>);
 
 /// Follows all files until the importer is stopped. An unreadable file is reported, and the others continue.
-pub(super) async fn follow(importer: &Importer, files: &[PathBuf], outcome: &mut Outcome) -> Result<(), Failure> {
+pub(super) async fn follow(importer: &Importer, files: &[PathBuf], outcome: &mut ImportOutcome) -> Result<(), Failure> {
     if files.len() > FILES_MAX {
         return Err(Failure::usage(format!("cannot follow {} files: the limit is {FILES_MAX}; use a log collector for more", files.len())));
     }
-    let mut tasks: JoinSet<Followed> = files.iter().map(|file| follow_one(importer.clone(), file.clone())).collect();
+    let mut tasks: JoinSet<FollowResult> = files.iter().map(|file| follow_one(importer.clone(), file.clone())).collect();
     let mut failures = Vec::new();
     while let Some(done) = tasks.join_next().await {
         if let Err(failure) = outcome.join(done) {
@@ -41,14 +41,14 @@ pub(super) async fn follow(importer: &Importer, files: &[PathBuf], outcome: &mut
     failures.into_iter().next().map_or(Ok(()), Err)
 }
 
-async fn follow_one(importer: Importer, path: PathBuf) -> Followed {
-    let mut outcome = Outcome::default();
+async fn follow_one(importer: Importer, path: PathBuf) -> FollowResult {
+    let mut outcome = ImportOutcome::default();
     if is_stdin(&path) {
         let ended = importer.import_stdin(&mut outcome).await;
         return (outcome, ended);
     }
     // Files renamed by rotation are read to the end concurrently with the new file.
-    let mut former: JoinSet<Followed> = JoinSet::new();
+    let mut former: JoinSet<FollowResult> = JoinSet::new();
     let mut seen = None;
     while !importer.way.stop.is_set() {
         let state = state_of(&path);
@@ -67,7 +67,7 @@ async fn follow_one(importer: Importer, path: PathBuf) -> Followed {
             }
         };
         match ended {
-            None => _ = former.spawn(async { current.await.unwrap_or_else(|error| (Outcome::default(), Err(Failure::failed(error.to_string())))) }),
+            None => _ = former.spawn(async { current.await.unwrap_or_else(|error| (ImportOutcome::default(), Err(Failure::failed(error.to_string())))) }),
             Some(done) => {
                 if let Err(failure) = outcome.join(done) {
                     return (outcome, Err(failure));
@@ -84,9 +84,9 @@ async fn follow_one(importer: Importer, path: PathBuf) -> Followed {
     (outcome, ended)
 }
 
-async fn read_growing(importer: Importer, path: PathBuf, is_replaced: Arc<AtomicBool>) -> Followed {
-    let mut outcome = Outcome::default();
-    let input = |stop: Stop| {
+async fn read_growing(importer: Importer, path: PathBuf, is_replaced: Arc<AtomicBool>) -> FollowResult {
+    let mut outcome = ImportOutcome::default();
+    let input = |stop: StopSignal| {
         let (tail_path, is_replaced) = (path.clone(), is_replaced.clone());
         let follow = move |file: File| -> Box<dyn Read + Send> { Box::new(Tail::new(file, tail_path, is_replaced, stop)) };
         Input::Growing { path: path.clone(), follow: Box::new(follow) }

@@ -2,7 +2,7 @@
 
 mod args;
 mod follow;
-mod patience;
+mod retry;
 mod positions;
 mod progress;
 mod report;
@@ -12,9 +12,9 @@ mod source;
 mod streams;
 
 pub(crate) use args::ImportArgs;
-pub(crate) use patience::{Patience, Stop};
-pub(crate) use progress::Progress;
-pub(crate) use send::{Ended, Sent, Way, send_source, wire_entry};
+pub(crate) use retry::{ImportRetryPolicy, StopSignal};
+pub(crate) use progress::ImportProgress;
+pub(crate) use send::{SourceResult, WriteTotals, SendOptions, send_source, wire_entry};
 pub(crate) use shards::ImportCommand;
 
 use crate::args::ServerArgs;
@@ -23,7 +23,7 @@ use crate::failure::Failure;
 use crate::output::{Screen, counted};
 use shards::ShardsArgs;
 use siltstone_core::Clock;
-use siltstone_import::{ImportOptions, Input, RefusalCounts, SourceId, Summary, add_refusal_counts};
+use siltstone_import::{ImportOptions, Input, RejectionCounts, SourceId, SourceSummary, add_rejection_counts};
 use siltstone_proto::v1::{CountRequest, QuerySpec};
 use source::Importer;
 use std::cell::Cell;
@@ -35,27 +35,27 @@ use tokio::task::JoinError;
 use tonic::Code;
 
 /// How long an import waits for an unavailable server, at startup or later, before it fails.
-pub(crate) const SERVER_PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const SERVER_WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How long a stopping import may take to send what it has already read.
-const STOP_PATIENCE: Duration = Duration::from_secs(10);
+const STOP_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 /// Number of namespaces per visibility query. A query may name at most 1,000.
-const NAMESPACES_ASKED: usize = 500;
+const NAMESPACES_PER_CHECK: usize = 500;
 
 /// The combined result of all sources.
 #[derive(Default)]
-pub(crate) struct Outcome {
-    pub sent: Sent,
-    pub read: Vec<(String, Summary)>,
+pub(crate) struct ImportOutcome {
+    pub sent: WriteTotals,
+    pub read: Vec<(String, SourceSummary)>,
     /// Rejections by earlier imports, for lines that were not read again.
-    pub refused_earlier: RefusalCounts,
-    pub remarks: Remarks,
+    pub refused_earlier: RejectionCounts,
+    pub remarks: ImportWarnings,
 }
 
 /// Warnings to report in addition to the counts.
 #[derive(Default)]
-pub(crate) struct Remarks {
+pub(crate) struct ImportWarnings {
     /// The server does not store read positions.
     pub has_old_server: bool,
     /// Sources that an older version without read positions may have imported while they were shorter.
@@ -92,13 +92,13 @@ async fn import_with(
     let files = distinct(&args.files);
     let run = format!("{now_ns:x}-{:x}", std::process::id());
     let stdin_id = args.source_id.as_ref().map_or_else(|| SourceId::Run(run.clone()), |id| SourceId::Given(id.clone()));
-    let (mut outcome, stop, is_connected) = (Outcome::default(), Stop::default(), Cell::new(false));
+    let (mut outcome, stop, is_connected) = (ImportOutcome::default(), StopSignal::default(), Cell::new(false));
     let ended = {
         let work = async {
-            let client = connect_patiently(&args.server).await?;
+            let client = connect_with_retries(&args.server).await?;
             is_connected.set(true);
-            let patience = Patience(if args.follow { Duration::MAX } else { SERVER_PATIENCE });
-            let way = Way { client: client.clone(), in_flight: args.in_flight as usize, patience, stop: stop.clone() };
+            let patience = ImportRetryPolicy(if args.follow { Duration::MAX } else { SERVER_WAIT_TIMEOUT });
+            let way = SendOptions { client: client.clone(), in_flight: args.in_flight as usize, patience, stop: stop.clone() };
             let importer = Importer::new(way, options, run, stdin_id, args.follow);
             if let Some(shards) = shards {
                 shards::import_shards(&importer, shards, &mut outcome).await?;
@@ -126,7 +126,7 @@ async fn import_with(
                 let stopped = tokio::select! {
                     ended = &mut work => ended.map(|()| true),
                     () = interruption() => Ok(false),
-                    () = tokio::time::sleep(if is_connected.get() { STOP_PATIENCE } else { Duration::ZERO }) => Ok(false),
+                    () = tokio::time::sleep(if is_connected.get() { STOP_GRACE_PERIOD } else { Duration::ZERO }) => Ok(false),
                 };
                 match stopped {
                     Ok(true) if args.follow || !stop.has_left() => Ok(()),
@@ -182,14 +182,14 @@ fn distinct(files: &[PathBuf]) -> Vec<PathBuf> {
 }
 
 /// Connects, retrying for a limited time until a server is available.
-pub(crate) async fn connect_patiently(args: &ServerArgs) -> Result<Client, Failure> {
+pub(crate) async fn connect_with_retries(args: &ServerArgs) -> Result<Client, Failure> {
     let started = Instant::now();
     let mut told = false;
     loop {
         match connect(args).await {
-            Err(failure) if failure.exit_code == 1 && started.elapsed() < SERVER_PATIENCE => {
+            Err(failure) if failure.exit_code == 1 && started.elapsed() < SERVER_WAIT_TIMEOUT => {
                 if !told {
-                    eprintln!("waiting for a server at {} (up to {} s)", args.server, SERVER_PATIENCE.as_secs());
+                    eprintln!("waiting for a server at {} (up to {} s)", args.server, SERVER_WAIT_TIMEOUT.as_secs());
                     told = true;
                 }
                 tokio::time::sleep(Duration::from_millis(500)).await;
@@ -200,12 +200,12 @@ pub(crate) async fn connect_patiently(args: &ServerArgs) -> Result<Client, Failu
 }
 
 /// Verifies that a query at the latest commit token sees the imported entries.
-async fn wait_until_visible(client: &Client, sent: &Sent) -> Result<(), Failure> {
+async fn wait_until_visible(client: &Client, sent: &WriteTotals) -> Result<(), Failure> {
     let (Some(token), false) = (&sent.token, sent.namespaces.is_empty()) else {
         return Ok(());
     };
     let namespaces: Vec<_> = sent.namespaces.iter().cloned().collect();
-    for group in namespaces.chunks(NAMESPACES_ASKED) {
+    for group in namespaces.chunks(NAMESPACES_PER_CHECK) {
         let spec = QuerySpec { namespaces: group.to_vec(), min_commit: token.clone(), ..QuerySpec::default() };
         match client.search().count(CountRequest { spec: Some(spec) }).await {
             // A writer may lack read permission, and an ingest-only server does not run queries. The acknowledgement is then sufficient.
@@ -217,13 +217,13 @@ async fn wait_until_visible(client: &Client, sent: &Sent) -> Result<(), Failure>
     Ok(())
 }
 
-impl Outcome {
+impl ImportOutcome {
     /// Merges the result of another source.
     fn join(&mut self, done: Result<(Self, Result<(), Failure>), JoinError>) -> Result<(), Failure> {
         let (Self { sent, read, refused_earlier, remarks }, ended) = done.map_err(|error| Failure::failed(format!("failed to import a source: {error}")))?;
         self.sent.add(sent);
         self.read.extend(read);
-        add_refusal_counts(&mut self.refused_earlier, &refused_earlier);
+        add_rejection_counts(&mut self.refused_earlier, &refused_earlier);
         self.remarks.has_old_server |= remarks.has_old_server;
         self.remarks.perhaps_shorter.extend(remarks.perhaps_shorter);
         self.remarks.lines_grown += remarks.lines_grown;
@@ -232,7 +232,7 @@ impl Outcome {
     }
 
     /// Sums a counter over all sources.
-    fn sum(&self, count: impl Fn(&Summary) -> u64) -> u64 {
+    fn sum(&self, count: impl Fn(&SourceSummary) -> u64) -> u64 {
         self.read.iter().map(|(_, summary)| count(summary)).sum()
     }
 
@@ -240,11 +240,11 @@ impl Outcome {
         self.reasons().into_values().fold(0, u64::saturating_add)
     }
 
-    fn reasons(&self) -> RefusalCounts {
-        let mut reasons: RefusalCounts = self.sent.refused.iter().map(|(reason, (count, _))| (reason.clone(), *count)).collect();
-        add_refusal_counts(&mut reasons, &self.refused_earlier);
+    fn reasons(&self) -> RejectionCounts {
+        let mut reasons: RejectionCounts = self.sent.refused.iter().map(|(reason, (count, _))| (reason.clone(), *count)).collect();
+        add_rejection_counts(&mut reasons, &self.refused_earlier);
         for (_, summary) in &self.read {
-            add_refusal_counts(&mut reasons, &summary.refused.counts_by_name());
+            add_rejection_counts(&mut reasons, &summary.refused.counts_by_name());
         }
         reasons
     }

@@ -12,7 +12,7 @@ use std::time::Instant;
 const PATTERNS_MAX: usize = 1 << 20;
 
 /// The progress bar of a source.
-pub(crate) struct Progress {
+pub(crate) struct ImportProgress {
     bar: ProgressBar,
     name: String,
     started: Option<Instant>,
@@ -23,7 +23,7 @@ pub(crate) struct Progress {
     is_shown: bool,
 }
 
-impl Progress {
+impl ImportProgress {
     /// Creates a progress bar for the named source.
     pub(crate) fn new(name: &str) -> Self {
         Self::shown(name, std::io::stderr().is_terminal())

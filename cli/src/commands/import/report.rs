@@ -1,10 +1,10 @@
 //! The summary of an import, as text or JSON, with advice on rejected entries.
 
-use super::{ImportArgs, Outcome, Remarks, is_stdin};
+use super::{ImportArgs, ImportOutcome, ImportWarnings, is_stdin};
 use crate::failure::Failure;
 use crate::output::{Screen, counted, grouped};
 use serde_json::json;
-use siltstone_import::{LineKind, Summary};
+use siltstone_import::{LineKind, SourceSummary};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use std::time::Duration;
 const SAMPLES_SHOWN: usize = 5;
 
 /// Prints the summary. The JSON form is printed even if the import failed.
-pub(super) fn report(args: &ImportArgs, screen: &mut Screen, outcome: &Outcome, failure: Option<&Failure>, elapsed: Duration) -> Result<(), Failure> {
+pub(super) fn report(args: &ImportArgs, screen: &mut Screen, outcome: &ImportOutcome, failure: Option<&Failure>, elapsed: Duration) -> Result<(), Failure> {
     if args.json {
         return screen.json(&json_of(outcome, failure, elapsed));
     }
@@ -71,7 +71,7 @@ pub(super) fn report(args: &ImportArgs, screen: &mut Screen, outcome: &Outcome, 
 }
 
 /// Lists the detected line formats, most common first.
-fn kinds(outcome: &Outcome) -> Option<String> {
+fn kinds(outcome: &ImportOutcome) -> Option<String> {
     let mut kinds: BTreeMap<LineKind, u64> = BTreeMap::new();
     for (kind, count) in outcome.read.iter().flat_map(|(_, summary)| &summary.kinds) {
         *kinds.entry(*kind).or_default() += count;
@@ -83,7 +83,7 @@ fn kinds(outcome: &Outcome) -> Option<String> {
 }
 
 /// Formats the warnings that the counts alone do not convey.
-fn remarks(remarks: &Remarks) -> Vec<String> {
+fn remarks(remarks: &ImportWarnings) -> Vec<String> {
     let mut lines = Vec::new();
     if remarks.lines_grown > 0 {
         let what =
@@ -109,7 +109,7 @@ fn remarks(remarks: &Remarks) -> Vec<String> {
     lines
 }
 
-fn refusals(screen: &mut Screen, outcome: &Outcome) -> Result<(), Failure> {
+fn refusals(screen: &mut Screen, outcome: &ImportOutcome) -> Result<(), Failure> {
     if outcome.refused() == 0 {
         return Ok(());
     }
@@ -136,9 +136,9 @@ fn refusals(screen: &mut Screen, outcome: &Outcome) -> Result<(), Failure> {
     screen.line(&format!("  help: {}", advice(outcome)))
 }
 
-fn json_of(outcome: &Outcome, failure: Option<&Failure>, elapsed: Duration) -> serde_json::Value {
+fn json_of(outcome: &ImportOutcome, failure: Option<&Failure>, elapsed: Duration) -> serde_json::Value {
     let sent = &outcome.sent;
-    let sum = |count: fn(&Summary) -> u64| outcome.sum(count);
+    let sum = |count: fn(&SourceSummary) -> u64| outcome.sum(count);
     let mut object = json!({
         "accepted": sent.accepted, "duplicates": sent.duplicates, "refused": outcome.refused(), "refused_by_reason": outcome.reasons(),
         "body_bytes": sent.body_bytes, "elapsed_s": elapsed.as_secs_f64(), "commit_token": sent.token, "namespaces": sent.namespaces,
@@ -160,7 +160,7 @@ fn json_of(outcome: &Outcome, failure: Option<&Failure>, elapsed: Duration) -> s
 }
 
 /// Returns advice for the most common rejection reason.
-pub(super) fn advice(outcome: &Outcome) -> &'static str {
+pub(super) fn advice(outcome: &ImportOutcome) -> &'static str {
     let reasons = outcome.reasons();
     let commonest = reasons.iter().max_by_key(|(_, count)| **count).map_or("", |(reason, _)| reason.as_str());
     let is_array = || {

@@ -1,12 +1,12 @@
 //! Sends the batches of a source concurrently, retrying each until it is acknowledged.
 
-use super::Progress;
-use super::patience::{Patience, Stop};
-use super::positions::{Keeper, Kept};
+use super::ImportProgress;
+use super::retry::{ImportRetryPolicy, StopSignal};
+use super::positions::{PositionWriter, PositionWrite};
 use crate::client::Client;
 use crate::failure::Failure;
 use siltstone_core::{Entry, Value};
-use siltstone_import::{Batch, Behind, ImportError, ImportSource, RefusalCounts, Summary};
+use siltstone_import::{Batch, AfterBatch, ImportError, ImportSource, RejectionCounts, SourceSummary};
 use siltstone_proto::v1::{self, Attribute, LogEntry, WriteRequest, WriteResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,10 +20,10 @@ const READ_AHEAD: usize = 2;
 const GROUP: usize = 8;
 
 /// How long to wait for the next batch before sending a partial group.
-const NEXT_PATIENCE: Duration = Duration::from_millis(250);
+const NEXT_BATCH_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// How long to wait for the reader to notice that it was cancelled.
-const READER_PATIENCE: Duration = Duration::from_secs(1);
+const READER_EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The server remembers this many sequence numbers per producer, and treats any older request as a duplicate. A request is therefore never sent
 /// this far ahead of the oldest unacknowledged one, however long that one is retried (AK-1).
@@ -31,18 +31,18 @@ const SEQUENCE_WINDOW: u64 = 64;
 
 /// Options for sending requests.
 #[derive(Clone)]
-pub(crate) struct Way {
+pub(crate) struct SendOptions {
     pub client: Client,
     /// Maximum number of concurrent requests.
     pub in_flight: usize,
-    pub patience: Patience,
+    pub patience: ImportRetryPolicy,
     /// Set when reading should stop.
-    pub stop: Stop,
+    pub stop: StopSignal,
 }
 
 /// The result of importing one source.
-pub(crate) struct Ended {
-    pub read: Summary,
+pub(crate) struct SourceResult {
+    pub read: SourceSummary,
     pub failure: Option<Failure>,
     /// Another import took over the source.
     pub is_taken_over: bool,
@@ -50,7 +50,7 @@ pub(crate) struct Ended {
 
 /// Totals of the server's write responses.
 #[derive(Default)]
-pub(crate) struct Sent {
+pub(crate) struct WriteTotals {
     pub accepted: u64,
     pub duplicates: u64,
     /// For each reason, the count and the server's message for the first rejection.
@@ -65,7 +65,7 @@ pub(crate) struct Sent {
     pub token: Option<String>,
 }
 
-impl Sent {
+impl WriteTotals {
     /// Returns the number of entries that the server rejected.
     pub(crate) fn refused_by_server(&self) -> u64 {
         self.refused.values().map(|(count, _)| count).sum()
@@ -107,8 +107,8 @@ impl Sent {
 }
 
 /// Counts a response's rejections by reason. A response lists reasons only for the first few entries.
-fn refusal_counts(response: &WriteResponse) -> RefusalCounts {
-    let mut counts = RefusalCounts::new();
+fn refusal_counts(response: &WriteResponse) -> RejectionCounts {
+    let mut counts = RejectionCounts::new();
     for refusal in &response.refusals {
         *counts.entry(refusal.reason.clone()).or_default() += 1;
     }
@@ -130,14 +130,14 @@ fn newest(left: Option<String>, right: Option<String>) -> Option<String> {
 
 /// Sends a whole source. Returns when every batch is acknowledged, a batch cannot be delivered, or reading fails. `sent` always reflects what has
 /// been acknowledged, and `keeper` saves the read position on the server.
-pub(crate) async fn send_source(way: &Way, source: ImportSource, mut keeper: Option<&mut Keeper>, progress: Progress, sent: &mut Sent) -> Ended {
+pub(crate) async fn send_source(way: &SendOptions, source: ImportSource, mut keeper: Option<&mut PositionWriter>, progress: ImportProgress, sent: &mut WriteTotals) -> SourceResult {
     let (producer, total) = (source.producer().to_owned(), source.raw_bytes_total());
     let (batches, inbox) = mpsc::channel::<Batch>(READ_AHEAD);
     let stop = way.stop.clone();
     let reader = tokio::task::spawn_blocking(move || read_all(source, &batches, &stop));
     let (taken, refused) = (sent.taken(), sent.refused_by_server());
     let delivered = {
-        let mut sender = Sender { way, producer, requests: Requests::default(), progress, sent: &mut *sent };
+        let mut sender = Sender { way, producer, requests: InFlightRequests::default(), progress, sent: &mut *sent };
         sender.progress.begin(total);
         let delivered = sender.send_batches(inbox, keeper.as_deref_mut()).await;
         sender.progress.end();
@@ -145,21 +145,21 @@ pub(crate) async fn send_source(way: &Way, source: ImportSource, mut keeper: Opt
     };
     let was_all_refused = sent.taken() == taken && sent.refused_by_server() > refused;
     let delivered = match (delivered, keeper) {
-        (Ok(Kept::Yes), Some(keeper)) => keeper.finish(&way.client, &way.patience, was_all_refused).await,
+        (Ok(PositionWrite::Yes), Some(keeper)) => keeper.finish(&way.client, &way.patience, was_all_refused).await,
         (delivered, _) => delivered,
     };
     // After a failed delivery, the reader may be blocked indefinitely on an idle stream.
-    let patience = if matches!(delivered, Ok(Kept::Yes)) { Duration::MAX } else { READER_PATIENCE };
+    let patience = if matches!(delivered, Ok(PositionWrite::Yes)) { Duration::MAX } else { READER_EXIT_TIMEOUT };
     let (read, broken) = match tokio::time::timeout(patience, reader).await {
         Ok(Ok(outcome)) => outcome,
-        Ok(Err(error)) => (Summary::default(), Some(Failure::failed(format!("failed to read the source: {error}")))),
-        Err(_) => (Summary::default(), None),
+        Ok(Err(error)) => (SourceSummary::default(), Some(Failure::failed(format!("failed to read the source: {error}")))),
+        Err(_) => (SourceSummary::default(), None),
     };
-    let is_taken_over = matches!(delivered, Ok(Kept::ByOther));
-    Ended { read, failure: delivered.err().or(broken), is_taken_over }
+    let is_taken_over = matches!(delivered, Ok(PositionWrite::ByOther));
+    SourceResult { read, failure: delivered.err().or(broken), is_taken_over }
 }
 
-fn read_failure(error: &ImportError, read: &Summary) -> Failure {
+fn read_failure(error: &ImportError, read: &SourceSummary) -> Failure {
     let before = crate::output::counted(read.entries, "entry", "entries");
     let help = match error {
         ImportError::Read { .. } => "repeat the import once the input is readable; it creates no duplicates",
@@ -172,15 +172,15 @@ fn read_failure(error: &ImportError, read: &Summary) -> Failure {
 
 /// Sends one source.
 struct Sender<'a> {
-    way: &'a Way,
+    way: &'a SendOptions,
     producer: String,
-    requests: Requests,
-    progress: Progress,
-    sent: &'a mut Sent,
+    requests: InFlightRequests,
+    progress: ImportProgress,
+    sent: &'a mut WriteTotals,
 }
 
 impl Sender<'_> {
-    async fn send_batches(&mut self, mut inbox: mpsc::Receiver<Batch>, mut keeper: Option<&mut Keeper>) -> Result<Kept, Failure> {
+    async fn send_batches(&mut self, mut inbox: mpsc::Receiver<Batch>, mut keeper: Option<&mut PositionWriter>) -> Result<PositionWrite, Failure> {
         loop {
             let (group, is_end) = next_group(&mut inbox).await;
             if group.is_empty() {
@@ -191,9 +191,9 @@ impl Sender<'_> {
                 self.note(done, &mut keeper)?;
             }
             if let Some(keeper) = &mut keeper
-                && keeper.read(&self.way.client, &self.way.patience, &group).await? == Kept::ByOther
+                && keeper.read(&self.way.client, &self.way.patience, &group).await? == PositionWrite::ByOther
             {
-                return Ok(Kept::ByOther);
+                return Ok(PositionWrite::ByOther);
             }
             let last = group.iter().rev().find(|batch| is_end && !batch.entries.is_empty()).map(|batch| batch.sequence);
             for batch in group {
@@ -210,7 +210,7 @@ impl Sender<'_> {
         while !self.requests.running.is_empty() {
             self.collect(&mut keeper).await?;
         }
-        Ok(Kept::Yes)
+        Ok(PositionWrite::Yes)
     }
 
     fn send(&mut self, batch: Batch, last: Option<u64>) {
@@ -223,14 +223,14 @@ impl Sender<'_> {
     }
 
     /// Waits for one response.
-    async fn collect(&mut self, keeper: &mut Option<&mut Keeper>) -> Result<(), Failure> {
+    async fn collect(&mut self, keeper: &mut Option<&mut PositionWriter>) -> Result<(), Failure> {
         match self.requests.running.join_next().await {
             Some(done) => self.note(done, keeper),
             None => Ok(()),
         }
     }
 
-    fn note(&mut self, done: Result<Answer, JoinError>, keeper: &mut Option<&mut Keeper>) -> Result<(), Failure> {
+    fn note(&mut self, done: Result<SequencedResponse, JoinError>, keeper: &mut Option<&mut PositionWriter>) -> Result<(), Failure> {
         let (sequence, response) = done.map_err(|error| Failure::failed(format!("failed to send a request: {error}")))?;
         let response = response?;
         self.requests.unanswered.remove(&sequence);
@@ -246,30 +246,30 @@ impl Sender<'_> {
 async fn next_group(inbox: &mut mpsc::Receiver<Batch>) -> (Vec<Batch>, bool) {
     let mut group: Vec<Batch> = inbox.recv().await.into_iter().collect();
     while let Some(last) = group.last()
-        && last.behind == Behind::More
+        && last.behind == AfterBatch::More
         && group.len() < GROUP
     {
-        match tokio::time::timeout(NEXT_PATIENCE, inbox.recv()).await {
+        match tokio::time::timeout(NEXT_BATCH_TIMEOUT, inbox.recv()).await {
             Ok(Some(batch)) => group.push(batch),
             Ok(None) => return (group, true),
             Err(_) => break,
         }
     }
-    let is_end = group.last().is_some_and(|last| last.behind == Behind::End);
+    let is_end = group.last().is_some_and(|last| last.behind == AfterBatch::End);
     (group, is_end)
 }
 
 /// A request's sequence number and its result.
-type Answer = (u64, Result<WriteResponse, Failure>);
+type SequencedResponse = (u64, Result<WriteResponse, Failure>);
 
 /// The requests in flight.
 #[derive(Default)]
-struct Requests {
-    running: JoinSet<Answer>,
+struct InFlightRequests {
+    running: JoinSet<SequencedResponse>,
     unanswered: BTreeSet<u64>,
 }
 
-impl Requests {
+impl InFlightRequests {
     /// Whether a response must arrive before this sequence number may be sent.
     fn is_full_for(&self, sequence: u64, in_flight: usize) -> bool {
         let is_too_far_ahead = self.unanswered.first().is_some_and(|oldest| sequence >= oldest + SEQUENCE_WINDOW);
@@ -277,7 +277,7 @@ impl Requests {
     }
 }
 
-fn read_all(mut source: ImportSource, batches: &mpsc::Sender<Batch>, stop: &Stop) -> (Summary, Option<Failure>) {
+fn read_all(mut source: ImportSource, batches: &mpsc::Sender<Batch>, stop: &StopSignal) -> (SourceSummary, Option<Failure>) {
     let is_file = source.raw_bytes_total().is_some();
     let broken = loop {
         // The rest of a file can be read by the next import. A stream is drained instead, because its data would be lost.
@@ -300,7 +300,7 @@ fn read_all(mut source: ImportSource, batches: &mpsc::Sender<Batch>, stop: &Stop
 }
 
 /// Sends one request, retrying until it gets a response. The idempotency key makes retries safe.
-async fn deliver(client: &Client, patience: &Patience, request: WriteRequest) -> Result<WriteResponse, Failure> {
+async fn deliver(client: &Client, patience: &ImportRetryPolicy, request: WriteRequest) -> Result<WriteResponse, Failure> {
     let call = || {
         let (mut ingest, request) = (client.ingest(), request.clone());
         async move { ingest.write(request).await }
@@ -344,7 +344,7 @@ mod tests {
 
     #[test]
     fn a_request_that_is_repeated_holds_up_those_that_the_servers_window_would_not_reach_back_from() {
-        let mut requests = Requests::default();
+        let mut requests = InFlightRequests::default();
         assert!(!requests.is_full_for(1_000, 16));
         requests.unanswered.extend([3, 60, 66]);
         assert!(!requests.is_full_for(66, 16));

@@ -3,11 +3,11 @@
 //! This module only locates the tables; they are read and sent like any other source. Objects are first copied to a temporary file, one ahead of
 //! the import, because a table is read twice and Parquet is read from its end. The shards themselves are never read.
 
-use super::patience::Stop;
+use super::retry::StopSignal;
 use super::source::Importer;
-use super::{ImportArgs, Outcome};
+use super::{ImportArgs, ImportOutcome};
 use crate::args::ServerArgs;
-use crate::commands::place::{BucketArgs, Place};
+use crate::commands::location::{BucketArgs, InputLocation};
 use crate::failure::Failure;
 use clap::{Args, Subcommand};
 use siltstone_import::{ImportOptions, Input, Mapping, VectorsFile};
@@ -101,19 +101,19 @@ impl ShardsArgs {
 }
 
 /// Imports all tables in order.
-pub(super) async fn import_shards(importer: &Importer, args: &ShardsArgs, outcome: &mut Outcome) -> Result<(), Failure> {
+pub(super) async fn import_shards(importer: &Importer, args: &ShardsArgs, outcome: &mut ImportOutcome) -> Result<(), Failure> {
     // Parse all locations first, so that a typo is reported immediately.
-    let places = args.sources.iter().map(|source| Place::of_typed(source)).collect::<Result<Vec<_>, _>>()?;
+    let places = args.sources.iter().map(|source| InputLocation::of_typed(source)).collect::<Result<Vec<_>, _>>()?;
     for place in places {
         match place {
-            Place::Local(path) => import_files(importer, args, &path, outcome).await?,
-            Place::Bucket(uri) => import_objects(importer, args, uri, outcome).await?,
+            InputLocation::Local(path) => import_files(importer, args, &path, outcome).await?,
+            InputLocation::Bucket(uri) => import_objects(importer, args, uri, outcome).await?,
         }
     }
     Ok(())
 }
 
-async fn import_files(importer: &Importer, args: &ShardsArgs, path: &Path, outcome: &mut Outcome) -> Result<(), Failure> {
+async fn import_files(importer: &Importer, args: &ShardsArgs, path: &Path, outcome: &mut ImportOutcome) -> Result<(), Failure> {
     let mut tables = Vec::new();
     add_tables(path, &mut tables).map_err(|error| Failure::failed(format!("failed to read {}: {error}", path.display())))?;
     if tables.is_empty() {
@@ -163,34 +163,34 @@ fn vectors_beside(table: &str) -> Option<String> {
 }
 
 /// A table copied from a bucket. The temporary files are deleted on drop.
-struct Copied {
+struct CopiedTable {
     name: String,
     table: NamedTempFile,
     vectors: Option<NamedTempFile>,
 }
 
-async fn import_objects(importer: &Importer, args: &ShardsArgs, uri: ForeignUri, outcome: &mut Outcome) -> Result<(), Failure> {
-    let objects = Objects { bucket: args.bucket.open(&uri).await?, uri, stop: importer.way.stop.clone() };
+async fn import_objects(importer: &Importer, args: &ShardsArgs, uri: ForeignUri, outcome: &mut ImportOutcome) -> Result<(), Failure> {
+    let objects = BucketTables { bucket: args.bucket.open(&uri).await?, uri, stop: importer.way.stop.clone() };
     let (sender, mut copies) = mpsc::channel(1);
     let fetching = tokio::spawn(async move { objects.copy_all(&sender).await });
-    while let Some(Copied { name, table, vectors }) = copies.recv().await {
+    while let Some(CopiedTable { name, table, vectors }) = copies.recv().await {
         let vectors_file = vectors.as_ref().map(|copy| VectorsFile { path: copy.path().to_owned(), field: args.vector_field.clone() });
-        let copy = |_: Stop| Input::Copy { name: name.clone(), path: table.path().to_owned() };
+        let copy = |_: StopSignal| Input::Copy { name: name.clone(), path: table.path().to_owned() };
         importer.with_vectors(vectors_file).import(&name, copy, outcome).await?;
     }
     fetching.await.map_err(|error| Failure::failed(format!("failed to copy tables: {error}")))?
 }
 
 /// The objects at a URI.
-struct Objects {
+struct BucketTables {
     bucket: ForeignBucket,
     uri: ForeignUri,
-    stop: Stop,
+    stop: StopSignal,
 }
 
-impl Objects {
+impl BucketTables {
     /// Copies the object with this key or, if there is none, all tables under it, in order.
-    async fn copy_all(&self, copies: &mpsc::Sender<Copied>) -> Result<(), Failure> {
+    async fn copy_all(&self, copies: &mpsc::Sender<CopiedTable>) -> Result<(), Failure> {
         let key = self.uri.key.as_str();
         let is_folder = key.is_empty() || key.ends_with('/');
         if !is_folder {
@@ -233,7 +233,7 @@ impl Objects {
         if has_tables { Ok(()) } else { Err(Failure::failed(format!("no tables found under {}", self.uri))) }
     }
 
-    async fn copy_table(&self, key: &str, size: u64) -> Result<Copied, Failure> {
+    async fn copy_table(&self, key: &str, size: u64) -> Result<CopiedTable, Failure> {
         let vectors = match vectors_beside(key) {
             None => None,
             Some(beside) => match self.bucket.size(&beside).await {
@@ -243,7 +243,7 @@ impl Objects {
             },
         };
         let name = ForeignUri { bucket: self.uri.bucket.clone(), key: key.to_owned() }.to_string();
-        Ok(Copied { name, table: self.copy(key, size).await?, vectors })
+        Ok(CopiedTable { name, table: self.copy(key, size).await?, vectors })
     }
 
     async fn copy(&self, key: &str, size: u64) -> Result<NamedTempFile, Failure> {

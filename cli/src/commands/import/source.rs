@@ -1,15 +1,15 @@
 //! Imports one source: looks up its read position and resumes from there.
 
-use super::patience::Stop;
-use super::positions::{Keeper, Known};
-use super::send::{Ended, Way, send_source};
-use super::streams::Piped;
-use super::{Outcome, Progress};
+use super::retry::StopSignal;
+use super::positions::{PositionWriter, StoredPositions};
+use super::send::{SourceResult, SendOptions, send_source};
+use super::streams::StdinStream;
+use super::{ImportOutcome, ImportProgress};
 use crate::failure::Failure;
 use siltstone_format::manifest::ReadPosition;
 use siltstone_import::{
-    AnySource, ImportError, ImportOptions, ImportSource, Input, KeptRefusals, LogSource, PRODUCER_PREFIX, ReadOn, SourceId, VectorsFile,
-    add_refusal_counts,
+    AnySource, ImportError, ImportOptions, ImportSource, Input, StoredRejections, LogSource, PRODUCER_PREFIX, ResumeOutcome, SourceId, VectorsFile,
+    add_rejection_counts,
 };
 use siltstone_proto::v1::{GetProducerRequest, GetProducerResponse};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use tonic::Code;
 /// State shared by the imports of all sources.
 #[derive(Clone)]
 pub(super) struct Importer {
-    pub(super) way: Way,
+    pub(super) way: SendOptions,
     options: ImportOptions,
     /// Whether files are followed beyond their current end.
     follows: bool,
@@ -37,10 +37,10 @@ pub(super) struct Importer {
 const TAKEN_OVER_PAUSE: Duration = Duration::from_millis(500);
 
 /// A log opened at its resume position, and the writer of that position.
-type Begun = (ImportSource, Keeper);
+type OpenedLog = (ImportSource, PositionWriter);
 
 impl Importer {
-    pub(super) fn new(way: Way, options: ImportOptions, run: String, stdin_id: SourceId, follows: bool) -> Self {
+    pub(super) fn new(way: SendOptions, options: ImportOptions, run: String, stdin_id: SourceId, follows: bool) -> Self {
         Self { way, options, follows, run, stdin_id, unpositioned_ms: Arc::default(), producers: Arc::default() }
     }
 
@@ -52,8 +52,8 @@ impl Importer {
     }
 
     /// Imports standard input to its end.
-    pub(super) async fn import_stdin(&self, outcome: &mut Outcome) -> Result<(), Failure> {
-        let stream = Box::new(Piped::stdin(self.way.stop.clone()));
+    pub(super) async fn import_stdin(&self, outcome: &mut ImportOutcome) -> Result<(), Failure> {
+        let stream = Box::new(StdinStream::stdin(self.way.stop.clone()));
         let ended = self.import_once("stdin", Input::Stream { name: "stdin".to_owned(), id: self.stdin_id.clone(), stream }, outcome, true).await?;
         outcome.read.push(("stdin".to_owned(), ended.read));
         match ended.failure {
@@ -64,7 +64,7 @@ impl Importer {
 
     /// Imports a file to its end. If a concurrent import of the same file advances first, this one resumes from the other's position. `input`
     /// receives the signal that cancels the reader.
-    pub(super) async fn import(&self, name: &str, input: impl Fn(Stop) -> Input, outcome: &mut Outcome) -> Result<(), Failure> {
+    pub(super) async fn import(&self, name: &str, input: impl Fn(StopSignal) -> Input, outcome: &mut ImportOutcome) -> Result<(), Failure> {
         let mut is_first = true;
         loop {
             let own = self.way.stop.child();
@@ -83,7 +83,7 @@ impl Importer {
         }
     }
 
-    async fn import_once(&self, name: &str, input: Input, outcome: &mut Outcome, is_first: bool) -> Result<Ended, Failure> {
+    async fn import_once(&self, name: &str, input: Input, outcome: &mut ImportOutcome, is_first: bool) -> Result<SourceResult, Failure> {
         let (opened, progress) =
             self.blocking(name, move |options, progress| AnySource::open(input, options, &mut |done| progress.hashed(&done))).await?;
         let log = match opened {
@@ -98,7 +98,7 @@ impl Importer {
             }
             AnySource::Log(log) => log,
         };
-        let Some(known) = Known::ask(&self.way.client, &self.way.patience, log.key()).await? else {
+        let Some(known) = StoredPositions::ask(&self.way.client, &self.way.patience, log.key()).await? else {
             if self.follows {
                 return Err(Failure::failed("--follow requires a newer server: this one does not store read positions"));
             }
@@ -113,7 +113,7 @@ impl Importer {
         }
         let ended = send_source(&self.way, source, Some(&mut keeper), progress, &mut outcome.sent).await;
         if is_first {
-            add_refusal_counts(&mut outcome.refused_earlier, keeper.ledger.refused_earlier());
+            add_rejection_counts(&mut outcome.refused_earlier, keeper.ledger.refused_earlier());
         }
         outcome.remarks.lines_grown += ended.read.lines_grown;
         outcome.remarks.positions_forgotten += keeper.forgotten;
@@ -121,16 +121,16 @@ impl Importer {
     }
 
     /// Resumes from the log's stored position, or starts at the beginning.
-    async fn read_on(&self, name: &str, log: Box<LogSource>, known: Known, outcome: &mut Outcome) -> Result<Begun, Failure> {
+    async fn read_on(&self, name: &str, log: Box<LogSource>, known: StoredPositions, outcome: &mut ImportOutcome) -> Result<OpenedLog, Failure> {
         let positions = known.decode()?;
         let file = log.file_key(&known.names());
         let asked = positions.clone();
         let mut log = match self.blocking(name, move |_, _| log.read_on(&asked)).await?.0 {
-            ReadOn::Known(index, source) => {
+            ResumeOutcome::Known(index, source) => {
                 let keeper = known.keeper(index, source.position(), positions[index].1.clone());
                 return Ok((*source, keeper));
             }
-            ReadOn::New(log) => log,
+            ResumeOutcome::New(log) => log,
         };
         // An older importer cannot have imported a log that started later, or a table of shards.
         let newest_ms = if self.options.mapping.is_of_shards() { 0 } else { self.unpositioned_ms().await? };
@@ -139,7 +139,7 @@ impl Importer {
             log = back;
             match position {
                 Some(position) => {
-                    if let ReadOn::Known(_, source) = self.blocking(name, move |_, _| log.read_on(&[(position, KeptRefusals::default())])).await?.0 {
+                    if let ResumeOutcome::Known(_, source) = self.blocking(name, move |_, _| log.read_on(&[(position, StoredRejections::default())])).await?.0 {
                         let keeper = known.new_keeper(file, source.position());
                         return Ok((*source, keeper));
                     }
@@ -174,10 +174,10 @@ impl Importer {
     /// Returns how far an older importer read the log, if the log is unchanged since then.
     async fn released(&self, name: &str, mut log: Box<LogSource>) -> Result<(Option<ReadPosition>, Box<LogSource>), Failure> {
         let read =
-            move |_: &ImportOptions, progress: &mut Progress| log.released_producer(&mut |done| progress.hashed(&done)).map(|name| (name, log));
+            move |_: &ImportOptions, progress: &mut ImportProgress| log.released_producer(&mut |done| progress.hashed(&done)).map(|name| (name, log));
         let ((producer, mut log), _) = self.blocking(name, read).await?;
         let Some(known) = self.producer(&producer).await?.filter(|known| known.sequence > 0) else { return Ok((None, log)) };
-        let read = move |_: &ImportOptions, _: &mut Progress| {
+        let read = move |_: &ImportOptions, _: &mut ImportProgress| {
             // Resend the last batch: its response reveals where the entries are, so that the position can be saved.
             let settled = known.settled_sequence.min(known.sequence - 1);
             log.released_position(producer, known.sequence, settled).map(|position| (Some(position), log))
@@ -209,13 +209,13 @@ impl Importer {
     async fn blocking<T>(
         &self,
         name: &str,
-        work: impl FnOnce(&ImportOptions, &mut Progress) -> Result<T, ImportError> + Send + 'static,
-    ) -> Result<(T, Progress), Failure>
+        work: impl FnOnce(&ImportOptions, &mut ImportProgress) -> Result<T, ImportError> + Send + 'static,
+    ) -> Result<(T, ImportProgress), Failure>
     where
         T: Send + 'static,
     {
         // Concurrent progress bars would overwrite each other.
-        let (mut progress, options) = (if self.follows { Progress::hidden() } else { Progress::new(name) }, self.options.clone());
+        let (mut progress, options) = (if self.follows { ImportProgress::hidden() } else { ImportProgress::new(name) }, self.options.clone());
         let done = tokio::task::spawn_blocking(move || work(&options, &mut progress).map(|done| (done, progress))).await;
         done.map_err(|error| Failure::failed(format!("failed to read {name}: {error}")))?.map_err(|error| Failure::failed(error.to_string()))
     }

@@ -1,6 +1,6 @@
 //! Inputs that grow while they are read: standard input and followed files. They signal a pause when idle, so that the reader flushes what it has.
 
-use super::patience::Stop;
+use super::retry::StopSignal;
 use siltstone_import::Pause;
 use std::fs::{File, Metadata};
 use std::io::{self, Read, Seek};
@@ -24,13 +24,13 @@ const LONG: Duration = Duration::from_millis(450);
 const RENAMED: Duration = Duration::from_secs(5);
 
 /// How long a stream is drained after a stop request, so that data already in the pipe is not lost.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Number of bytes before the read offset that are compared to detect that a file was rewritten.
 const RECENT_BYTES: usize = 1 << 10;
 
 /// Decides when to signal a pause.
-struct Pauses {
+struct PauseTimer {
     /// When data last arrived.
     came_at: Instant,
     told_at: Instant,
@@ -39,7 +39,7 @@ struct Pauses {
     has_last: bool,
 }
 
-impl Pauses {
+impl PauseTimer {
     fn new() -> Self {
         let now = Instant::now();
         Self { came_at: now, told_at: now, has_new: false, has_last: false }
@@ -74,17 +74,17 @@ impl Pauses {
 }
 
 /// Standard input, read on a separate thread so that the reader does not block.
-pub(super) struct Piped {
+pub(super) struct StdinStream {
     chunks: Receiver<io::Result<Vec<u8>>>,
     chunk: Vec<u8>,
     at: usize,
-    pauses: Pauses,
-    stop: Stop,
+    pauses: PauseTimer,
+    stop: StopSignal,
     stopped_at: Option<Instant>,
 }
 
-impl Piped {
-    pub(super) fn stdin(stop: Stop) -> Self {
+impl StdinStream {
+    pub(super) fn stdin(stop: StopSignal) -> Self {
         const CHUNK_BYTES: usize = 128 << 10;
         let (sender, chunks) = sync_channel(4);
         // Not a runtime thread: those are joined at exit, and this one may block forever.
@@ -104,15 +104,15 @@ impl Piped {
                 }
             }
         });
-        Self { chunks, chunk: Vec::new(), at: 0, pauses: Pauses::new(), stop, stopped_at: None }
+        Self { chunks, chunk: Vec::new(), at: 0, pauses: PauseTimer::new(), stop, stopped_at: None }
     }
 
     fn is_over(&mut self) -> bool {
-        self.stop.is_set() && self.stopped_at.get_or_insert_with(Instant::now).elapsed() >= LAST_WORDS
+        self.stop.is_set() && self.stopped_at.get_or_insert_with(Instant::now).elapsed() >= DRAIN_TIMEOUT
     }
 }
 
-impl Read for Piped {
+impl Read for StdinStream {
     fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
         while self.at == self.chunk.len() {
             match self.chunks.recv_timeout(LOOK) {
@@ -158,19 +158,19 @@ pub(super) struct Tail {
     looked_at: Instant,
     /// Set once another file has the name. The follower then opens the new file, while this one is read to its end.
     is_replaced: Arc<AtomicBool>,
-    pauses: Pauses,
-    stop: Stop,
+    pauses: PauseTimer,
+    stop: StopSignal,
 }
 
 impl Tail {
-    pub(super) fn new(mut file: File, path: PathBuf, is_replaced: Arc<AtomicBool>, stop: Stop) -> Self {
+    pub(super) fn new(mut file: File, path: PathBuf, is_replaced: Arc<AtomicBool>, stop: StopSignal) -> Self {
         let id = file.metadata().map_or((0, 0), |metadata| id_of(&metadata));
         let offset = file.stream_position().unwrap_or(0);
         let mut recent = vec![0; offset.min(RECENT_BYTES as u64) as usize];
         let from = offset - recent.len() as u64;
         // An error here recurs on the first read, which reports it.
         let _ = file.read_exact_at(&mut recent, from);
-        Self { file, path, id, offset, recent, is_truncated: false, looked_at: Instant::now(), is_replaced, pauses: Pauses::new(), stop }
+        Self { file, path, id, offset, recent, is_truncated: false, looked_at: Instant::now(), is_replaced, pauses: PauseTimer::new(), stop }
     }
 
     /// Reads new data. Returns `None` once the file was truncated. Its length cannot reveal that, because it may have grown again.

@@ -17,7 +17,7 @@ use reads::Reads;
 use siltstone_core::Clock;
 use std::path::PathBuf;
 use std::time::Duration;
-use step::{Measured, Schedule, Step};
+use step::{StepMeasurement, StepSchedule, LoadStep};
 use writes::Writes;
 
 /// Four steps double the rate.
@@ -98,20 +98,20 @@ pub(crate) async fn load(args: &LoadArgs, clock: &dyn Clock, screen: &mut Screen
     let mut writes = args.writes.as_deref().map(|path| Writes::open(path, &args.namespace, args.batch.into(), clock.now_ns())).transpose()?;
     let client = connect(&args.server).await?;
     let mut run = async |rate: f64, length: Duration| {
-        let of_reads = Schedule { rate, length, timeout: args.timeout, p99_max: args.p99 };
-        let of_writes = Schedule { rate: if reads.is_some() { args.write_rate } else { rate }, p99_max: args.write_p99, ..of_reads };
+        let of_reads = StepSchedule { rate, length, timeout: args.timeout, p99_max: args.p99 };
+        let of_writes = StepSchedule { rate: if reads.is_some() { args.write_rate } else { rate }, p99_max: args.write_p99, ..of_reads };
         let reading = async {
             let reads = reads.as_mut()?;
-            Some(Measured::of(of_reads, || reads.next_call(&client, clock.now_ns())).await)
+            Some(StepMeasurement::of(of_reads, || reads.next_call(&client, clock.now_ns())).await)
         };
         let writing = async {
             let writes = writes.as_mut()?;
-            Some(Measured::of(of_writes, || writes.next_call(&client, clock.now_ns())).await)
+            Some(StepMeasurement::of(of_writes, || writes.next_call(&client, clock.now_ns())).await)
         };
         let (reads, writes) = tokio::join!(reading, writing);
-        Step { rate, reads, writes }
+        LoadStep { rate, reads, writes }
     };
-    let mut steps: Vec<Step> = Vec::new();
+    let mut steps: Vec<LoadStep> = Vec::new();
     let ramp = async {
         if let Some(length) = args.warm_up {
             run(args.rate, length).await;
@@ -138,10 +138,10 @@ pub(crate) async fn load(args: &LoadArgs, clock: &dyn Clock, screen: &mut Screen
         LoadOutput::Json => screen.json(&report::json(&steps, best, is_past_knee(&steps)))?,
     }
     screen.flush()?;
-    let reason = steps.iter().find_map(Step::first_error).unwrap_or("no step met the latency target; start with a lower --rate");
+    let reason = steps.iter().find_map(LoadStep::first_error).unwrap_or("no step met the latency target; start with a lower --rate");
     best.map(drop).ok_or_else(|| Failure::failed(format!("failed to find a sustainable rate: {reason}")))
 }
 
-fn is_past_knee(steps: &[Step]) -> bool {
+fn is_past_knee(steps: &[LoadStep]) -> bool {
     steps.iter().rev().take_while(|step| !step.holds()).count() >= MISSES_MAX
 }

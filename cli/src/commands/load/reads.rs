@@ -48,14 +48,14 @@ enum RowOrder {
 }
 
 /// A query, the cumulative weight up to it, and how often it was sent.
-struct Weighted {
+struct WeightedRead {
     read: Read,
     weights: u64,
     sent: usize,
 }
 
 pub(super) struct Reads {
-    lines: Vec<Weighted>,
+    lines: Vec<WeightedRead>,
     weights: u64,
     namespaces: Vec<String>,
     phase: u64,
@@ -80,7 +80,7 @@ impl Reads {
                 return Err(format!("line {number}: the query has no namespaces; specify one with --namespace"));
             }
             weights += u64::from(read.weight.map_or(1, NonZeroU32::get));
-            lines.push(Weighted { read, weights, sent: 0 });
+            lines.push(WeightedRead { read, weights, sent: 0 });
         }
         if lines.is_empty() {
             return Err("the file contains no queries".to_owned());

@@ -1,6 +1,6 @@
 //! Latency by request rate: printed one line per step during the run, or as JSON at the end.
 
-use super::step::{Measured, Step};
+use super::step::{StepMeasurement, LoadStep};
 use crate::failure::Failure;
 use crate::output::Screen;
 use serde_json::{Value, json};
@@ -15,7 +15,7 @@ fn ms(duration: Duration) -> f64 {
     duration.as_micros() as f64 / 1e3
 }
 
-pub(super) fn print_step(screen: &mut Screen, step: &Step, is_first: bool) -> Result<(), Failure> {
+pub(super) fn print_step(screen: &mut Screen, step: &LoadStep, is_first: bool) -> Result<(), Failure> {
     let mut parts = step.parts();
     let Some((name, rising)) = parts.next() else { return Ok(()) };
     let beside = parts.next().map(|(_, writes)| format!(" {:>9.1}", ms(writes.latency(0.99))));
@@ -48,15 +48,15 @@ fn bar(p50: Duration, p99: Duration, bound: Duration) -> String {
     (0..COLUMNS).map(cell).collect()
 }
 
-pub(super) fn print_best(screen: &mut Screen, best: &Step, is_past_knee: bool) -> Result<(), Failure> {
+pub(super) fn print_best(screen: &mut Screen, best: &LoadStep, is_past_knee: bool) -> Result<(), Failure> {
     let Some((name, rising)) = best.parts().next() else { return Ok(()) };
     screen.line(&format!("█ p50   ░ p99   │ target of {:?}\n", rising.schedule.p99_max))?;
     let more = if is_past_knee { "" } else { "; the run ended before the knee" };
     screen.line(&format!("sustained {:.1} {name} per second at a p99 of {:.1} ms{more}", rising.answered_per_s(), ms(rising.latency(0.99))))
 }
 
-pub(super) fn json(steps: &[Step], best: Option<&Step>, is_past_knee: bool) -> Value {
-    let of_part = |part: &Measured| {
+pub(super) fn json(steps: &[LoadStep], best: Option<&LoadStep>, is_past_knee: bool) -> Value {
+    let of_part = |part: &StepMeasurement| {
         json!({
             "requests": part.requests,
             "failed": part.failed(),
@@ -70,7 +70,7 @@ pub(super) fn json(steps: &[Step], best: Option<&Step>, is_past_knee: bool) -> V
             "first_error": part.first_error,
         })
     };
-    let of_step = |step: &Step| json!({"rate": step.rate, "held": step.holds(), "reads": step.reads.as_ref().map(of_part), "writes": step.writes.as_ref().map(of_part)});
+    let of_step = |step: &LoadStep| json!({"rate": step.rate, "held": step.holds(), "reads": step.reads.as_ref().map(of_part), "writes": step.writes.as_ref().map(of_part)});
     json!({"steps": steps.iter().map(of_step).collect::<Vec<_>>(), "best": best.map(of_step), "past_knee": is_past_knee})
 }
 

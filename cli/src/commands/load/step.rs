@@ -12,7 +12,7 @@ const IN_FLIGHT_MAX: usize = 10_000;
 
 /// The request rate, duration and latency target of a step.
 #[derive(Clone, Copy)]
-pub(super) struct Schedule {
+pub(super) struct StepSchedule {
     pub(super) rate: f64,
     pub(super) length: Duration,
     pub(super) timeout: Duration,
@@ -20,8 +20,8 @@ pub(super) struct Schedule {
 }
 
 /// The measurements of a step's reads or writes.
-pub(super) struct Measured {
-    pub(super) schedule: Schedule,
+pub(super) struct StepMeasurement {
+    pub(super) schedule: StepSchedule,
     pub(super) requests: u64,
     answered: u64,
     /// Time until the last response, so that a backlog lowers the measured throughput.
@@ -32,13 +32,13 @@ pub(super) struct Measured {
     pub(super) first_error: Option<String>,
 }
 
-impl Measured {
+impl StepMeasurement {
     /// Sends for the schedule's duration, then waits for outstanding requests. Always finishes within the duration plus the timeout.
-    pub(super) async fn of<F>(schedule: Schedule, mut next_call: impl FnMut() -> F) -> Self
+    pub(super) async fn of<F>(schedule: StepSchedule, mut next_call: impl FnMut() -> F) -> Self
     where
         F: Future<Output = Result<(), Status>> + Send + 'static,
     {
-        let Schedule { rate, length, timeout, .. } = schedule;
+        let StepSchedule { rate, length, timeout, .. } = schedule;
         let requests = (rate * length.as_secs_f64()).ceil() as u64;
         let latencies_us = Histogram::new_with_max(u64::MAX, 3).expect("three significant digits are supported");
         let mut measured = Self { schedule, requests, answered: 0, elapsed: length, latencies_us, send_lag_max: Duration::ZERO, first_error: None };
@@ -97,15 +97,15 @@ impl Measured {
 }
 
 /// The results at one request rate.
-pub(super) struct Step {
+pub(super) struct LoadStep {
     pub(super) rate: f64,
-    pub(super) reads: Option<Measured>,
-    pub(super) writes: Option<Measured>,
+    pub(super) reads: Option<StepMeasurement>,
+    pub(super) writes: Option<StepMeasurement>,
 }
 
-impl Step {
+impl LoadStep {
     /// Returns the measurements by name. The first is the one whose rate increases.
-    pub(super) fn parts(&self) -> impl Iterator<Item = (&'static str, &Measured)> {
+    pub(super) fn parts(&self) -> impl Iterator<Item = (&'static str, &StepMeasurement)> {
         [("reads", &self.reads), ("writes", &self.writes)].into_iter().filter_map(|(name, part)| Some((name, part.as_ref()?)))
     }
 
@@ -124,7 +124,7 @@ mod tests {
     use std::sync::Arc;
 
     const SECOND: Duration = Duration::from_secs(1);
-    const SCHEDULE: Schedule = Schedule { rate: 100.0, length: SECOND, timeout: Duration::from_secs(5), p99_max: SECOND };
+    const SCHEDULE: StepSchedule = StepSchedule { rate: 100.0, length: SECOND, timeout: Duration::from_secs(5), p99_max: SECOND };
 
     #[tokio::test(start_paused = true)]
     async fn a_server_at_half_the_rate_shows_its_backlog_and_its_own_rate() {
@@ -134,20 +134,20 @@ mod tests {
             tokio::time::sleep(SECOND / 50).await;
             Ok(())
         };
-        let measured = Measured::of(SCHEDULE, || serve(server.clone())).await;
+        let measured = StepMeasurement::of(SCHEDULE, || serve(server.clone())).await;
         assert_eq!((measured.requests, measured.failed()), (100, 0));
         assert!((47.0..=50.0).contains(&measured.answered_per_s()) && measured.latency(0.5) >= SECOND / 2);
     }
 
     #[tokio::test(start_paused = true)]
     async fn latency_counts_from_when_a_request_was_due_though_the_sender_stalls() {
-        let (measured, ()) = tokio::join!(Measured::of(SCHEDULE, || async { Ok(()) }), tokio::time::advance(2 * SECOND));
+        let (measured, ()) = tokio::join!(StepMeasurement::of(SCHEDULE, || async { Ok(()) }), tokio::time::advance(2 * SECOND));
         assert!(measured.failed() == 0 && measured.latency(0.5) >= SECOND && measured.send_lag_max >= SECOND);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_step_ends_where_nothing_is_answered_and_holds_a_bounded_number_of_requests() {
-        let measured = Measured::of(Schedule { rate: 12_000.0, ..SCHEDULE }, std::future::pending).await;
+        let measured = StepMeasurement::of(StepSchedule { rate: 12_000.0, ..SCHEDULE }, std::future::pending).await;
         assert_eq!((measured.failed(), measured.latencies_us.len()), (12_000, IN_FLIGHT_MAX as u64));
     }
 }

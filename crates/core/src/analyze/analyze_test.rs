@@ -90,7 +90,7 @@ fn a_pattern_yields_words_and_slots_in_order() {
 
 #[test]
 fn errors_and_longer_texts_are_prose_and_names_are_not() {
-    let is_prose = |name: &str, value: &str| Prose::of(name).has(value);
+    let is_prose = |name: &str, value: &str| AttributeTextPolicy::of(name).has(value);
     assert!(is_prose("stack_trace", "x") && is_prose("exception.type", "java.io.IOException") && is_prose("error", "EOF"));
     assert!(is_prose("http.note", "no route") && is_prose("note", "a\nb"));
     assert!(!is_prose("service.name", "my shop") && !is_prose("os.description", "Debian 12") && !is_prose("_CMDLINE", "a b"));
@@ -122,7 +122,7 @@ proptest! {
     fn a_body_has_the_tokens_of_its_pattern_and_variables(text in texts()) {
         let mut parts = Split::default();
         split(&text, &mut parts);
-        let slots = Slots::of(parts.pattern());
+        let slots = SlotContexts::of(parts.pattern());
         let (mut variables, mut reader) = (parts.variables(&text), slots.reader());
         let mut joined = Vec::new();
         tokens_of_pattern(parts.pattern(), &mut String::new(), |token| match token {

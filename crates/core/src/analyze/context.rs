@@ -3,13 +3,13 @@
 //! The context is derived once per pattern and applies to all of its rows.
 
 use super::cut::{self, is_of_word};
-use crate::pattern::{ESCAPE_BYTE, Piece, SLOT_BYTE, pieces};
+use crate::pattern::{ESCAPE_BYTE, PatternPiece, SLOT_BYTE, pieces};
 
 const ESC: u8 = 0x1b;
 
 /// The context that precedes a word.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Before {
+pub(super) enum WordContext {
     /// Nothing that affects the word.
     Other,
     /// A backslash that starts an escape.
@@ -26,32 +26,32 @@ pub(super) enum Before {
 
 /// The context preceding each slot of a pattern, which determines how its variables are tokenized.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Slots {
+pub struct SlotContexts {
     /// One per slot; empty if no slot has a context.
-    before: Box<[Before]>,
+    before: Box<[WordContext]>,
 }
 
 /// Reads the variables of a row.
 #[derive(Clone, Debug)]
 pub struct VariableReader<'a> {
-    before: std::slice::Iter<'a, Before>,
+    before: std::slice::Iter<'a, WordContext>,
     /// Whether the previous variable was entirely part of a control sequence that is still open.
     is_open: bool,
 }
 
-impl Slots {
+impl SlotContexts {
     /// Computes the slot contexts of a pattern.
     #[must_use]
     pub fn of(pattern: &[u8]) -> Self {
         let mut all = Vec::new();
         if has_context(pattern) {
             parts_in_context(pattern, |part| {
-                if let Part::Slot(before) = part {
+                if let PatternElement::Slot(before) = part {
                     all.push(before);
                 }
             });
         }
-        if all.iter().all(|before| *before == Before::Other) {
+        if all.iter().all(|before| *before == WordContext::Other) {
             all.clear();
         }
         Self { before: all.into() }
@@ -78,7 +78,7 @@ impl VariableReader<'_> {
         F: FnMut(&str),
     {
         match self.before.next() {
-            None | Some(Before::Other) => {
+            None | Some(WordContext::Other) => {
                 self.is_open = false;
                 cut::words(variable, scratch, &mut each);
             }
@@ -87,7 +87,7 @@ impl VariableReader<'_> {
     }
 }
 
-impl Before {
+impl WordContext {
     /// Calls `each` with the words of an alphanumeric run that follows this context. On entry, `is_open` is whether the previous variable left a
     /// control sequence open; on return, whether this run does.
     pub(super) fn words<F>(self, run: &[u8], is_open: &mut bool, scratch: &mut String, each: &mut F)
@@ -148,10 +148,10 @@ fn hexadecimal(digits: &[u8]) -> Option<char> {
 }
 
 /// A run or slot of a pattern, with its preceding context.
-pub(super) enum Part<'a> {
+pub(super) enum PatternElement<'a> {
     /// Letters and digits of the pattern.
-    Run(&'a [u8], Before),
-    Slot(Before),
+    Run(&'a [u8], WordContext),
+    Slot(WordContext),
 }
 
 /// Whether a text or a pattern may have an escape or a control sequence.
@@ -162,10 +162,10 @@ pub(super) fn has_context(text: &[u8]) -> bool {
 /// Calls `each` with the runs and slots of a pattern, in order.
 pub(super) fn parts_in_context<F>(pattern: &[u8], mut each: F)
 where
-    F: FnMut(Part<'_>),
+    F: FnMut(PatternElement<'_>),
 {
     let marked = marked(pattern);
-    let (mut at, mut stretch_end, mut is_escaped, mut last) = (0, 0, false, Before::Other);
+    let (mut at, mut stretch_end, mut is_escaped, mut last) = (0, 0, false, WordContext::Other);
     while let Some(distance) = marked[at..].iter().position(|byte| is_part(*byte)) {
         let start = at + distance;
         if start >= stretch_end {
@@ -177,14 +177,14 @@ where
         let before = before(&marked, start, is_escaped, last);
         if marked[start] == SLOT_BYTE {
             last = before;
-            each(Part::Slot(before));
+            each(PatternElement::Slot(before));
             at = start + 1;
             continue;
         }
         at = start + run_length(&marked[start..]);
         let run = &marked[start..at];
-        if before != Before::Backslash || !begins_longer_escape(run, &marked[at..]) {
-            each(Part::Run(run, before));
+        if before != WordContext::Backslash || !begins_longer_escape(run, &marked[at..]) {
+            each(PatternElement::Run(run, before));
         }
     }
 }
@@ -194,8 +194,8 @@ fn marked(pattern: &[u8]) -> Vec<u8> {
     let mut marked = Vec::with_capacity(pattern.len());
     for piece in pieces(pattern) {
         match piece {
-            Piece::Slot => marked.push(SLOT_BYTE),
-            Piece::Literal(bytes) => marked.extend(bytes.iter().map(|byte| if byte & 0xfe == ESCAPE_BYTE { b',' } else { *byte })),
+            PatternPiece::Slot => marked.push(SLOT_BYTE),
+            PatternPiece::Literal(bytes) => marked.extend(bytes.iter().map(|byte| if byte & 0xfe == ESCAPE_BYTE { b',' } else { *byte })),
         }
     }
     marked
@@ -216,27 +216,27 @@ fn begins_longer_escape(run: &[u8], behind: &[u8]) -> bool {
 }
 
 /// Returns the context of the run or slot at `start`. `last` is the context of the previous slot.
-fn before(marked: &[u8], start: usize, is_escaped: bool, last: Before) -> Before {
+fn before(marked: &[u8], start: usize, is_escaped: bool, last: WordContext) -> WordContext {
     let is_slot = marked[start] == SLOT_BYTE;
     let behind = &marked[..start];
     let is_escape = |text: Option<&[u8]>| is_escaped && text.is_some_and(ends_with_escape);
     if is_escape(Some(behind)) {
-        return Before::Backslash;
+        return WordContext::Backslash;
     }
     if is_escape(behind.strip_suffix(b"u{")) {
-        return Before::Brace;
+        return WordContext::Brace;
     }
     match behind {
-        [.., b'#'] if is_slot => Before::Hash,
-        [.., b'^', b'[', b'['] if is_slot => Before::Sequence,
-        [.., SLOT_BYTE, b'['] if is_slot && matches!(last, Before::Backslash | Before::Hash) => Before::Number,
-        [.., SLOT_BYTE, b'}', b'['] if is_slot && last == Before::Brace => Before::Number,
-        [.., SLOT_BYTE, b';' | b':'] if is_slot && matches!(last, Before::Sequence | Before::Number) => Before::Number,
-        [.., ESC, b'(' | b')'] => Before::Sequence,
-        _ if is_slot && is_escape(behind.strip_suffix(b"e[")) => Before::Sequence,
+        [.., b'#'] if is_slot => WordContext::Hash,
+        [.., b'^', b'[', b'['] if is_slot => WordContext::Sequence,
+        [.., SLOT_BYTE, b'['] if is_slot && matches!(last, WordContext::Backslash | WordContext::Hash) => WordContext::Number,
+        [.., SLOT_BYTE, b'}', b'['] if is_slot && last == WordContext::Brace => WordContext::Number,
+        [.., SLOT_BYTE, b';' | b':'] if is_slot && matches!(last, WordContext::Sequence | WordContext::Number) => WordContext::Number,
+        [.., ESC, b'(' | b')'] => WordContext::Sequence,
+        _ if is_slot && is_escape(behind.strip_suffix(b"e[")) => WordContext::Sequence,
         _ => {
             let parameters = behind.iter().rev().take_while(|byte| matches!(**byte, b':'..=b'?')).count();
-            if behind[..start - parameters].ends_with(&[ESC, b'[']) { Before::Sequence } else { Before::Other }
+            if behind[..start - parameters].ends_with(&[ESC, b'[']) { WordContext::Sequence } else { WordContext::Other }
         }
     }
 }

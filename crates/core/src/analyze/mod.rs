@@ -20,7 +20,7 @@
 //!
 //! Bodies with the same pattern share postings. Both the splitter and the analyzer split at non-alphanumeric ASCII bytes, so the tokens of a body
 //! are those of its pattern's literals and its variables, in order. A variable's tokens depend on the variable, on the pattern text before its
-//! slot and, within a control sequence, on the previous variable ([`Slots`]). Not handled here: stop words, accent folding and token length
+//! slot and, within a control sequence, on the previous variable ([`SlotContexts`]). Not handled here: stop words, accent folding and token length
 //! limits (set by the dictionary's owner).
 
 mod characters;
@@ -29,11 +29,11 @@ mod cut;
 mod prose;
 
 pub use characters::{continues_word, is_whole_word};
-pub use context::{Slots, VariableReader};
-pub use prose::Prose;
+pub use context::{SlotContexts, VariableReader};
+pub use prose::AttributeTextPolicy;
 
-use crate::pattern::{Piece, Split, pieces, split};
-use context::{Part, has_context, parts_in_context};
+use crate::pattern::{PatternPiece, Split, pieces, split};
+use context::{PatternElement, has_context, parts_in_context};
 
 /// The version of the tokenization rules. Data indexed under another version is reindexed.
 pub const ANALYZER_VERSION: u32 = 2;
@@ -83,15 +83,15 @@ where
     };
     if has_context(pattern) {
         parts_in_context(pattern, |part| match part {
-            Part::Run(run, before) => before.words(run, &mut false, scratch, &mut |word| each(PatternToken::Word(word))),
-            Part::Slot(_) => each(next_slot()),
+            PatternElement::Run(run, before) => before.words(run, &mut false, scratch, &mut |word| each(PatternToken::Word(word))),
+            PatternElement::Slot(_) => each(next_slot()),
         });
         return;
     }
     for piece in pieces(pattern) {
         match piece {
-            Piece::Literal(bytes) => cut::words(bytes, scratch, &mut |word| each(PatternToken::Word(word))),
-            Piece::Slot => each(next_slot()),
+            PatternPiece::Literal(bytes) => cut::words(bytes, scratch, &mut |word| each(PatternToken::Word(word))),
+            PatternPiece::Slot => each(next_slot()),
         }
     }
 }
@@ -107,15 +107,15 @@ where
     if has_context(pattern) {
         let mut is_open = false;
         parts_in_context(pattern, |part| match part {
-            Part::Run(run, before) => before.words(run, &mut false, scratch, &mut each),
-            Part::Slot(before) => before.words(next(), &mut is_open, scratch, &mut each),
+            PatternElement::Run(run, before) => before.words(run, &mut false, scratch, &mut each),
+            PatternElement::Slot(before) => before.words(next(), &mut is_open, scratch, &mut each),
         });
         return;
     }
     for piece in pieces(pattern) {
         match piece {
-            Piece::Literal(bytes) => cut::words(bytes, scratch, &mut each),
-            Piece::Slot => cut::words(next(), scratch, &mut each),
+            PatternPiece::Literal(bytes) => cut::words(bytes, scratch, &mut each),
+            PatternPiece::Slot => cut::words(next(), scratch, &mut each),
         }
     }
 }

@@ -27,7 +27,7 @@ const SOURCES: [&str; 16] = [
 
 /// Whether the words in an attribute's string values are indexed as words of the entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Prose {
+pub enum AttributeTextPolicy {
     /// The attribute describes the entry's origin.
     Never,
     /// Only for values that contain whitespace.
@@ -36,7 +36,7 @@ pub enum Prose {
     Always,
 }
 
-impl Prose {
+impl AttributeTextPolicy {
     /// Classifies an attribute by name.
     #[must_use]
     pub fn of(name: &str) -> Self {

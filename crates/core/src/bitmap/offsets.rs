@@ -28,7 +28,7 @@ impl Run {
 /// The representation of one chunk's rows. A list has at most [`LIST_MAX`] offsets and a run list at most [`RUNS_MAX`] runs; beyond that, a block
 /// is faster.
 #[derive(Clone, Copy, Debug)]
-pub enum Form<'a> {
+pub enum OffsetsForm<'a> {
     /// Ascending offsets, 2 bytes each.
     List(&'a [u16]),
     /// Ascending runs that neither overlap nor touch, 4 bytes each.
@@ -48,7 +48,7 @@ pub const RUNS_MAX: usize = std::mem::size_of::<Block>() / std::mem::size_of::<R
 #[derive(Clone, Copy, Debug)]
 pub struct Offsets<'a> {
     pub(super) count: u16,
-    pub(super) form: Form<'a>,
+    pub(super) form: OffsetsForm<'a>,
 }
 
 impl<'a> Offsets<'a> {
@@ -60,7 +60,7 @@ impl<'a> Offsets<'a> {
 
     /// The representation of the rows.
     #[must_use]
-    pub const fn form(&self) -> Form<'a> {
+    pub const fn form(&self) -> OffsetsForm<'a> {
         self.form
     }
 
@@ -68,12 +68,12 @@ impl<'a> Offsets<'a> {
     #[must_use]
     pub fn contains(&self, offset: u16) -> bool {
         match self.form {
-            Form::List(list) => list.binary_search(&offset).is_ok(),
-            Form::Runs(runs) => {
+            OffsetsForm::List(list) => list.binary_search(&offset).is_ok(),
+            OffsetsForm::Runs(runs) => {
                 let after = runs.partition_point(|run| run.start <= offset);
                 after > 0 && offset <= runs[after - 1].last
             }
-            Form::Block(block) => block.contains(offset),
+            OffsetsForm::Block(block) => block.contains(offset),
         }
     }
 
@@ -81,27 +81,27 @@ impl<'a> Offsets<'a> {
     #[must_use]
     pub fn iter(&self) -> OffsetsIter<'a> {
         match self.form {
-            Form::List(list) => OffsetsIter::List(list.iter()),
-            Form::Runs(runs) => OffsetsIter::Runs { runs: runs.iter(), at: 0, end: 0 },
-            Form::Block(block) => OffsetsIter::Block(block.iter()),
+            OffsetsForm::List(list) => OffsetsIter::List(list.iter()),
+            OffsetsForm::Runs(runs) => OffsetsIter::Runs { runs: runs.iter(), at: 0, end: 0 },
+            OffsetsForm::Block(block) => OffsetsIter::Block(block.iter()),
         }
     }
 
     /// Sets these rows in `block`.
     pub fn or_into(&self, block: &mut Block) {
         match self.form {
-            Form::List(list) => {
+            OffsetsForm::List(list) => {
                 block.insert_list(list);
             }
-            Form::Runs(runs) => runs.iter().for_each(|run| block.insert_run(*run)),
-            Form::Block(other) => block.0.iter_mut().zip(&other.0).for_each(|(word, more)| *word |= more),
+            OffsetsForm::Runs(runs) => runs.iter().for_each(|run| block.insert_run(*run)),
+            OffsetsForm::Block(other) => block.0.iter_mut().zip(&other.0).for_each(|(word, more)| *word |= more),
         }
     }
 
     /// The rows as a block.
     #[must_use]
     pub fn to_block(&self) -> Block {
-        if let Form::Block(block) = self.form {
+        if let OffsetsForm::Block(block) = self.form {
             return *block;
         }
         let mut block = Block::EMPTY;
@@ -113,9 +113,9 @@ impl<'a> Offsets<'a> {
     #[must_use]
     pub fn span(&self) -> Run {
         match self.form {
-            Form::List(list) => Run { start: list[0], last: list[list.len() - 1] },
-            Form::Runs(runs) => Run { start: runs[0].start, last: runs[runs.len() - 1].last },
-            Form::Block(block) => {
+            OffsetsForm::List(list) => Run { start: list[0], last: list[list.len() - 1] },
+            OffsetsForm::Runs(runs) => Run { start: runs[0].start, last: runs[runs.len() - 1].last },
+            OffsetsForm::Block(block) => {
                 let (mut first, mut last) = (0, block.0.len() - 1);
                 while block.0[first] == 0 && first < last {
                     first += 1;
@@ -134,9 +134,9 @@ impl<'a> Offsets<'a> {
     pub fn same_rows(&self, other: &Offsets<'_>) -> bool {
         self.count == other.count
             && match (self.form, other.form) {
-                (Form::List(a), Form::List(b)) => a == b,
-                (Form::Runs(a), Form::Runs(b)) => a == b,
-                (Form::Block(a), Form::Block(b)) => a == b,
+                (OffsetsForm::List(a), OffsetsForm::List(b)) => a == b,
+                (OffsetsForm::Runs(a), OffsetsForm::Runs(b)) => a == b,
+                (OffsetsForm::Block(a), OffsetsForm::Block(b)) => a == b,
                 _ => self.iter().eq(other.iter()),
             }
     }

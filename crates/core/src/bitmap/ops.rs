@@ -2,20 +2,20 @@
 
 use super::RowSet;
 use super::kernels::{self, Kernels};
-use super::lowers::Lowers;
+use super::containers::ContainerArena;
 use super::pair;
 use super::upper::{Page, PageBuilder, walk};
 use std::cmp::Ordering;
 
 /// A page from one set, or the pages of both sets with the same number.
-enum Step<'a> {
+enum PagePair<'a> {
     Left(&'a Page),
     Right(&'a Page),
     Both(&'a Page, &'a Page),
 }
 
 /// Merges the pages of two sets in ascending order.
-fn steps<'a>(a: &'a [Page], b: &'a [Page]) -> impl Iterator<Item = Step<'a>> {
+fn steps<'a>(a: &'a [Page], b: &'a [Page]) -> impl Iterator<Item = PagePair<'a>> {
     let (mut i, mut j) = (0, 0);
     std::iter::from_fn(move || {
         let order = match (a.get(i), b.get(j)) {
@@ -27,9 +27,9 @@ fn steps<'a>(a: &'a [Page], b: &'a [Page]) -> impl Iterator<Item = Step<'a>> {
         i += usize::from(order.is_le());
         j += usize::from(order.is_ge());
         Some(match order {
-            Ordering::Less => Step::Left(&a[i - 1]),
-            Ordering::Greater => Step::Right(&b[j - 1]),
-            Ordering::Equal => Step::Both(&a[i - 1], &b[j - 1]),
+            Ordering::Less => PagePair::Left(&a[i - 1]),
+            Ordering::Greater => PagePair::Right(&b[j - 1]),
+            Ordering::Equal => PagePair::Both(&a[i - 1], &b[j - 1]),
         })
     })
 }
@@ -44,7 +44,7 @@ impl RowSet {
     pub(super) fn and_with(&self, kernels: &Kernels, other: &Self) -> Self {
         let mut out = Self::with_room(self.chunk_count().min(other.chunk_count()), self.lowers.listed().min(other.lowers.listed()));
         for step in steps(&self.upper.pages, &other.upper.pages) {
-            let Step::Both(a, b) = step else { continue };
+            let PagePair::Both(a, b) = step else { continue };
             out.add_page(a.number, |lowers, page| {
                 let choose = |x, y| x & y;
                 walk(a, b, choose, |bit, a, b| {
@@ -66,9 +66,9 @@ impl RowSet {
         let mut out = Self::with_room(self.chunk_count() + other.chunk_count(), self.lowers.listed() + other.lowers.listed());
         for step in steps(&self.upper.pages, &other.upper.pages) {
             match step {
-                Step::Left(page) => out.copy_page(self, page),
-                Step::Right(page) => out.copy_page(other, page),
-                Step::Both(a, b) => out.add_page(a.number, |lowers, page| {
+                PagePair::Left(page) => out.copy_page(self, page),
+                PagePair::Right(page) => out.copy_page(other, page),
+                PagePair::Both(a, b) => out.add_page(a.number, |lowers, page| {
                     let choose = |x, y| x | y;
                     walk(a, b, choose, |bit, a, b| {
                         match (a, b) {
@@ -95,9 +95,9 @@ impl RowSet {
         let mut out = Self::with_room(self.chunk_count(), self.lowers.listed());
         for step in steps(&self.upper.pages, &other.upper.pages) {
             match step {
-                Step::Left(page) => out.copy_page(self, page),
-                Step::Right(_) => {}
-                Step::Both(a, b) => out.add_page(a.number, |lowers, page| {
+                PagePair::Left(page) => out.copy_page(self, page),
+                PagePair::Right(_) => {}
+                PagePair::Both(a, b) => out.add_page(a.number, |lowers, page| {
                     let choose = |x, _| x;
                     walk(a, b, choose, |bit, a, b| {
                         let Some(a) = a else { return };
@@ -127,7 +127,7 @@ impl RowSet {
     /// Calls `fill` to add one page's containers and record their ordinals. Pages must be added in ascending order.
     fn add_page<F>(&mut self, number: u32, fill: F)
     where
-        F: FnOnce(&mut Lowers, &mut PageBuilder),
+        F: FnOnce(&mut ContainerArena, &mut PageBuilder),
     {
         let mut page = PageBuilder::new(number, self.lowers.heads.len());
         fill(&mut self.lowers, &mut page);
@@ -151,7 +151,7 @@ impl RowSet {
     pub(super) fn and_count_with(&self, kernels: &Kernels, other: &Self) -> u64 {
         let mut count = 0;
         for step in steps(&self.upper.pages, &other.upper.pages) {
-            let Step::Both(a, b) = step else { continue };
+            let PagePair::Both(a, b) = step else { continue };
             walk(
                 a,
                 b,

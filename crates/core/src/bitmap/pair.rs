@@ -3,69 +3,69 @@
 //! A list stays a list and runs stay runs where the result can be one; a block is made only where the result may need one.
 
 use super::kernels::{Kernels, LIST_SLACK};
-use super::lowers::Lowers;
-use super::{Block, Form, LIST_MAX, Offsets, RUNS_MAX, Run};
+use super::containers::ContainerArena;
+use super::{Block, OffsetsForm, LIST_MAX, Offsets, RUNS_MAX, Run};
 
 /// How many rows are in both.
 #[inline]
 pub(super) fn and_count(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>) -> u32 {
     match (a.form, b.form) {
-        (Form::List(a), Form::List(b)) => kernels.list_and_count(a, b),
-        (Form::List(list), Form::Runs(runs)) | (Form::Runs(runs), Form::List(list)) => count_list_in_runs(list, runs),
-        (Form::List(list), Form::Block(block)) | (Form::Block(block), Form::List(list)) => kernels.probe_count(list, block),
-        (Form::Runs(a), Form::Runs(b)) => {
+        (OffsetsForm::List(a), OffsetsForm::List(b)) => kernels.list_and_count(a, b),
+        (OffsetsForm::List(list), OffsetsForm::Runs(runs)) | (OffsetsForm::Runs(runs), OffsetsForm::List(list)) => count_list_in_runs(list, runs),
+        (OffsetsForm::List(list), OffsetsForm::Block(block)) | (OffsetsForm::Block(block), OffsetsForm::List(list)) => kernels.probe_count(list, block),
+        (OffsetsForm::Runs(a), OffsetsForm::Runs(b)) => {
             let mut count = 0;
             meet(a, b, |run| count += run.len());
             count
         }
-        (Form::Runs(runs), Form::Block(block)) | (Form::Block(block), Form::Runs(runs)) => kernels.count_runs(block, runs),
-        (Form::Block(a), Form::Block(b)) => kernels.and_count(a, b),
+        (OffsetsForm::Runs(runs), OffsetsForm::Block(block)) | (OffsetsForm::Block(block), OffsetsForm::Runs(runs)) => kernels.count_runs(block, runs),
+        (OffsetsForm::Block(a), OffsetsForm::Block(b)) => kernels.and_count(a, b),
     }
 }
 
 /// Intersection. Returns false and adds nothing if the result is empty.
 #[inline]
-pub(super) fn and(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut Lowers) -> bool {
+pub(super) fn and(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut ContainerArena) -> bool {
     match (a.form, b.form) {
-        (Form::List(a), Form::List(b)) => out.push_list_with(a.len().min(b.len()) + LIST_SLACK, |out| kernels.list_and(a, b, out)),
-        (Form::List(list), Form::Runs(runs)) | (Form::Runs(runs), Form::List(list)) => filter_by_runs(list, runs, true, out),
-        (Form::List(list), Form::Block(block)) | (Form::Block(block), Form::List(list)) => probe(kernels, list, block, true, out),
-        (Form::Runs(a), Form::Runs(b)) => out.push_runs_with(|out| meet(a, b, |run| out.push(run))),
-        (Form::Runs([run]), Form::Block(block)) | (Form::Block(block), Form::Runs([run])) if covers(*run, block) => {
-            out.push(if matches!(a.form, Form::Block(_)) { a } else { b });
+        (OffsetsForm::List(a), OffsetsForm::List(b)) => out.push_list_with(a.len().min(b.len()) + LIST_SLACK, |out| kernels.list_and(a, b, out)),
+        (OffsetsForm::List(list), OffsetsForm::Runs(runs)) | (OffsetsForm::Runs(runs), OffsetsForm::List(list)) => filter_by_runs(list, runs, true, out),
+        (OffsetsForm::List(list), OffsetsForm::Block(block)) | (OffsetsForm::Block(block), OffsetsForm::List(list)) => probe(kernels, list, block, true, out),
+        (OffsetsForm::Runs(a), OffsetsForm::Runs(b)) => out.push_runs_with(|out| meet(a, b, |run| out.push(run))),
+        (OffsetsForm::Runs([run]), OffsetsForm::Block(block)) | (OffsetsForm::Block(block), OffsetsForm::Runs([run])) if covers(*run, block) => {
+            out.push(if matches!(a.form, OffsetsForm::Block(_)) { a } else { b });
             true
         }
-        (Form::Runs(runs), Form::Block(block)) | (Form::Block(block), Form::Runs(runs)) => out.push_block_with(|out| {
+        (OffsetsForm::Runs(runs), OffsetsForm::Block(block)) | (OffsetsForm::Block(block), OffsetsForm::Runs(runs)) => out.push_block_with(|out| {
             runs.iter().for_each(|run| out.copy_run(block, *run));
             kernels.count(out)
         }),
-        (Form::Block(a), Form::Block(b)) => out.push_block_with(|out| kernels.and(a, b, out)),
+        (OffsetsForm::Block(a), OffsetsForm::Block(b)) => out.push_block_with(|out| kernels.and(a, b, out)),
     }
 }
 
 /// Union.
 #[inline]
-pub(super) fn or(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut Lowers) {
+pub(super) fn or(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut ContainerArena) {
     match (a.form, b.form) {
-        (Form::Block(x), Form::Block(y)) => {
+        (OffsetsForm::Block(x), OffsetsForm::Block(y)) => {
             out.push_block_with(|out| kernels.or(x, y, out));
         }
-        (Form::Runs([run]), _) if within(b, *run) => out.push(a),
-        (_, Form::Runs([run])) if within(a, *run) => out.push(b),
-        (Form::List(x), Form::List(y)) if x.len() + y.len() <= LIST_MAX => {
+        (OffsetsForm::Runs([run]), _) if within(b, *run) => out.push(a),
+        (_, OffsetsForm::Runs([run])) if within(a, *run) => out.push(b),
+        (OffsetsForm::List(x), OffsetsForm::List(y)) if x.len() + y.len() <= LIST_MAX => {
             out.push_list_with(x.len() + y.len(), |out| merge(x, y, out));
         }
-        (Form::Runs(x), Form::Runs(y)) if x.len() + y.len() < RUNS_MAX => {
+        (OffsetsForm::Runs(x), OffsetsForm::Runs(y)) if x.len() + y.len() < RUNS_MAX => {
             out.push_runs_with(|out| join(x.iter().copied(), y.iter().copied(), out));
         }
-        (Form::Runs(runs), Form::List(list)) | (Form::List(list), Form::Runs(runs)) if runs.len() + list.len() < RUNS_MAX => {
+        (OffsetsForm::Runs(runs), OffsetsForm::List(list)) | (OffsetsForm::List(list), OffsetsForm::Runs(runs)) if runs.len() + list.len() < RUNS_MAX => {
             let singles = list.iter().map(|offset| Run { start: *offset, last: *offset });
             out.push_runs_with(|out| join(runs.iter().copied(), singles, out));
         }
-        (Form::List(x), Form::List(y)) => {
+        (OffsetsForm::List(x), OffsetsForm::List(y)) => {
             out.push_block_with(|out| out.insert_list(x) + out.insert_list(y));
         }
-        (Form::Block(block), Form::List(list)) | (Form::List(list), Form::Block(block)) => {
+        (OffsetsForm::Block(block), OffsetsForm::List(list)) | (OffsetsForm::List(list), OffsetsForm::Block(block)) => {
             let count = a.count() + b.count() - list.len() as u32;
             out.push_block_with(|out| {
                 *out = *block;
@@ -84,23 +84,23 @@ pub(super) fn or(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut Lo
 
 /// Rows of `a` that are not in `b`. Returns false and adds nothing if the result is empty.
 #[inline]
-pub(super) fn and_not(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut Lowers) -> bool {
+pub(super) fn and_not(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut ContainerArena) -> bool {
     match (a.form, b.form) {
-        (Form::List(a), Form::List(b)) => out.push_list_with(a.len() + LIST_SLACK, |out| kernels.list_and_not(a, b, out)),
-        (Form::List(list), Form::Runs(runs)) => filter_by_runs(list, runs, false, out),
-        (Form::List(list), Form::Block(block)) => probe(kernels, list, block, false, out),
-        (Form::Runs(a), Form::Runs(b)) if a.len() + b.len() < RUNS_MAX => out.push_runs_with(|out| subtract(a, b.iter().copied(), out)),
-        (Form::Runs(runs), Form::List(list)) if runs.len() + list.len() < RUNS_MAX => {
+        (OffsetsForm::List(a), OffsetsForm::List(b)) => out.push_list_with(a.len() + LIST_SLACK, |out| kernels.list_and_not(a, b, out)),
+        (OffsetsForm::List(list), OffsetsForm::Runs(runs)) => filter_by_runs(list, runs, false, out),
+        (OffsetsForm::List(list), OffsetsForm::Block(block)) => probe(kernels, list, block, false, out),
+        (OffsetsForm::Runs(a), OffsetsForm::Runs(b)) if a.len() + b.len() < RUNS_MAX => out.push_runs_with(|out| subtract(a, b.iter().copied(), out)),
+        (OffsetsForm::Runs(runs), OffsetsForm::List(list)) if runs.len() + list.len() < RUNS_MAX => {
             out.push_runs_with(|out| subtract(runs, list.iter().map(|offset| Run { start: *offset, last: *offset }), out))
         }
-        (Form::Block(a), Form::Block(b)) => out.push_block_with(|out| kernels.and_not(a, b, out)),
-        (_, Form::Block(b)) => out.push_block_with(|out| kernels.and_not(&a.to_block(), b, out)),
-        (_, Form::List(list)) => out.push_block_with(|out| {
+        (OffsetsForm::Block(a), OffsetsForm::Block(b)) => out.push_block_with(|out| kernels.and_not(a, b, out)),
+        (_, OffsetsForm::Block(b)) => out.push_block_with(|out| kernels.and_not(&a.to_block(), b, out)),
+        (_, OffsetsForm::List(list)) => out.push_block_with(|out| {
             *out = a.to_block();
             list.iter().for_each(|offset| out.remove(*offset));
             kernels.count(out)
         }),
-        (_, Form::Runs(runs)) => out.push_block_with(|out| {
+        (_, OffsetsForm::Runs(runs)) => out.push_block_with(|out| {
             *out = a.to_block();
             runs.iter().for_each(|run| out.remove_run(*run));
             kernels.count(out)
@@ -110,7 +110,7 @@ pub(super) fn and_not(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &m
 
 /// Whether `run` covers every set bit of `block`.
 fn covers(run: Run, block: &Block) -> bool {
-    let span = Offsets { count: 0, form: Form::Block(block) }.span();
+    let span = Offsets { count: 0, form: OffsetsForm::Block(block) }.span();
     run.start <= span.start && span.last <= run.last
 }
 
@@ -120,7 +120,7 @@ fn within(offsets: Offsets<'_>, run: Run) -> bool {
 }
 
 /// Keeps the offsets in `list` whose bit equals `keep`.
-fn probe(kernels: &Kernels, list: &[u16], block: &Block, keep: bool, out: &mut Lowers) -> bool {
+fn probe(kernels: &Kernels, list: &[u16], block: &Block, keep: bool, out: &mut ContainerArena) -> bool {
     out.push_list_with(list.len() + LIST_SLACK, |out| kernels.probe(list, block, keep, out))
 }
 
@@ -138,7 +138,7 @@ fn count_list_in_runs(list: &[u16], runs: &[Run]) -> u32 {
 }
 
 /// Keeps the offsets in `list` that are inside `runs` or, if `inside` is false, outside them.
-fn filter_by_runs(list: &[u16], runs: &[Run], inside: bool, out: &mut Lowers) -> bool {
+fn filter_by_runs(list: &[u16], runs: &[Run], inside: bool, out: &mut ContainerArena) -> bool {
     out.push_list_with(list.len(), |out| {
         let (mut count, mut at) = (0, 0);
         for offset in list {

@@ -1,7 +1,7 @@
 //! The set of rows: an upper level over chunk ordinals, and a container for each chunk that has rows.
 
-use super::lowers::Lowers;
-use super::upper::Upper;
+use super::containers::ContainerArena;
+use super::upper::UpperLevel;
 use super::{BitmapError, OFFSETS, Offsets, RowSetBuilder, Run};
 use std::fmt;
 
@@ -9,8 +9,8 @@ use std::fmt;
 /// below 2,048. Two sets are equal when they hold the same rows.
 #[derive(Clone, Default)]
 pub struct RowSet {
-    pub(super) upper: Upper,
-    pub(super) lowers: Lowers,
+    pub(super) upper: UpperLevel,
+    pub(super) lowers: ContainerArena,
     pub(super) count: u64,
 }
 

@@ -1,6 +1,6 @@
 //! Property test inputs: chunks of every form at ordinals around every boundary, and the plain set used as the reference model.
 
-use super::kernels::{Kernels, Level};
+use super::kernels::{Kernels, SimdLevel};
 use super::{OFFSETS, RowSet};
 use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;
@@ -53,13 +53,13 @@ pub(super) fn model(set: &RowSet) -> Model {
 
 /// Every kernel table that this CPU supports.
 pub(super) fn every_kernels() -> Vec<&'static Kernels> {
-    Level::available().filter_map(Kernels::at).collect()
+    SimdLevel::available().filter_map(Kernels::at).collect()
 }
 
 /// Prints the levels a test ran at, and asserts that there was at least one.
 pub(super) fn print_levels(test: &str) {
-    let names: Vec<_> = Level::available().map(Level::as_str).collect();
-    let absent: Vec<_> = Level::ALL.iter().filter(|level| !level.is_available()).map(|level| level.as_str()).collect();
+    let names: Vec<_> = SimdLevel::available().map(SimdLevel::as_str).collect();
+    let absent: Vec<_> = SimdLevel::ALL.iter().filter(|level| !level.is_available()).map(|level| level.as_str()).collect();
     println!("{test}: ran at {names:?}, absent on this CPU {absent:?}");
     assert!(!names.is_empty());
 }

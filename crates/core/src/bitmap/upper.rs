@@ -23,11 +23,11 @@ impl Page {
 
 /// The present ordinals, in ascending pages. Absent pages take no space, so a corrupt ordinal cannot inflate the upper level.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(super) struct Upper {
+pub(super) struct UpperLevel {
     pub(super) pages: Vec<Page>,
 }
 
-impl Upper {
+impl UpperLevel {
     /// Adds an ordinal, larger than all previous ones, whose container has index `rank`.
     pub(super) fn push(&mut self, ordinal: u32, rank: usize) {
         let number = ordinal / PAGE_ORDINALS;

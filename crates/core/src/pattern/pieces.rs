@@ -4,7 +4,7 @@ use super::{ESCAPE_BYTE, SLOT_BYTE};
 
 /// A part of a pattern.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Piece<'a> {
+pub enum PatternPiece<'a> {
     /// Bytes of the body. An escape may split a literal in two, but only before a byte that is not part of any token.
     Literal(&'a [u8]),
     /// The position of the next variable.
@@ -13,32 +13,32 @@ pub enum Piece<'a> {
 
 /// Iterates over the parts of a pattern. Accepts any bytes; a trailing escape is ignored.
 #[derive(Clone, Debug)]
-pub struct Pieces<'a> {
+pub struct PatternPieces<'a> {
     rest: &'a [u8],
 }
 
 /// The parts of a pattern, in order.
 #[must_use]
-pub fn pieces(pattern: &[u8]) -> Pieces<'_> {
-    Pieces { rest: pattern }
+pub fn pieces(pattern: &[u8]) -> PatternPieces<'_> {
+    PatternPieces { rest: pattern }
 }
 
 /// How many variables a pattern has.
 #[must_use]
 pub fn slot_count(pattern: &[u8]) -> usize {
-    pieces(pattern).filter(|piece| *piece == Piece::Slot).count()
+    pieces(pattern).filter(|piece| *piece == PatternPiece::Slot).count()
 }
 
-impl<'a> Iterator for Pieces<'a> {
-    type Item = Piece<'a>;
+impl<'a> Iterator for PatternPieces<'a> {
+    type Item = PatternPiece<'a>;
 
-    fn next(&mut self) -> Option<Piece<'a>> {
+    fn next(&mut self) -> Option<PatternPiece<'a>> {
         let (first, rest) = self.rest.split_first()?;
         // After an escape, the first byte of a literal is taken verbatim.
         let (literal, from) = match *first {
             SLOT_BYTE => {
                 self.rest = rest;
-                return Some(Piece::Slot);
+                return Some(PatternPiece::Slot);
             }
             ESCAPE_BYTE if rest.is_empty() => {
                 self.rest = rest;
@@ -50,7 +50,7 @@ impl<'a> Iterator for Pieces<'a> {
         let end = literal[from..].iter().position(|byte| byte & 0xfe == ESCAPE_BYTE).map_or(literal.len(), |found| from + found);
         let (piece, rest) = literal.split_at(end);
         self.rest = rest;
-        Some(Piece::Literal(piece))
+        Some(PatternPiece::Literal(piece))
     }
 }
 
@@ -65,8 +65,8 @@ where
     let mut variables = variables.into_iter();
     for piece in pieces(pattern) {
         match piece {
-            Piece::Literal(bytes) => out.extend_from_slice(bytes),
-            Piece::Slot => out.extend_from_slice(variables.next().ok_or(JoinError)?),
+            PatternPiece::Literal(bytes) => out.extend_from_slice(bytes),
+            PatternPiece::Slot => out.extend_from_slice(variables.next().ok_or(JoinError)?),
         }
     }
     if variables.next().is_some() { Err(JoinError) } else { Ok(()) }

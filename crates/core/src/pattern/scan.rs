@@ -2,7 +2,7 @@
 
 /// The byte classes of a 64-byte block. Bit `i` describes byte `i`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(super) struct Classes {
+pub(super) struct ByteClasses {
     /// ASCII letters, ASCII digits and bytes from `0x80` on.
     pub(super) run: u64,
     /// ASCII digits.
@@ -32,8 +32,8 @@ const fn gather(word: u64) -> u64 {
 }
 
 /// The classes of a block.
-pub(super) fn classify(block: &[u8; BLOCK_BYTES]) -> Classes {
-    let mut classes = Classes::default();
+pub(super) fn classify(block: &[u8; BLOCK_BYTES]) -> ByteClasses {
+    let mut classes = ByteClasses::default();
     for (index, bytes) in block.as_chunks::<8>().0.iter().enumerate() {
         let word = u64::from_le_bytes(*bytes);
         let ascii = word & LOW7;

@@ -4,7 +4,7 @@ use crate::budget::ledger::BLOCKS_MAX;
 use crate::budget::{Account, Block, BudgetError, Day, Ledger, Money, Policy};
 use serde::{Deserialize, Serialize};
 use siltstone_core::CommitIndex;
-use siltstone_format::envelope::Kind;
+use siltstone_format::envelope::EnvelopeKind;
 use siltstone_format::manifest::Manifest;
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub const DRAIN_MS: i64 = 15_000;
 /// Long enough for queries to continue through any election or restart of the metadata group.
 const QUERY_BLOCK_LIFE_MS: i64 = 600_000;
 
-pub(crate) const RECORD: Kind = Kind { what: "the GPU pool's budget", magic: *b"SLbg", version: 1 };
+pub(crate) const RECORD: EnvelopeKind = EnvelopeKind { what: "the GPU pool's budget", magic: *b"SLbg", version: 1 };
 
 /// The value of the setting. The default describes a cluster that never had a pool.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 //! The seed first selects one of four crash modes, so that a sweep over seeds covers both the extreme and the mixed cases. Not simulated: bit rot
 //! in synced data, and stale disk contents appearing in a file.
 
-use super::node::{Change, DirNode, FileNode, Node, WriteFate, write_at};
+use super::node::{FileChange, DirNode, FileNode, DiskNode, WriteDurability, write_at};
 use crate::rng::Rng;
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -14,7 +14,7 @@ const SECTOR_BYTES: usize = 512;
 
 /// How much unsynced data survives.
 #[derive(Clone, Copy)]
-enum Temperament {
+enum CrashMode {
     LoseAll,
     KeepAll,
     /// Everything before one change survives, plus part of that change: a disk that writes in order.
@@ -27,7 +27,7 @@ enum Temperament {
 
 pub(super) struct Crash {
     rng: Rng,
-    temperament: Temperament,
+    temperament: CrashMode,
     /// Maps each old file to its image, so that a file with two names stays one file.
     files: HashMap<*const Mutex<FileNode>, Arc<Mutex<FileNode>>>,
 }
@@ -37,10 +37,10 @@ impl Crash {
     pub(super) fn new(seed: u64, sequence: u64, oldest_pending: u64) -> Self {
         let mut rng = Rng::new(seed);
         let temperament = match rng.below(8) {
-            0 => Temperament::LoseAll,
-            1 => Temperament::KeepAll,
-            2..=4 => Temperament::Prefix { cut: oldest_pending + rng.below(sequence.saturating_sub(oldest_pending) + 2) },
-            _ => Temperament::Subset,
+            0 => CrashMode::LoseAll,
+            1 => CrashMode::KeepAll,
+            2..=4 => CrashMode::Prefix { cut: oldest_pending + rng.below(sequence.saturating_sub(oldest_pending) + 2) },
+            _ => CrashMode::Subset,
         };
         Self { rng, temperament, files: HashMap::new() }
     }
@@ -59,8 +59,8 @@ impl Crash {
         };
         for node in names.values_mut() {
             *node = match node {
-                Node::File(file) => Node::File(self.file_image(file)),
-                Node::Dir(dir) => Node::Dir(Arc::new(Mutex::new(self.dir_image(dir)))),
+                DiskNode::File(file) => DiskNode::File(self.file_image(file)),
+                DiskNode::Dir(dir) => DiskNode::Dir(Arc::new(Mutex::new(self.dir_image(dir)))),
             };
         }
         DirNode { live: names.clone(), durable: names, pending: Vec::new(), modified_ms }
@@ -76,8 +76,8 @@ impl Crash {
             image.durable.clone_from(&file.durable);
             for pending in &file.pending {
                 match pending.fate {
-                    WriteFate::Durable => pending.change.apply(&mut image.durable),
-                    WriteFate::Open | WriteFate::Doomed => self.apply_some(pending.sequence, &pending.change, &mut image.durable),
+                    WriteDurability::Durable => pending.change.apply(&mut image.durable),
+                    WriteDurability::Open | WriteDurability::Doomed => self.apply_some(pending.sequence, &pending.change, &mut image.durable),
                 }
             }
             image.modified_ms = file.modified_ms;
@@ -90,21 +90,21 @@ impl Crash {
 
     const fn keeps_name(&mut self, sequence: u64) -> bool {
         match self.temperament {
-            Temperament::LoseAll => false,
-            Temperament::KeepAll => true,
-            Temperament::Prefix { cut } => sequence < cut,
-            Temperament::Subset => self.rng.coin(),
+            CrashMode::LoseAll => false,
+            CrashMode::KeepAll => true,
+            CrashMode::Prefix { cut } => sequence < cut,
+            CrashMode::Subset => self.rng.coin(),
         }
     }
 
-    fn apply_some(&mut self, sequence: u64, change: &Change, contents: &mut Vec<u8>) {
+    fn apply_some(&mut self, sequence: u64, change: &FileChange, contents: &mut Vec<u8>) {
         match self.temperament {
-            Temperament::LoseAll => {}
-            Temperament::KeepAll => change.apply(contents),
-            Temperament::Prefix { cut } if sequence < cut => change.apply(contents),
-            Temperament::Prefix { cut } if sequence == cut => self.tear(change, contents),
-            Temperament::Prefix { .. } => {}
-            Temperament::Subset => match self.rng.below(4) {
+            CrashMode::LoseAll => {}
+            CrashMode::KeepAll => change.apply(contents),
+            CrashMode::Prefix { cut } if sequence < cut => change.apply(contents),
+            CrashMode::Prefix { cut } if sequence == cut => self.tear(change, contents),
+            CrashMode::Prefix { .. } => {}
+            CrashMode::Subset => match self.rng.below(4) {
                 0 => {}
                 1 => change.apply(contents),
                 _ => self.tear(change, contents),
@@ -113,8 +113,8 @@ impl Crash {
     }
 
     /// Applies a torn write: a prefix, or some of its sectors. A length change is atomic.
-    fn tear(&mut self, change: &Change, contents: &mut Vec<u8>) {
-        let Change::Write { offset, bytes } = change else {
+    fn tear(&mut self, change: &FileChange, contents: &mut Vec<u8>) {
+        let FileChange::Write { offset, bytes } = change else {
             if self.rng.coin() {
                 change.apply(contents);
             }
@@ -150,8 +150,8 @@ pub(super) fn oldest_pending(dir: &Mutex<DirNode>, none: u64) -> u64 {
     let mut oldest = dir.pending.first().map_or(none, |pending| pending.sequence.min(none));
     for node in dir.live.values().chain(dir.durable.values()) {
         oldest = oldest.min(match node {
-            Node::File(file) => file.lock().pending.first().map_or(none, |pending| pending.sequence),
-            Node::Dir(dir) => oldest_pending(dir, none),
+            DiskNode::File(file) => file.lock().pending.first().map_or(none, |pending| pending.sequence),
+            DiskNode::Dir(dir) => oldest_pending(dir, none),
         });
     }
     oldest

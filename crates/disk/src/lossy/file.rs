@@ -1,7 +1,7 @@
 //! An open file of the simulated disk.
 
-use super::node::{Change, FileNode, to_index};
-use super::{Fate, Shared, power_lost};
+use super::node::{FileChange, FileNode, to_index};
+use super::{OperationOutcome, Shared, power_lost};
 use crate::DiskFile;
 use parking_lot::Mutex;
 use std::io;
@@ -26,7 +26,7 @@ impl DiskFile for LossyFile {
         state.counts.writes += 1;
         state.counts.written_bytes += fits as u64;
         if fits > 0 {
-            file.change(state.sequence, Change::Write { offset, bytes: bytes[..fits].to_vec() }, state.now_ms);
+            file.change(state.sequence, FileChange::Write { offset, bytes: bytes[..fits].to_vec() }, state.now_ms);
         }
         fate.outcome()?;
         if fits < bytes.len() { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
@@ -59,12 +59,12 @@ impl DiskFile for LossyFile {
         let (mut state, fate) = self.shared.begin().inspect_err(|_| self.file.lock().doom(up_to))?;
         state.counts.syncs += 1;
         match fate {
-            Fate::LosesPower => return Err(power_lost()),
-            Fate::Fails(kind) => {
+            OperationOutcome::LosesPower => return Err(power_lost()),
+            OperationOutcome::Fails(kind) => {
                 self.file.lock().doom(up_to);
                 return Err(kind.error());
             }
-            Fate::Lives => {}
+            OperationOutcome::Lives => {}
         }
         match &mut state.syncs_until_error {
             Some(left) if *left <= 1 => {
@@ -86,7 +86,7 @@ impl DiskFile for LossyFile {
             let growth = len.saturating_sub(file.live.len() as u64);
             *left = left.checked_sub(growth).ok_or(io::ErrorKind::StorageFull)?;
         }
-        file.change(state.sequence, Change::SetLen(len), state.now_ms);
+        file.change(state.sequence, FileChange::SetLen(len), state.now_ms);
         fate.outcome()
     }
 

@@ -11,7 +11,7 @@ mod node;
 use crate::{DirEntry, Disk, DiskFile};
 use crash::Crash;
 use file::LossyFile;
-use node::{DirNode, FileNode, NameChange, Node};
+use node::{DirNode, FileNode, NameChange, DiskNode};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use rustix::io::Errno;
 use std::io;
@@ -48,17 +48,17 @@ pub struct DiskCounts {
 
 /// An error that a disk reports once.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Fault {
+pub struct DiskFault {
     /// The error to return.
-    pub kind: FaultKind,
+    pub kind: DiskFaultKind,
     /// Whether the change takes effect despite the error, like a request whose response was lost. Does not apply to a failed file sync, whose
     /// data is lost in a crash.
     pub takes_effect: bool,
 }
 
-/// The error that a [`Fault`] returns.
+/// The error that a [`DiskFault`] returns.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum FaultKind {
+pub enum DiskFaultKind {
     /// `EIO`.
     Io,
     /// `ENOSPC`.
@@ -81,7 +81,7 @@ struct State {
     mutations_left: Option<u64>,
     space_left_bytes: Option<u64>,
     syncs_until_error: Option<u64>,
-    operations_until_fault: Option<(u64, Fault)>,
+    operations_until_fault: Option<(u64, DiskFault)>,
     syncs_held: bool,
     sync_stall: Duration,
     now_ms: i64,
@@ -90,13 +90,13 @@ struct State {
 /// Whether an operation succeeds, coincides with power loss, or has an injected fault. In the last two cases it still takes effect, unsynced, and
 /// returns an error.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Fate {
+enum OperationOutcome {
     Lives,
     LosesPower,
-    Fails(FaultKind),
+    Fails(DiskFaultKind),
 }
 
-impl Fate {
+impl OperationOutcome {
     fn outcome(self) -> io::Result<()> {
         match self {
             Self::Lives => Ok(()),
@@ -106,7 +106,7 @@ impl Fate {
     }
 }
 
-impl FaultKind {
+impl DiskFaultKind {
     fn error(self) -> io::Error {
         match self {
             Self::Io => Errno::IO,
@@ -118,7 +118,7 @@ impl FaultKind {
 
 impl State {
     /// Counts an operation and returns the fault if this is the one that should fail.
-    fn fault(&mut self) -> Option<Fault> {
+    fn fault(&mut self) -> Option<DiskFault> {
         let (left, fault) = self.operations_until_fault.as_mut()?;
         *left -= 1;
         let fault = (*left == 0).then_some(*fault)?;
@@ -193,7 +193,7 @@ impl LossyDisk {
     }
 
     /// Fails the `nth` operation from now (1 is the next) once. All operations count: reads, lists, opens, changes and syncs.
-    pub fn fail_operation(&self, nth: u64, fault: Fault) {
+    pub fn fail_operation(&self, nth: u64, fault: DiskFault) {
         self.shared.state.lock().operations_until_fault = Some((nth.max(1), fault));
     }
 
@@ -222,10 +222,10 @@ impl LossyDisk {
 
 impl Shared {
     /// Starts a mutating operation: fails if powered off, otherwise counts it and returns its outcome.
-    fn begin(&self) -> io::Result<(MutexGuard<'_, State>, Fate)> {
+    fn begin(&self) -> io::Result<(MutexGuard<'_, State>, OperationOutcome)> {
         let mut state = self.alive()?;
         let fault = state.fault();
-        if let Some(Fault { kind, takes_effect: false }) = fault {
+        if let Some(DiskFault { kind, takes_effect: false }) = fault {
             return Err(kind.error());
         }
         state.sequence += 1;
@@ -234,15 +234,15 @@ impl Shared {
             Some(left) if *left <= 1 => {
                 state.powered_off = true;
                 self.changed.notify_all();
-                Fate::LosesPower
+                OperationOutcome::LosesPower
             }
             Some(left) => {
                 *left -= 1;
-                Fate::Lives
+                OperationOutcome::Lives
             }
-            None => Fate::Lives,
+            None => OperationOutcome::Lives,
         };
-        let fate = fault.map_or(fate, |fault| Fate::Fails(fault.kind));
+        let fate = fault.map_or(fate, |fault| OperationOutcome::Fails(fault.kind));
         Ok((state, fate))
     }
 
@@ -259,15 +259,15 @@ impl Shared {
 
     fn dir(&self, path: &Path) -> io::Result<Arc<Mutex<DirNode>>> {
         match self.node(path)? {
-            Node::Dir(dir) => Ok(dir),
-            Node::File(_) => Err(io::ErrorKind::NotADirectory.into()),
+            DiskNode::Dir(dir) => Ok(dir),
+            DiskNode::File(_) => Err(io::ErrorKind::NotADirectory.into()),
         }
     }
 
-    fn node(&self, path: &Path) -> io::Result<Node> {
-        let mut node = Node::Dir(self.root.clone());
+    fn node(&self, path: &Path) -> io::Result<DiskNode> {
+        let mut node = DiskNode::Dir(self.root.clone());
         for name in names(path)? {
-            let Node::Dir(dir) = node else { return Err(io::ErrorKind::NotADirectory.into()) };
+            let DiskNode::Dir(dir) = node else { return Err(io::ErrorKind::NotADirectory.into()) };
             let next = dir.lock().live.get(&name).cloned();
             node = next.ok_or(io::ErrorKind::NotFound)?;
         }
@@ -286,7 +286,7 @@ impl Shared {
         let node = from_dir.lock().live.get(&from_name).cloned().ok_or(io::ErrorKind::NotFound)?;
         match to_dir.lock().live.get(&to_name) {
             Some(_) if !replace => return Err(io::ErrorKind::AlreadyExists.into()),
-            Some(Node::Dir(_)) => return Err(io::ErrorKind::IsADirectory.into()),
+            Some(DiskNode::Dir(_)) => return Err(io::ErrorKind::IsADirectory.into()),
             _ => {}
         }
         if Arc::ptr_eq(&from_dir, &to_dir) {
@@ -311,18 +311,18 @@ impl Disk for LossyDisk {
                 dir.lock().live.get(&name).cloned()
             };
             dir = match found {
-                Some(Node::Dir(next)) => next,
-                Some(Node::File(_)) => return Err(io::ErrorKind::NotADirectory.into()),
+                Some(DiskNode::Dir(next)) => next,
+                Some(DiskNode::File(_)) => return Err(io::ErrorKind::NotADirectory.into()),
                 None => {
                     let (state, fate) = self.shared.begin()?;
                     let next = Arc::new(Mutex::new(DirNode { modified_ms: state.now_ms, ..DirNode::default() }));
                     let mut parent = dir.lock();
                     // Two threads may create it concurrently: the first wins, and both continue with its directory.
                     let next = match parent.live.get(&name) {
-                        Some(Node::Dir(theirs)) => theirs.clone(),
-                        Some(Node::File(_)) => return Err(io::ErrorKind::NotADirectory.into()),
+                        Some(DiskNode::Dir(theirs)) => theirs.clone(),
+                        Some(DiskNode::File(_)) => return Err(io::ErrorKind::NotADirectory.into()),
                         None => {
-                            parent.change(state.sequence, NameChange::Link { name, node: Node::Dir(next.clone()) }, state.now_ms);
+                            parent.change(state.sequence, NameChange::Link { name, node: DiskNode::Dir(next.clone()) }, state.now_ms);
                             next
                         }
                     };
@@ -337,8 +337,8 @@ impl Disk for LossyDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         let _state = self.shared.powered()?;
         match self.shared.node(path)? {
-            Node::File(file) => Ok(Arc::new(LossyFile { shared: self.shared.clone(), file })),
-            Node::Dir(_) => Err(io::ErrorKind::IsADirectory.into()),
+            DiskNode::File(file) => Ok(Arc::new(LossyFile { shared: self.shared.clone(), file })),
+            DiskNode::Dir(_) => Err(io::ErrorKind::IsADirectory.into()),
         }
     }
 
@@ -350,7 +350,7 @@ impl Disk for LossyDisk {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
         let file = Arc::new(Mutex::new(FileNode { modified_ms: state.now_ms, ..FileNode::default() }));
-        dir.change(state.sequence, NameChange::Link { name, node: Node::File(file.clone()) }, state.now_ms);
+        dir.change(state.sequence, NameChange::Link { name, node: DiskNode::File(file.clone()) }, state.now_ms);
         fate.outcome()?;
         Ok(Arc::new(LossyFile { shared: self.shared.clone(), file }))
     }
@@ -368,8 +368,8 @@ impl Disk for LossyDisk {
         let (dir, name) = self.shared.parent_and_name(path)?;
         let mut dir = dir.lock();
         match dir.live.get(&name) {
-            Some(Node::File(_)) => dir.change(state.sequence, NameChange::Unlink { name }, state.now_ms),
-            Some(Node::Dir(_)) => return Err(io::ErrorKind::IsADirectory.into()),
+            Some(DiskNode::File(_)) => dir.change(state.sequence, NameChange::Unlink { name }, state.now_ms),
+            Some(DiskNode::Dir(_)) => return Err(io::ErrorKind::IsADirectory.into()),
             None => return Err(io::ErrorKind::NotFound.into()),
         }
         fate.outcome()
@@ -379,7 +379,7 @@ impl Disk for LossyDisk {
         let (mut state, fate) = self.shared.begin()?;
         let dir = self.shared.dir(path)?;
         state.counts.dir_syncs += 1;
-        if fate != Fate::LosesPower {
+        if fate != OperationOutcome::LosesPower {
             dir.lock().sync(state.sequence);
         }
         fate.outcome()
@@ -399,13 +399,13 @@ impl Disk for LossyDisk {
     }
 }
 
-fn dir_entry(name: String, node: &Node) -> DirEntry {
+fn dir_entry(name: String, node: &DiskNode) -> DirEntry {
     match node {
-        Node::File(file) => {
+        DiskNode::File(file) => {
             let file = file.lock();
             DirEntry { name, is_dir: false, len: file.live.len() as u64, modified_ms: file.modified_ms }
         }
-        Node::Dir(dir) => DirEntry { name, is_dir: true, len: 0, modified_ms: dir.lock().modified_ms },
+        DiskNode::Dir(dir) => DirEntry { name, is_dir: true, len: 0, modified_ms: dir.lock().modified_ms },
     }
 }
 

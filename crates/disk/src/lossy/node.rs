@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 /// The target of a directory entry. Clones share the file or directory.
 #[derive(Clone)]
-pub(super) enum Node {
+pub(super) enum DiskNode {
     File(Arc<Mutex<FileNode>>),
     Dir(Arc<Mutex<DirNode>>),
 }
@@ -25,12 +25,12 @@ pub(super) struct FileNode {
 #[derive(Clone)]
 pub(super) struct PendingWrite {
     pub(super) sequence: u64,
-    pub(super) change: Change,
-    pub(super) fate: WriteFate,
+    pub(super) change: FileChange,
+    pub(super) fate: WriteDurability,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum WriteFate {
+pub(super) enum WriteDurability {
     /// No sync has covered it yet.
     Open,
     /// Its sync failed. Like a page that the kernel marked clean anyway, no later sync makes it durable.
@@ -40,15 +40,15 @@ pub(super) enum WriteFate {
 }
 
 #[derive(Clone)]
-pub(super) enum Change {
+pub(super) enum FileChange {
     Write { offset: u64, bytes: Vec<u8> },
     SetLen(u64),
 }
 
 #[derive(Default)]
 pub(super) struct DirNode {
-    pub(super) live: BTreeMap<String, Node>,
-    pub(super) durable: BTreeMap<String, Node>,
+    pub(super) live: BTreeMap<String, DiskNode>,
+    pub(super) durable: BTreeMap<String, DiskNode>,
     pub(super) pending: Vec<PendingName>,
     pub(super) modified_ms: i64,
 }
@@ -62,16 +62,16 @@ pub(super) struct PendingName {
 /// A change to the entries of one directory. A rename across directories is an independent `Link` in the target and `Unlink` in the source.
 #[derive(Clone)]
 pub(super) enum NameChange {
-    Link { name: String, node: Node },
+    Link { name: String, node: DiskNode },
     Unlink { name: String },
-    Rename { from: String, to: String, node: Node },
+    Rename { from: String, to: String, node: DiskNode },
 }
 
 impl FileNode {
     /// Applies a write or resize to the visible state, without making it durable.
-    pub(super) fn change(&mut self, sequence: u64, change: Change, now_ms: i64) {
+    pub(super) fn change(&mut self, sequence: u64, change: FileChange, now_ms: i64) {
         change.apply(&mut self.live);
-        self.pending.push(PendingWrite { sequence, change, fate: WriteFate::Open });
+        self.pending.push(PendingWrite { sequence, change, fate: WriteDurability::Open });
         self.modified_ms = now_ms;
     }
 
@@ -81,12 +81,12 @@ impl FileNode {
         let mut left = Vec::new();
         let mut follows_doomed = false;
         for mut pending in std::mem::take(&mut self.pending) {
-            let is_lost = pending.fate == WriteFate::Doomed && matches!(pending.change, Change::Write { .. });
+            let is_lost = pending.fate == WriteDurability::Doomed && matches!(pending.change, FileChange::Write { .. });
             if pending.sequence > up_to || is_lost {
                 follows_doomed |= is_lost;
                 left.push(pending);
             } else if follows_doomed {
-                pending.fate = WriteFate::Durable;
+                pending.fate = WriteDurability::Durable;
                 left.push(pending);
             } else {
                 pending.change.apply(&mut self.durable);
@@ -97,8 +97,8 @@ impl FileNode {
 
     /// Records a failed sync: the writes it covered can no longer be made durable.
     pub(super) fn doom(&mut self, up_to: u64) {
-        for pending in self.pending.iter_mut().filter(|pending| pending.sequence <= up_to && pending.fate == WriteFate::Open) {
-            pending.fate = WriteFate::Doomed;
+        for pending in self.pending.iter_mut().filter(|pending| pending.sequence <= up_to && pending.fate == WriteDurability::Open) {
+            pending.fate = WriteDurability::Doomed;
         }
     }
 }
@@ -123,7 +123,7 @@ impl DirNode {
     }
 }
 
-impl Change {
+impl FileChange {
     pub(super) fn apply(&self, contents: &mut Vec<u8>) {
         match self {
             Self::Write { offset, bytes } => write_at(contents, *offset, bytes),
@@ -133,7 +133,7 @@ impl Change {
 }
 
 impl NameChange {
-    pub(super) fn apply(&self, names: &mut BTreeMap<String, Node>) {
+    pub(super) fn apply(&self, names: &mut BTreeMap<String, DiskNode>) {
         match self {
             Self::Link { name, node } => {
                 names.insert(name.clone(), node.clone());

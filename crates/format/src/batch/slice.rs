@@ -8,7 +8,7 @@ use crate::columns::{
 use crate::compress::{BlockCompressor, decompress};
 use crate::manifest::CheckedRange;
 use crate::rows::{Pattern, Rows};
-use crate::wire::{DecodeError, Reader, check_range, put_bytes, put_varint};
+use crate::wire::{DecodeError, WireReader, check_range, put_bytes, put_varint};
 use siltstone_core::pattern::{PatternHash, slot_count};
 use siltstone_core::{CHUNK_ROWS_MAX, NamespaceId};
 
@@ -48,13 +48,13 @@ impl SliceEncoder {
 /// Verifies and decodes a slice from the bytes of its range.
 pub fn decode_slice(bytes: &[u8], range: &CheckedRange) -> Result<Rows, DecodeError> {
     check_range(BLOCK, bytes, range)?;
-    let mut reader = Reader::new(BLOCK, bytes);
+    let mut reader = WireReader::new(BLOCK, bytes);
     let version = reader.u8()?;
     if version != SLICE_VERSION && version != SLICE_VERSION_VECTORS {
         return Err(DecodeError::Version { block: BLOCK, found: u32::from(version) });
     }
     let raw = decompress(BLOCK, reader.bytes(reader.remaining())?)?;
-    let mut reader = Reader::new(BLOCK, &raw);
+    let mut reader = WireReader::new(BLOCK, &raw);
     let mut rows = get_rows(&mut reader)?;
     if version == SLICE_VERSION_VECTORS {
         rows.vectors = get_vector_heads(&mut reader, rows.len())?;
@@ -94,7 +94,7 @@ pub(super) fn put_rows(out: &mut Vec<u8>, rows: &Rows) {
     }
 }
 
-fn get_rows(reader: &mut Reader<'_>) -> Result<Rows, DecodeError> {
+fn get_rows(reader: &mut WireReader<'_>) -> Result<Rows, DecodeError> {
     let namespace = NamespaceId(reader.varint_u32()?);
     let len = reader.varint_max(CHUNK_ROWS_MAX)?;
     let patterns = reader.varint_max(CHUNK_ROWS_MAX)?;

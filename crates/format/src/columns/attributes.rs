@@ -5,7 +5,7 @@
 
 use super::{get_deltas, get_tags, put_deltas, put_tags};
 use crate::rows::{ATTRIBUTE_BYTES, AttributeColumn, AttributeValues, ROWS_BYTES_MAX};
-use crate::wire::{DecodeError, Reader, put_bytes, put_varint};
+use crate::wire::{DecodeError, WireReader, put_bytes, put_varint};
 
 pub(crate) fn put_attributes(out: &mut Vec<u8>, columns: &[AttributeColumn], rows: usize) {
     put_varint(out, columns.len() as u64);
@@ -33,7 +33,7 @@ pub(crate) fn put_attributes(out: &mut Vec<u8>, columns: &[AttributeColumn], row
 const VALUES_MAX: usize = ROWS_BYTES_MAX / ATTRIBUTE_BYTES;
 
 /// Reads the columns of a block of `rows` rows. The caller must check their order.
-pub(crate) fn get_attributes(reader: &mut Reader<'_>, rows: usize) -> Result<Vec<AttributeColumn>, DecodeError> {
+pub(crate) fn get_attributes(reader: &mut WireReader<'_>, rows: usize) -> Result<Vec<AttributeColumn>, DecodeError> {
     // A name's length, a type, a count and one row's value.
     const COLUMN_BYTES_MIN: usize = 4;
     let count = reader.count(COLUMN_BYTES_MIN)?;
@@ -47,7 +47,7 @@ pub(crate) fn get_attributes(reader: &mut Reader<'_>, rows: usize) -> Result<Vec
     (0..count).map(|_| next()).collect()
 }
 
-fn get_attribute(reader: &mut Reader<'_>, rows: usize) -> Result<AttributeColumn, DecodeError> {
+fn get_attribute(reader: &mut WireReader<'_>, rows: usize) -> Result<AttributeColumn, DecodeError> {
     let name = reader.text()?.to_owned();
     let kind = reader.u8()?;
     let length = reader.varint_max(rows)?;
@@ -59,7 +59,7 @@ fn get_attribute(reader: &mut Reader<'_>, rows: usize) -> Result<AttributeColumn
         0 => AttributeValues::Str(get_tags(reader, length)?),
         1 => AttributeValues::Int(get_deltas(reader, length)?),
         2 => {
-            let float = |reader: &mut Reader<'_>| reader.u64().map(f64::from_bits);
+            let float = |reader: &mut WireReader<'_>| reader.u64().map(f64::from_bits);
             AttributeValues::Float((0..length).map(|_| float(reader)).collect::<Result<_, _>>()?)
         }
         3 => AttributeValues::Bool(reader.bytes(length)?.iter().map(|byte| truth(reader, *byte)).collect::<Result<_, _>>()?),
@@ -68,7 +68,7 @@ fn get_attribute(reader: &mut Reader<'_>, rows: usize) -> Result<AttributeColumn
     Ok(AttributeColumn { name, rows, values })
 }
 
-pub(super) fn get_rows(reader: &mut Reader<'_>, length: usize, rows: usize) -> Result<Vec<u32>, DecodeError> {
+pub(super) fn get_rows(reader: &mut WireReader<'_>, length: usize, rows: usize) -> Result<Vec<u32>, DecodeError> {
     let mut next = 0;
     (0..length)
         .map(|_| {
@@ -79,7 +79,7 @@ pub(super) fn get_rows(reader: &mut Reader<'_>, length: usize, rows: usize) -> R
         .collect()
 }
 
-fn truth(reader: &Reader<'_>, byte: u8) -> Result<bool, DecodeError> {
+fn truth(reader: &WireReader<'_>, byte: u8) -> Result<bool, DecodeError> {
     match byte {
         0 => Ok(false),
         1 => Ok(true),

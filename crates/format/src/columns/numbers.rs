@@ -1,6 +1,6 @@
 //! Delta encoding of signed numbers.
 
-use crate::wire::{DecodeError, Reader, put_varint, unzigzag, zigzag};
+use crate::wire::{DecodeError, WireReader, put_varint, unzigzag, zigzag};
 
 /// Appends each number's wrapping difference from the previous one (from 0 for the first) as a zigzag varint.
 pub(crate) fn put_deltas(out: &mut Vec<u8>, values: &[i64]) {
@@ -12,7 +12,7 @@ pub(crate) fn put_deltas(out: &mut Vec<u8>, values: &[i64]) {
 }
 
 /// Reads `count` numbers.
-pub(crate) fn get_deltas(reader: &mut Reader<'_>, count: usize) -> Result<Vec<i64>, DecodeError> {
+pub(crate) fn get_deltas(reader: &mut WireReader<'_>, count: usize) -> Result<Vec<i64>, DecodeError> {
     if count > reader.remaining() {
         return Err(reader.corrupt("a count exceeds the remaining data"));
     }

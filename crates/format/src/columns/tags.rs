@@ -7,7 +7,7 @@
 
 use super::{get_planes, put_planes, width_of};
 use crate::rows::TagColumn;
-use crate::wire::{DecodeError, Reader, put_bytes, put_varint};
+use crate::wire::{DecodeError, WireReader, put_bytes, put_varint};
 use rustc_hash::FxHashMap;
 
 pub(crate) fn put_tags(out: &mut Vec<u8>, column: &TagColumn) {
@@ -20,7 +20,7 @@ pub(crate) fn put_tags(out: &mut Vec<u8>, column: &TagColumn) {
 }
 
 /// Reads a column of `rows` rows.
-pub(crate) fn get_tags(reader: &mut Reader<'_>, rows: usize) -> Result<TagColumn, DecodeError> {
+pub(crate) fn get_tags(reader: &mut WireReader<'_>, rows: usize) -> Result<TagColumn, DecodeError> {
     let values = get_values(reader, rows)?;
     let ids = match values.len() {
         0 => Vec::new(),
@@ -51,7 +51,7 @@ pub(crate) fn put_tag_sets<const N: usize>(out: &mut Vec<u8>, columns: [&TagColu
 }
 
 /// Reads columns of `rows` rows.
-pub(crate) fn get_tag_sets<const N: usize>(reader: &mut Reader<'_>, rows: usize) -> Result<[TagColumn; N], DecodeError> {
+pub(crate) fn get_tag_sets<const N: usize>(reader: &mut WireReader<'_>, rows: usize) -> Result<[TagColumn; N], DecodeError> {
     let mut columns = [const { TagColumn { values: Vec::new(), ids: Vec::new() } }; N];
     for column in &mut columns {
         column.values = get_values(reader, rows)?;
@@ -76,7 +76,7 @@ fn put_values(out: &mut Vec<u8>, values: &[String]) {
     values.iter().for_each(|value| put_bytes(out, value.as_bytes()));
 }
 
-fn get_values(reader: &mut Reader<'_>, rows: usize) -> Result<Vec<String>, DecodeError> {
+fn get_values(reader: &mut WireReader<'_>, rows: usize) -> Result<Vec<String>, DecodeError> {
     let count = reader.count(1)?;
     if count > rows || (count == 0) != (rows == 0) {
         return Err(reader.corrupt("a tag column has no values for its rows, or too many"));
@@ -84,6 +84,6 @@ fn get_values(reader: &mut Reader<'_>, rows: usize) -> Result<Vec<String>, Decod
     (0..count).map(|_| reader.text().map(str::to_owned)).collect()
 }
 
-fn get_id(reader: &mut Reader<'_>, count: usize) -> Result<u32, DecodeError> {
+fn get_id(reader: &mut WireReader<'_>, count: usize) -> Result<u32, DecodeError> {
     reader.varint_max(count - 1).map(|id| id as u32)
 }

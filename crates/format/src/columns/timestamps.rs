@@ -3,7 +3,7 @@
 //! The unit is the largest supported power of ten that divides all differences, because logs usually have millisecond or second precision.
 
 use super::{get_planes, put_planes, width_of};
-use crate::wire::{DecodeError, Reader, put_varint, unzigzag, zigzag};
+use crate::wire::{DecodeError, WireReader, put_varint, unzigzag, zigzag};
 
 /// Seconds, milliseconds, microseconds, nanoseconds.
 const UNIT_EXPONENTS: [u32; 4] = [9, 6, 3, 0];
@@ -22,7 +22,7 @@ pub(crate) fn put_timestamps(out: &mut Vec<u8>, timestamps_ns: &[i64]) {
 }
 
 /// Reads `count` timestamps.
-pub(crate) fn get_timestamps(reader: &mut Reader<'_>, count: usize) -> Result<Vec<i64>, DecodeError> {
+pub(crate) fn get_timestamps(reader: &mut WireReader<'_>, count: usize) -> Result<Vec<i64>, DecodeError> {
     let Some(differences) = count.checked_sub(1) else { return Ok(Vec::new()) };
     let exponent = u32::from(reader.u8()?);
     if !UNIT_EXPONENTS.contains(&exponent) {

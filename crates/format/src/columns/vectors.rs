@@ -7,7 +7,7 @@
 use super::attributes::get_rows;
 use crate::rows::{ROWS_BYTES_MAX, VectorColumn};
 use crate::vectors::DIMENSION_MAX;
-use crate::wire::{DecodeError, Reader, put_bytes, put_varint};
+use crate::wire::{DecodeError, WireReader, put_bytes, put_varint};
 
 /// Bytes per value, which is the number of planes.
 const PLANES: usize = size_of::<f32>();
@@ -37,7 +37,7 @@ pub(crate) fn put_vector_values(out: &mut Vec<u8>, columns: &[VectorColumn]) {
 }
 
 /// Reads the column heads, without values. The caller must check their order.
-pub(crate) fn get_vector_heads(reader: &mut Reader<'_>, rows: usize) -> Result<Vec<VectorColumn>, DecodeError> {
+pub(crate) fn get_vector_heads(reader: &mut WireReader<'_>, rows: usize) -> Result<Vec<VectorColumn>, DecodeError> {
     // A name's length, a dimension, a count.
     const COLUMN_BYTES_MIN: usize = 3;
     let count = reader.count(COLUMN_BYTES_MIN)?;
@@ -60,7 +60,7 @@ pub(crate) fn get_vector_heads(reader: &mut Reader<'_>, rows: usize) -> Result<V
 }
 
 /// Reads the values of columns whose heads were read.
-pub(crate) fn get_vector_values(reader: &mut Reader<'_>, columns: &mut [VectorColumn]) -> Result<(), DecodeError> {
+pub(crate) fn get_vector_values(reader: &mut WireReader<'_>, columns: &mut [VectorColumn]) -> Result<(), DecodeError> {
     for column in columns {
         let count = column.rows.len() * column.dimension as usize;
         let planes: [&[u8]; PLANES] = [reader.bytes(count)?, reader.bytes(count)?, reader.bytes(count)?, reader.bytes(count)?];

@@ -13,12 +13,12 @@ pub struct CommitExpiry {
     /// The job's epoch.
     pub epoch: Epoch,
     /// The removals, at most one per namespace.
-    pub parts: Vec<ExpiryPart>,
+    pub parts: Vec<NamespaceExpiry>,
 }
 
 /// The data to remove from one namespace.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct ExpiryPart {
+pub struct NamespaceExpiry {
     /// The namespace.
     pub namespace: NamespaceId,
     /// Every removed entry is older than this timestamp, in nanoseconds. Must be at least [`EXPIRY_AGE_MS_MIN`] before state time.

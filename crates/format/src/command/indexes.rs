@@ -14,12 +14,12 @@ pub struct CommitIndexes {
     /// The object that contains the new indexes. It must have the same epoch.
     pub object: ObjectRecord,
     /// The changes, at most one per namespace.
-    pub parts: Vec<IndexPart>,
+    pub parts: Vec<NamespaceIndexChange>,
 }
 
 /// The vector index changes in one namespace.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct IndexPart {
+pub struct NamespaceIndexChange {
     /// The namespace.
     pub namespace: NamespaceId,
     /// Indexes to remove.

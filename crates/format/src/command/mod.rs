@@ -17,22 +17,22 @@ mod seal;
 mod vectors;
 
 pub use batch::{ClientKey, CommitBatch, SliceCommit};
-pub use expiry::{CommitExpiry, EXPIRY_AGE_MS_MIN, ExpiryPart};
-pub use indexes::{CommitIndexes, IndexPart};
+pub use expiry::{CommitExpiry, EXPIRY_AGE_MS_MIN, NamespaceExpiry};
+pub use indexes::{CommitIndexes, NamespaceIndexChange};
 pub use reply::{Rejection, Reply, SliceOutcome};
-pub use seal::{ChunkEnd, CommitMerge, CommitSeal, MergePart, SealPart};
-pub use vectors::{CommitVectors, VectorPart};
+pub use seal::{ChunkEnd, CommitMerge, CommitSeal, NamespaceMerge, NamespaceSeal};
+pub use vectors::{CommitVectors, NamespaceVectorChange};
 
-use crate::envelope::{EnvelopeError, Kind};
+use crate::envelope::{EnvelopeError, EnvelopeKind};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, ModelId, NamespaceId, ObjectId, WriterId};
 
 /// The newest command version that this binary reads. 1: all up to `CommitIndexes`; 2: `PutSetting`, `RaiseVersion`; 3: `CommitExpiry`.
 pub const COMMAND_VERSION: u16 = 3;
 
-const COMMAND: Kind = Kind { what: "command", magic: *b"SLcm", version: COMMAND_VERSION };
-const BODY: Kind = Kind { what: "proposal", magic: *b"SLcb", version: COMMAND_VERSION };
-const REPLY: Kind = Kind { what: "reply", magic: *b"SLrp", version: 1 };
+const COMMAND: EnvelopeKind = EnvelopeKind { what: "command", magic: *b"SLcm", version: COMMAND_VERSION };
+const BODY: EnvelopeKind = EnvelopeKind { what: "proposal", magic: *b"SLcb", version: COMMAND_VERSION };
+const REPLY: EnvelopeKind = EnvelopeKind { what: "reply", magic: *b"SLrp", version: 1 };
 
 /// Maximum length in bytes of a principal, producer or job name.
 pub const NAME_LEN_MAX: usize = 1_024;
@@ -267,7 +267,7 @@ impl CommandBody {
 
 impl CommandBody {
     /// Rejects a command that raises the version beyond what this binary reads, because this binary cannot have written it.
-    const fn check(&self, kind: Kind) -> Result<(), EnvelopeError> {
+    const fn check(&self, kind: EnvelopeKind) -> Result<(), EnvelopeError> {
         let version = self.since_version();
         if version <= COMMAND_VERSION { Ok(()) } else { Err(EnvelopeError::Version { what: kind.what, version, version_max: COMMAND_VERSION }) }
     }
@@ -277,7 +277,7 @@ impl CommandBody {
     /// # Errors
     /// [`EnvelopeError::TooLong`] above 4 GiB.
     pub fn encode(&self) -> Result<Vec<u8>, EnvelopeError> {
-        Kind { version: self.since_version(), ..BODY }.encode(self)
+        EnvelopeKind { version: self.since_version(), ..BODY }.encode(self)
     }
 
     /// Decodes a body that spans all of `bytes`.
@@ -294,7 +294,7 @@ impl Command {
     /// # Errors
     /// [`EnvelopeError::TooLong`] above 4 GiB.
     pub fn encode(&self) -> Result<Vec<u8>, EnvelopeError> {
-        Kind { version: self.body.since_version(), ..COMMAND }.encode(self)
+        EnvelopeKind { version: self.body.since_version(), ..COMMAND }.encode(self)
     }
 
     /// Reads the version from an encoded command's header, or returns `None` if it is not a command. Checks nothing else.

@@ -15,12 +15,12 @@ pub struct CommitSeal {
     /// The object that contains the packs and segments. It must have the same epoch.
     pub object: ObjectRecord,
     /// The data to seal, at most one part per namespace.
-    pub parts: Vec<SealPart>,
+    pub parts: Vec<NamespaceSeal>,
 }
 
 /// The data to seal in one namespace.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct SealPart {
+pub struct NamespaceSeal {
     /// The namespace.
     pub namespace: NamespaceId,
     /// The chunks, each once.
@@ -50,12 +50,12 @@ pub struct CommitMerge {
     /// The object that contains the new segments and packs. It must have the same epoch.
     pub object: ObjectRecord,
     /// The replacements, at most one per namespace.
-    pub parts: Vec<MergePart>,
+    pub parts: Vec<NamespaceMerge>,
 }
 
 /// The replacements in one namespace.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct MergePart {
+pub struct NamespaceMerge {
     /// The namespace.
     pub namespace: NamespaceId,
     /// Segments to remove.

@@ -14,12 +14,12 @@ pub struct CommitVectors {
     /// The object that contains the new sets. It must have the same epoch.
     pub object: ObjectRecord,
     /// The changes, at most one per namespace.
-    pub parts: Vec<VectorPart>,
+    pub parts: Vec<NamespaceVectorChange>,
 }
 
 /// The vector set changes in one namespace.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct VectorPart {
+pub struct NamespaceVectorChange {
     /// The namespace.
     pub namespace: NamespaceId,
     /// Sets to remove.

@@ -7,7 +7,7 @@
 mod reader;
 mod writer;
 
-pub use reader::{ObjectFooter, Section, read_footer, verify};
+pub use reader::{ObjectFooter, ObjectSection, read_footer, verify};
 pub use writer::{ObjectBytes, ObjectWriter};
 
 /// The version that is written.

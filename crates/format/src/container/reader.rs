@@ -2,7 +2,7 @@
 
 use super::{HEADER_BYTES, OBJECT_VERSION, ObjectKind, SectionKind, TRAILER_BYTES};
 use crate::manifest::CheckedRange;
-use crate::wire::{DecodeError, Reader, check_crc, check_range};
+use crate::wire::{DecodeError, WireReader, check_crc, check_range};
 
 const FOOTER: &str = "an object's footer";
 const HEADER: &str = "an object's header";
@@ -10,7 +10,7 @@ const TRAILER: &str = "an object's trailer";
 
 /// A section of an object.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Section {
+pub struct ObjectSection {
     /// The section's type.
     pub kind: SectionKind,
     /// The section's location and checksum.
@@ -21,13 +21,13 @@ pub struct Section {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ObjectFooter {
     /// Its sections, in order, without gaps.
-    pub sections: Vec<Section>,
+    pub sections: Vec<ObjectSection>,
 }
 
 /// Verifies and decodes a footer from the bytes of its range.
 pub fn read_footer(bytes: &[u8], range: &CheckedRange) -> Result<ObjectFooter, DecodeError> {
     check_range(FOOTER, bytes, range)?;
-    let mut reader = Reader::new(FOOTER, bytes);
+    let mut reader = WireReader::new(FOOTER, bytes);
     let version = reader.u8()?;
     if u32::from(version) != OBJECT_VERSION {
         return Err(DecodeError::Version { block: FOOTER, found: u32::from(version) });
@@ -40,7 +40,7 @@ pub fn read_footer(bytes: &[u8], range: &CheckedRange) -> Result<ObjectFooter, D
     for _ in 0..count {
         let kind = SectionKind::from_number(reader.u8()?).ok_or_else(|| reader.corrupt("unknown section kind"))?;
         let (len, crc32c) = (reader.varint_u32()?, reader.u32()?);
-        sections.push(Section { kind, range: CheckedRange { offset, len, crc32c } });
+        sections.push(ObjectSection { kind, range: CheckedRange { offset, len, crc32c } });
         offset += u64::from(len);
     }
     reader.end()?;
@@ -52,13 +52,13 @@ pub fn verify(bytes: &[u8]) -> Result<(ObjectKind, ObjectFooter), DecodeError> {
     let short = DecodeError::Corrupt { block: TRAILER, what: "the object is too short" };
     let Some(inner) = bytes.len().checked_sub(HEADER_BYTES + TRAILER_BYTES) else { return Err(short) };
     let kind = verify_header(&bytes[..HEADER_BYTES])?;
-    let mut trailer = Reader::new(TRAILER, &bytes[HEADER_BYTES + inner..]);
+    let mut trailer = WireReader::new(TRAILER, &bytes[HEADER_BYTES + inner..]);
     let numbers = trailer.bytes(8)?;
     check_crc(TRAILER, numbers, trailer.u32()?)?;
     if trailer.bytes(8)? != kind.magic() {
         return Err(trailer.corrupt("the magic number differs from the header's"));
     }
-    let mut numbers = Reader::new(TRAILER, numbers);
+    let mut numbers = WireReader::new(TRAILER, numbers);
     let (len, crc32c) = (numbers.u32()?, numbers.u32()?);
     let before = inner.checked_sub(len as usize).ok_or(short)?;
     let range = CheckedRange { offset: (HEADER_BYTES + before) as u64, len, crc32c };
@@ -72,7 +72,7 @@ pub fn verify(bytes: &[u8]) -> Result<(ObjectKind, ObjectFooter), DecodeError> {
 }
 
 fn verify_header(bytes: &[u8]) -> Result<ObjectKind, DecodeError> {
-    let mut header = Reader::new(HEADER, bytes);
+    let mut header = WireReader::new(HEADER, bytes);
     let kind = ObjectKind::from_magic(header.bytes(8)?).ok_or_else(|| header.corrupt("invalid magic number"))?;
     let version = header.u32()?;
     check_crc(HEADER, &bytes[..12], header.u32()?)?;

@@ -1,6 +1,6 @@
 //! Builds objects from sections.
 
-use super::{OBJECT_VERSION, ObjectKind, Section, SectionKind};
+use super::{OBJECT_VERSION, ObjectKind, ObjectSection, SectionKind};
 use crate::manifest::CheckedRange;
 use crate::wire::{crc, put_varint};
 
@@ -8,7 +8,7 @@ use crate::wire::{crc, put_varint};
 pub struct ObjectWriter {
     kind: ObjectKind,
     bytes: Vec<u8>,
-    sections: Vec<Section>,
+    sections: Vec<ObjectSection>,
 }
 
 /// A complete object and the location of its footer.
@@ -39,7 +39,7 @@ impl ObjectWriter {
         let len = u32::try_from(bytes.len()).expect("a section is shorter than 4 GiB");
         let range = CheckedRange { offset: self.bytes.len() as u64, len, crc32c: crc(bytes) };
         self.bytes.extend_from_slice(bytes);
-        self.sections.push(Section { kind, range });
+        self.sections.push(ObjectSection { kind, range });
         range
     }
 

@@ -5,7 +5,7 @@
 //! Not handled here: publishing (`siltstone-metadata-publish`).
 
 use super::Manifest;
-use crate::envelope::{EnvelopeError, Kind};
+use crate::envelope::{EnvelopeError, EnvelopeKind};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{CommitIndex, Epoch, Incarnation};
 use std::ops::Bound;
@@ -16,7 +16,7 @@ pub const BACKUP_KEY_PREFIX: &str = "backup/";
 /// Maximum length of a backup name in bytes.
 pub const BACKUP_NAME_LEN_MAX: usize = 128;
 
-const RECORD: Kind = Kind { what: "backup record", magic: *b"SLbk", version: 1 };
+const RECORD: EnvelopeKind = EnvelopeKind { what: "backup record", magic: *b"SLbk", version: 1 };
 
 /// A backup.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -66,15 +66,15 @@ impl BackupRecord {
 
 /// The data that backups protect from deletion.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Pins(Vec<Pin>);
+pub struct BackupPins(Vec<BackupPin>);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Pin {
+struct BackupPin {
     from_ms: i64,
     id_end: u64,
 }
 
-impl Pins {
+impl BackupPins {
     /// Whether a backup may reference the batch or object with this id, retired at this state time.
     #[must_use]
     pub fn keep(&self, id: u64, retired_at_ms: i64) -> bool {
@@ -104,13 +104,13 @@ impl Manifest {
 
     /// Returns the data that backups protect from deletion. A backup record that cannot be decoded pins everything.
     #[must_use]
-    pub fn pins(&self) -> Pins {
+    pub fn pins(&self) -> BackupPins {
         let pin = |record: Result<BackupRecord, EnvelopeError>| match record {
-            Ok(BackupRecord { root: Some(root), .. }) => Pin { from_ms: root.at_ms, id_end: root.id_end },
-            Ok(BackupRecord { asked_at_ms, root: None, .. }) => Pin { from_ms: asked_at_ms, id_end: u64::MAX },
-            Err(_) => Pin { from_ms: i64::MIN, id_end: u64::MAX },
+            Ok(BackupRecord { root: Some(root), .. }) => BackupPin { from_ms: root.at_ms, id_end: root.id_end },
+            Ok(BackupRecord { asked_at_ms, root: None, .. }) => BackupPin { from_ms: asked_at_ms, id_end: u64::MAX },
+            Err(_) => BackupPin { from_ms: i64::MIN, id_end: u64::MAX },
         };
-        Pins(self.backups().map(|(_, _, record)| pin(record)).collect())
+        BackupPins(self.backups().map(|(_, _, record)| pin(record)).collect())
     }
 }
 

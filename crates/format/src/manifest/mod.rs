@@ -8,7 +8,7 @@ mod backup;
 mod chunk;
 mod entry_vectors;
 mod epoch;
-mod life;
+mod incarnation;
 mod namespace;
 mod pack;
 mod producer;
@@ -21,16 +21,16 @@ mod setting;
 mod small_map;
 mod vectors;
 
-pub use backup::{BACKUP_KEY_PREFIX, BACKUP_NAME_LEN_MAX, BackupRecord, BackupRoot, Pins, backup_key, is_backup_name};
+pub use backup::{BACKUP_KEY_PREFIX, BACKUP_NAME_LEN_MAX, BackupRecord, BackupRoot, BackupPins, backup_key, is_backup_name};
 pub use chunk::{ChunkRecord, ChunkState, SliceList, SliceRef};
 pub use entry_vectors::{VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX, VectorFieldRecord, VectorIndexRecord};
 pub use epoch::{EpochOwner, EpochRecord, IdBlocks};
-pub use life::{Counters, FormerLife, LIVES_MAX, Lane, Lives, NAMESPACES_PER_LIFE};
-pub use namespace::{NAMESPACE_NAME_LEN_MAX, NamespaceManifest, Totals, is_namespace_name};
+pub use incarnation::{IdCounters, FormerIncarnation, INCARNATIONS_MAX, IdLane, IncarnationHistory, NAMESPACES_PER_INCARNATION};
+pub use namespace::{NAMESPACE_NAME_LEN_MAX, NamespaceManifest, ManifestTotals, is_namespace_name};
 pub use pack::{PackChunk, PackChunks, PackChunksError, PackRecord};
 pub use producer::{ProducerKey, ProducerState, SEQUENCE_WINDOW};
-pub use read_position::{Fingerprint, READ_POSITION_KEY_PREFIX, READ_POSITION_LEN_MAX, READ_POSITIONS_MAX, ReadPosition, read_position_prefix};
-pub use records::{BatchRecord, BatchState, ByteRange, CheckedRange, Fate, ObjectRecord, ObjectState};
+pub use read_position::{FileFingerprint, READ_POSITION_KEY_PREFIX, READ_POSITION_LEN_MAX, READ_POSITIONS_MAX, ReadPosition, read_position_prefix};
+pub use records::{BatchRecord, BatchState, ByteRange, CheckedRange, GcStatus, ObjectRecord, ObjectState};
 pub use retention::{RETENTION_HOURS_MAX, RETENTION_KEY_PREFIX, Retention, RetentionError, RetentionSetting, retention_key};
 pub use retired::{RetiredBatch, RetiredBatches};
 pub use segment::{ChunkList, ChunkListError, SegmentRecord};
@@ -53,13 +53,13 @@ pub struct Manifest {
     /// The group's current incarnation; 0 before initialization.
     pub incarnation: Incarnation,
     /// The current incarnation's sequence number, and the former incarnations.
-    pub lives: Lives,
+    pub lives: IncarnationHistory,
     /// The position in the log.
     pub version: CommitIndex,
     /// State time. It never decreases and advances by at most one hour per command.
     pub state_time_ms: i64,
     /// The next ids to allocate.
-    pub counters: Counters,
+    pub counters: IdCounters,
     /// Namespaces by id.
     pub namespaces: Map<NamespaceId, Arc<NamespaceManifest>>,
     /// Ids of namespaces by name.
@@ -85,7 +85,7 @@ pub struct Manifest {
     /// Settings by key.
     pub settings: Map<Arc<str>, Arc<SettingRecord>>,
     /// Totals over all namespaces.
-    pub totals: Totals,
+    pub totals: ManifestTotals,
 }
 
 impl Manifest {
@@ -151,7 +151,7 @@ impl Manifest {
 
     /// Whether a former incarnation assigned this epoch. The current one must never delete that epoch's objects, because backups may reference them.
     #[must_use]
-    pub fn is_of_former_life(&self, epoch: Epoch) -> bool {
+    pub fn is_from_former_incarnation(&self, epoch: Epoch) -> bool {
         self.lives.former_of(epoch).is_some()
     }
 
@@ -161,10 +161,10 @@ impl Manifest {
         epoch.0 != 0 && epoch.0 < self.counters.epoch && !self.is_live(epoch)
     }
 
-    /// Classifies a stored batch by the epoch and id in its key. Only [`Fate::Garbage`], and [`Fate::Retired`] after a grace period, may be
+    /// Classifies a stored batch by the epoch and id in its key. Only [`GcStatus::Garbage`], and [`GcStatus::Retired`] after a grace period, may be
     /// deleted (MF-1).
     #[must_use]
-    pub fn batch_fate(&self, epoch: Epoch, id: BatchId) -> Fate {
+    pub fn batch_fate(&self, epoch: Epoch, id: BatchId) -> GcStatus {
         let named = self.batches.get(&id).filter(|state| state.record.epoch == epoch).map(|_| None);
         let retired = || self.retired_batches.get(id).filter(|batch| batch.epoch == epoch).map(|batch| Some(batch.at_ms));
         self.fate(epoch, named.or_else(retired))
@@ -172,20 +172,20 @@ impl Manifest {
 
     /// Classifies a stored object by the epoch and id in its key, like [`Manifest::batch_fate`].
     #[must_use]
-    pub fn object_fate(&self, epoch: Epoch, id: ObjectId) -> Fate {
+    pub fn object_fate(&self, epoch: Epoch, id: ObjectId) -> GcStatus {
         let state = self.objects.get(&id).filter(|state| state.record.epoch == epoch);
         self.fate(epoch, state.map(|state| state.retired_at_ms))
     }
 
-    fn fate(&self, epoch: Epoch, state: Option<Option<i64>>) -> Fate {
+    fn fate(&self, epoch: Epoch, state: Option<Option<i64>>) -> GcStatus {
         match state {
-            Some(None) => Fate::Named,
+            Some(None) => GcStatus::Named,
             // A backup may reference it, as may the former incarnation if it kept running.
-            _ if self.is_of_former_life(epoch) => Fate::Foreign,
-            Some(Some(at_ms)) => Fate::Retired { at_ms },
-            None if self.is_live(epoch) => Fate::Pending,
-            None if self.is_fenced(epoch) => Fate::Garbage,
-            None => Fate::Foreign,
+            _ if self.is_from_former_incarnation(epoch) => GcStatus::Foreign,
+            Some(Some(at_ms)) => GcStatus::Retired { at_ms },
+            None if self.is_live(epoch) => GcStatus::Pending,
+            None if self.is_fenced(epoch) => GcStatus::Garbage,
+            None => GcStatus::Foreign,
         }
     }
 }

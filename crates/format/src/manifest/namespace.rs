@@ -35,7 +35,7 @@ pub struct NamespaceManifest {
     /// Deduplication state of keyed producers.
     pub producers: Map<ProducerKey, ProducerState>,
     /// Totals over the above.
-    pub totals: Totals,
+    pub totals: ManifestTotals,
 }
 
 impl NamespaceManifest {
@@ -53,7 +53,7 @@ impl NamespaceManifest {
             vector_fields: Map::new_sync(),
             vector_indexes: Map::new_sync(),
             producers: Map::new_sync(),
-            totals: Totals::default(),
+            totals: ManifestTotals::default(),
         }
     }
 
@@ -87,8 +87,8 @@ impl NamespaceManifest {
 
     /// Recomputes the totals from the records. The result must equal `totals`.
     #[must_use]
-    pub fn count_totals(&self) -> Totals {
-        let mut totals = Totals::default();
+    pub fn count_totals(&self) -> ManifestTotals {
+        let mut totals = ManifestTotals::default();
         self.chunks.values().for_each(|chunk| totals.add_chunk(chunk));
         self.packs.values().for_each(|pack| totals.add_pack(pack));
         self.segments.values().for_each(|segment| totals.add_segment(segment));
@@ -99,7 +99,7 @@ impl NamespaceManifest {
 
 /// Totals for one namespace or for all. Arithmetic wraps, so subtraction exactly undoes addition for any values that a command supplied.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct Totals {
+pub struct ManifestTotals {
     /// Accepted rows, in batches and packs.
     pub rows: u64,
     /// Bytes of their bodies.
@@ -152,7 +152,7 @@ macro_rules! change {
     };
 }
 
-impl Totals {
+impl ManifestTotals {
     change!(add, wrapping_add, "Adds other totals.");
     change!(subtract, wrapping_sub, "Subtracts other totals.");
 

@@ -5,7 +5,7 @@
 
 use super::setting::SETTINGS_MAX;
 use super::{Manifest, SettingRecord};
-use crate::envelope::{EnvelopeError, Kind};
+use crate::envelope::{EnvelopeError, EnvelopeKind};
 use serde::{Deserialize, Serialize};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -19,18 +19,18 @@ pub const READ_POSITIONS_MAX: usize = SETTINGS_MAX / 2;
 /// Maximum size of a read position in bytes. With 64 batch ends it takes about 600.
 pub const READ_POSITION_LEN_MAX: usize = 2 << 10;
 
-const RECORD: Kind = Kind { what: "read position", magic: *b"SLrp", version: 1 };
+const RECORD: EnvelopeKind = EnvelopeKind { what: "read position", magic: *b"SLrp", version: 1 };
 
 /// A hash of part of a file, used to identify the file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct Fingerprint {
+pub struct FileFingerprint {
     /// Number of bytes hashed.
     pub bytes: u32,
     /// The first half of their BLAKE3 hash.
     pub hash: [u8; 16],
 }
 
-impl Fingerprint {
+impl FileFingerprint {
     /// Computes the fingerprint of `bytes`.
     ///
     /// # Panics
@@ -51,9 +51,9 @@ pub struct ReadPosition {
     /// The digits of the date that log rotation added to the file name; empty if there is none.
     pub date: String,
     /// Fingerprint of the start of the file.
-    pub head: Fingerprint,
+    pub head: FileFingerprint,
     /// Fingerprint of the bytes before `offset`; covers no bytes if they are unknown.
-    pub tail: Fingerprint,
+    pub tail: FileFingerprint,
     /// This sequence of the producer and all before it are acknowledged.
     pub sequence: u64,
     /// The end of the acknowledged batches and the start of the next client batch.

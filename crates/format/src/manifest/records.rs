@@ -97,7 +97,7 @@ pub struct ObjectState {
 
 /// The garbage collection status of a stored object. See [`Manifest::batch_fate`](super::Manifest::batch_fate).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Fate {
+pub enum GcStatus {
     /// The manifest references it.
     Named,
     /// Unreferenced since this state time; views may still read it.

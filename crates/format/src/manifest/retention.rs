@@ -4,7 +4,7 @@
 //! Not handled here: removing expired entries (`siltstone-indexer`, `expire`).
 
 use super::{Manifest, SettingRecord};
-use crate::envelope::{EnvelopeError, Kind};
+use crate::envelope::{EnvelopeError, EnvelopeKind};
 use siltstone_core::{CommitIndex, ErrorKind};
 use std::fmt;
 use std::ops::Bound;
@@ -17,7 +17,7 @@ pub const RETENTION_KEY_PREFIX: &str = "rt/";
 /// The longest finite retention: 100 years. 64-bit nanoseconds cover about 300.
 pub const RETENTION_HOURS_MAX: u32 = 876_000;
 
-const RECORD: Kind = Kind { what: "retention", magic: *b"SLrt", version: 1 };
+const RECORD: EnvelopeKind = EnvelopeKind { what: "retention", magic: *b"SLrt", version: 1 };
 
 const HOUR_NS: i64 = 3_600_000_000_000;
 

@@ -1,19 +1,19 @@
 //! Decodes the bodies of a chunk, for all rows or a subset.
 
 use super::body::COLUMN_ROWS_MIN;
-use super::cells::{Affixes, CellColumn, Cells};
+use super::cells::{Affixes, CellColumn, CellArena};
 use super::column_reader::{get_column, skip_texts};
 use super::patterns::PackPatterns;
 use super::streams::{RawStreams, StreamReaders};
 use crate::columns::{get_planes, width_of};
 use crate::rows::{Pattern, ROWS_BYTES_MAX, Rows};
-use crate::wire::{DecodeError, Reader};
+use crate::wire::{DecodeError, WireReader};
 use siltstone_core::pattern::join;
 
 const BLOCK: &str = "a pack's body block";
 
 /// Which of a chunk's bodies to decode.
-pub(super) enum Wanted<'a> {
+pub(super) enum BodySelection<'a> {
     /// All of them.
     All,
     /// The bodies of these rows.
@@ -24,13 +24,13 @@ pub(super) enum Wanted<'a> {
 
 /// Which slots of one pattern to decode.
 #[derive(Clone, PartialEq, Eq, Debug)]
-enum Slots {
+enum SlotSelection {
     All,
     /// Only these slots; possibly none.
     These(Vec<u32>),
 }
 
-impl Slots {
+impl SlotSelection {
     fn contains(&self, slot: u32) -> bool {
         match self {
             Self::All => true,
@@ -50,20 +50,20 @@ struct PatternColumns {
 
 /// The decompressed bodies of a chunk, with the requested columns.
 #[derive(Debug)]
-pub struct Bodies {
+pub struct ChunkBodies {
     patterns: Vec<Pattern>,
     pattern_ids: Vec<u32>,
     /// Per row: how many earlier rows have its pattern.
     indexes: Vec<u32>,
     /// Per pattern.
     columns: Vec<PatternColumns>,
-    cells: Cells,
+    cells: CellArena,
 }
 
-impl Bodies {
+impl ChunkBodies {
     /// Decodes a body block, skipping columns that were not requested.
-    pub(super) fn decode(bytes: &[u8], shared: &PackPatterns, rows: usize, wanted: Wanted<'_>) -> Result<Self, DecodeError> {
-        let mut reader = Reader::new(BLOCK, bytes);
+    pub(super) fn decode(bytes: &[u8], shared: &PackPatterns, rows: usize, wanted: BodySelection<'_>) -> Result<Self, DecodeError> {
+        let mut reader = WireReader::new(BLOCK, bytes);
         let patterns = shared.of_chunk(reader.prefixed()?)?;
         let raw = RawStreams::read(BLOCK, &mut reader)?;
         reader.end()?;
@@ -84,23 +84,23 @@ impl Bodies {
             *count += 1;
         }
         let slots = match wanted {
-            Wanted::All => vec![Slots::All; patterns.len()],
-            Wanted::Rows(rows) => {
-                let mut slots = vec![Slots::These(Vec::new()); patterns.len()];
-                rows.iter().filter_map(|row| pattern_ids.get(*row)).for_each(|id| slots[*id as usize] = Slots::All);
+            BodySelection::All => vec![SlotSelection::All; patterns.len()],
+            BodySelection::Rows(rows) => {
+                let mut slots = vec![SlotSelection::These(Vec::new()); patterns.len()];
+                rows.iter().filter_map(|row| pattern_ids.get(*row)).for_each(|id| slots[*id as usize] = SlotSelection::All);
                 slots
             }
-            Wanted::Slots(wanted) => {
-                let mut slots = vec![Slots::These(Vec::new()); patterns.len()];
+            BodySelection::Slots(wanted) => {
+                let mut slots = vec![SlotSelection::These(Vec::new()); patterns.len()];
                 for (row, these) in wanted {
                     if let Some(id) = pattern_ids.get(*row) {
-                        slots[*id as usize] = Slots::These(these.clone());
+                        slots[*id as usize] = SlotSelection::These(these.clone());
                     }
                 }
                 slots
             }
         };
-        let mut bodies = Self { patterns, pattern_ids, indexes, columns: Vec::new(), cells: Cells::default() };
+        let mut bodies = Self { patterns, pattern_ids, indexes, columns: Vec::new(), cells: CellArena::default() };
         for (pattern, count) in counts.into_iter().enumerate() {
             let columns = bodies.get_pattern(&mut readers, pattern, count as usize, &slots[pattern])?;
             bodies.columns.push(columns);
@@ -110,12 +110,12 @@ impl Bodies {
     }
 
     fn empty() -> Self {
-        Self { patterns: Vec::new(), pattern_ids: Vec::new(), indexes: Vec::new(), columns: Vec::new(), cells: Cells::default() }
+        Self { patterns: Vec::new(), pattern_ids: Vec::new(), indexes: Vec::new(), columns: Vec::new(), cells: CellArena::default() }
     }
 
-    fn get_pattern(&mut self, readers: &mut StreamReaders<'_>, pattern: usize, rows: usize, wanted: &Slots) -> Result<PatternColumns, DecodeError> {
+    fn get_pattern(&mut self, readers: &mut StreamReaders<'_>, pattern: usize, rows: usize, wanted: &SlotSelection) -> Result<PatternColumns, DecodeError> {
         let slots = self.patterns[pattern].slots;
-        let is_none_wanted = *wanted == Slots::These(Vec::new());
+        let is_none_wanted = *wanted == SlotSelection::These(Vec::new());
         if rows < COLUMN_ROWS_MIN {
             let variables = slots as usize * rows;
             if is_none_wanted {
@@ -136,7 +136,7 @@ impl Bodies {
         }
         // A requested column refers to one that was skipped, so decode them all.
         *readers = start;
-        Ok(PatternColumns { columns: self.get_columns(readers, slots, rows, &Slots::All)?, is_whole: true })
+        Ok(PatternColumns { columns: self.get_columns(readers, slots, rows, &SlotSelection::All)?, is_whole: true })
     }
 
     fn get_columns(
@@ -144,7 +144,7 @@ impl Bodies {
         readers: &mut StreamReaders<'_>,
         slots: u32,
         rows: usize,
-        wanted: &Slots,
+        wanted: &SlotSelection,
     ) -> Result<Vec<Option<CellColumn>>, DecodeError> {
         let mut columns = Vec::new();
         for slot in 0..slots {

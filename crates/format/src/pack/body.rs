@@ -1,7 +1,7 @@
 //! Writing the bodies of a chunk.
 
 use super::column::ColumnWriter;
-use super::streams::Streams;
+use super::streams::BodyStreams;
 use crate::columns::{put_planes, width_of};
 use crate::rows::Rows;
 use crate::wire::put_varint;
@@ -19,7 +19,7 @@ pub(super) struct BodyWriter {
 }
 
 impl BodyWriter {
-    pub(super) fn put(&mut self, rows: &Rows, streams: &mut Streams) {
+    pub(super) fn put(&mut self, rows: &Rows, streams: &mut BodyStreams) {
         self.group(rows);
         let ids = rows.pattern_ids.iter().map(|id| u64::from(*id)).collect::<Vec<_>>();
         put_planes(&mut streams.ids, &ids, width_of(rows.patterns.len().saturating_sub(1) as u64));

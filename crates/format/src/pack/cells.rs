@@ -2,17 +2,17 @@
 
 use super::streams::StreamReaders;
 use crate::rows::ROWS_BYTES_MAX;
-use crate::wire::{DecodeError, Reader};
+use crate::wire::{DecodeError, WireReader};
 use std::sync::Arc;
 
 /// An arena of concatenated values.
 #[derive(Debug, Default)]
-pub(super) struct Cells {
+pub(super) struct CellArena {
     bytes: Vec<u8>,
     ends: Vec<u32>,
 }
 
-impl Cells {
+impl CellArena {
     /// The number of the next cell.
     pub(super) fn next(&self) -> u32 {
         self.ends.len() as u32
@@ -24,7 +24,7 @@ impl Cells {
     }
 
     /// Appends a cell consisting of the prefix, the output of `write`, and the suffix. Fails if the arena exceeds the limit for a block of rows.
-    pub(super) fn push<F>(&mut self, affixes: &Affixes<'_>, reader: &Reader<'_>, write: F) -> Result<(), DecodeError>
+    pub(super) fn push<F>(&mut self, affixes: &Affixes<'_>, reader: &WireReader<'_>, write: F) -> Result<(), DecodeError>
     where
         F: FnOnce(&mut Vec<u8>),
     {

@@ -2,8 +2,8 @@
 //!
 //! A head byte describes the encoding: the low four bits are the layout and the higher bits are modifiers. See `docs/formats/pack.md`.
 
-use super::shape::{Shape, common_affixes, parse_decimal, shape_of};
-use super::streams::Streams;
+use super::shape::{ValueShape, common_affixes, parse_decimal, shape_of};
+use super::streams::BodyStreams;
 use crate::columns::{put_planes, width_of};
 use crate::wire::{put_varint, zigzag};
 use hashbrown::HashTable;
@@ -57,7 +57,7 @@ impl ColumnWriter {
     }
 
     /// Writes the next column of the pattern. `earlier(slot, row)` returns the value of a row in an earlier slot.
-    pub(super) fn put<'a, F>(&mut self, values: &[&'a [u8]], earlier: F, streams: &mut Streams)
+    pub(super) fn put<'a, F>(&mut self, values: &[&'a [u8]], earlier: F, streams: &mut BodyStreams)
     where
         F: Fn(usize, usize) -> &'a [u8],
     {
@@ -129,7 +129,7 @@ impl ColumnWriter {
     }
 
     /// Whether dictionary encoding is smaller than plain encoding, estimated in bits.
-    fn is_dictionary_shorter<'a, I>(&self, rows: usize, shape: Shape, distinct: I) -> bool
+    fn is_dictionary_shorter<'a, I>(&self, rows: usize, shape: ValueShape, distinct: I) -> bool
     where
         I: Iterator<Item = &'a [u8]>,
     {
@@ -137,9 +137,9 @@ impl ColumnWriter {
         let bytes = distinct.map(<[u8]>::len).sum::<usize>();
         // A decimal digit holds 3.3 bits and a hexadecimal one 4; text compresses to about 5 bits per byte.
         let eighths = match shape {
-            Shape::Decimal | Shape::Digits(_) => bytes * 27,
-            Shape::HexLower(_) | Shape::HexUpper(_) => bytes * 32,
-            Shape::TextFixed(_) | Shape::Text => bytes * 40,
+            ValueShape::Decimal | ValueShape::Digits(_) => bytes * 27,
+            ValueShape::HexLower(_) | ValueShape::HexUpper(_) => bytes * 32,
+            ValueShape::TextFixed(_) | ValueShape::Text => bytes * 40,
         };
         let id_bits = (usize::BITS - (count - 1).leading_zeros()) as usize;
         eighths + rows * id_bits * 8 < eighths / count * rows
@@ -151,34 +151,34 @@ fn hash_value(value: &[u8]) -> u64 {
 }
 
 /// Writes values in the layout for their shape and returns that layout.
-fn put_values<'a, I>(shape: Shape, values: I, numbers: &mut Vec<u64>, streams: &mut Streams) -> u8
+fn put_values<'a, I>(shape: ValueShape, values: I, numbers: &mut Vec<u64>, streams: &mut BodyStreams) -> u8
 where
     I: Iterator<Item = &'a [u8]>,
 {
     match shape {
-        Shape::Decimal | Shape::Digits(_) => {
+        ValueShape::Decimal | ValueShape::Digits(_) => {
             numbers.clear();
             numbers.extend(values.map(parse_decimal));
-            if let Shape::Digits(digits) = shape {
+            if let ValueShape::Digits(digits) = shape {
                 streams.heads.push(digits);
                 DIGITS + put_numbers(numbers, streams)
             } else {
                 DECIMAL + put_numbers(numbers, streams)
             }
         }
-        Shape::HexLower(digits) | Shape::HexUpper(digits) => {
+        ValueShape::HexLower(digits) | ValueShape::HexUpper(digits) => {
             streams.heads.push(digits);
             for value in values {
                 streams.hex.extend(value.chunks_exact(2).map(|pair| nibble(pair[0]) << 4 | nibble(pair[1])));
             }
-            if matches!(shape, Shape::HexLower(_)) { HEX_LOWER } else { HEX_UPPER }
+            if matches!(shape, ValueShape::HexLower(_)) { HEX_LOWER } else { HEX_UPPER }
         }
-        Shape::TextFixed(length) => {
+        ValueShape::TextFixed(length) => {
             streams.heads.push(length);
             values.for_each(|value| streams.text.extend_from_slice(value));
             TEXT_FIXED
         }
-        Shape::Text => {
+        ValueShape::Text => {
             for value in values {
                 put_varint(&mut streams.lengths, value.len() as u64);
                 streams.text.extend_from_slice(value);
@@ -189,7 +189,7 @@ where
 }
 
 /// Writes numbers as offsets from their minimum or as deltas, whichever is narrower on average. Returns 1 for deltas.
-fn put_numbers(numbers: &mut [u64], streams: &mut Streams) -> u8 {
+fn put_numbers(numbers: &mut [u64], streams: &mut BodyStreams) -> u8 {
     let base = numbers.iter().copied().min().unwrap_or(0);
     let bits = |value: u64| u64::from(u64::BITS - value.leading_zeros());
     let mut before = base;

@@ -1,6 +1,6 @@
 //! Reads or skips one column of variables.
 
-use super::cells::{Affixes, CellColumn, Cells};
+use super::cells::{Affixes, CellColumn, CellArena};
 use super::column::{
     CONSTANT, DECIMAL, DECIMAL_DELTA, DIGITS, DIGITS_DELTA, HEX_LOWER, HEX_UPPER, LAYOUT_MASK, SAME, TEXT, TEXT_FIXED, WITH_AFFIXES, WITH_DICTIONARY,
 };
@@ -16,7 +16,7 @@ pub(super) fn get_column(
     readers: &mut StreamReaders<'_>,
     rows: usize,
     earlier: &[Option<CellColumn>],
-    mut cells: Option<&mut Cells>,
+    mut cells: Option<&mut CellArena>,
 ) -> Result<Option<CellColumn>, DecodeError> {
     let head = readers.heads.u8()?;
     let first = cells.as_ref().map_or(0, |cells| cells.next());
@@ -69,7 +69,7 @@ fn get_values(
     layout: u8,
     count: usize,
     affixes: &Affixes<'_>,
-    cells: Option<&mut Cells>,
+    cells: Option<&mut CellArena>,
 ) -> Result<(), DecodeError> {
     match layout {
         DECIMAL | DECIMAL_DELTA => get_numbers(readers, count, 0, layout == DECIMAL_DELTA, affixes, cells),
@@ -122,7 +122,7 @@ fn get_numbers(
     digits: usize,
     is_delta: bool,
     affixes: &Affixes<'_>,
-    cells: Option<&mut Cells>,
+    cells: Option<&mut CellArena>,
 ) -> Result<(), DecodeError> {
     let base = readers.heads.varint()?;
     let width = readers.heads.u8()?;

@@ -2,7 +2,7 @@
 
 use super::{PACK_VERSION, PACK_VERSION_VECTORS};
 use crate::manifest::{ByteRange, CheckedRange};
-use crate::wire::{DecodeError, Reader, crc, put_varint, unzigzag, zigzag};
+use crate::wire::{DecodeError, WireReader, crc, put_varint, unzigzag, zigzag};
 use siltstone_core::address::CHUNK_ID_MAX;
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId};
 
@@ -13,7 +13,7 @@ const LENGTH_BYTES: usize = 4;
 
 /// A block of a chunk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Column {
+pub enum PackColumn {
     /// Bodies.
     Body,
     /// Times, severities, flags and tags.
@@ -26,7 +26,7 @@ pub enum Column {
     Vectors,
 }
 
-impl Column {
+impl PackColumn {
     /// All blocks, in storage order.
     pub const ALL: [Self; 5] = [Self::Body, Self::Meta, Self::Attributes, Self::VectorFields, Self::Vectors];
 
@@ -53,39 +53,39 @@ pub struct ChunkEntry {
     pub raw_bytes: u64,
     /// Ascending runs of offsets that have rows, as (first offset, length).
     pub(super) runs: Vec<(u16, u16)>,
-    /// By [`Column`].
+    /// By [`PackColumn`].
     pub(super) ranges: [CheckedRange; 5],
 }
 
 impl ChunkEntry {
     /// The location of one of the chunk's blocks in the object.
     #[must_use]
-    pub fn range(&self, column: Column) -> CheckedRange {
+    pub fn range(&self, column: PackColumn) -> CheckedRange {
         self.ranges[column as usize]
     }
 
     /// The contiguous range of all blocks except the vector values, which is enough to display rows.
     #[must_use]
     pub fn range_without_vectors(&self) -> ByteRange {
-        ByteRange { offset: self.ranges[0].offset, len: self.columns_len().saturating_add(self.range(Column::VectorFields).len) }
+        ByteRange { offset: self.ranges[0].offset, len: self.columns_len().saturating_add(self.range(PackColumn::VectorFields).len) }
     }
 
     /// Total size of the blocks that precede the vector blocks.
     pub(super) fn columns_len(&self) -> u32 {
-        let ranges = &self.ranges[..Column::VectorFields as usize];
+        let ranges = &self.ranges[..PackColumn::VectorFields as usize];
         ranges.iter().fold(0, |len: u32, range| len.saturating_add(range.len))
     }
 
     /// Whether some rows have vectors.
     #[must_use]
     pub fn has_vectors(&self) -> bool {
-        self.range(Column::Vectors).len != 0
+        self.range(PackColumn::Vectors).len != 0
     }
 
     /// The contiguous range of the vector field and vector value blocks.
     #[must_use]
     pub fn range_of_vectors(&self) -> ByteRange {
-        let (fields, vectors) = (self.range(Column::VectorFields), self.range(Column::Vectors));
+        let (fields, vectors) = (self.range(PackColumn::VectorFields), self.range(PackColumn::Vectors));
         ByteRange { offset: fields.offset, len: fields.len.saturating_add(vectors.len) }
     }
 
@@ -138,13 +138,13 @@ pub(super) fn runs_of(offsets: &[u16]) -> Option<Vec<(u16, u16)>> {
 }
 
 #[derive(Debug)]
-pub(super) struct Footer {
+pub(super) struct PackFooter {
     pub(super) namespace: NamespaceId,
     pub(super) chunks: Vec<ChunkEntry>,
     pub(super) patterns: CheckedRange,
 }
 
-impl Footer {
+impl PackFooter {
     pub(super) fn encode(&self) -> Vec<u8> {
         // Packs without vectors keep the original version.
         let version = if self.chunks.iter().any(ChunkEntry::has_vectors) { PACK_VERSION_VECTORS } else { PACK_VERSION };
@@ -166,7 +166,7 @@ impl Footer {
             put_varint(&mut out, entry.timestamp_max_ns.wrapping_sub(entry.timestamp_min_ns) as u64);
             put_varint(&mut out, entry.body_bytes);
             put_varint(&mut out, entry.raw_bytes);
-            entry.ranges[..Column::count(version)].iter().for_each(|range| put_range(&mut out, range));
+            entry.ranges[..PackColumn::count(version)].iter().for_each(|range| put_range(&mut out, range));
             chunk = entry.chunk.0 + 1;
             time = entry.timestamp_min_ns;
         }
@@ -177,7 +177,7 @@ impl Footer {
 
     /// Decodes the footer of the pack located at `pack` in its object. The resulting ranges are relative to the object.
     pub(super) fn decode(bytes: &[u8], footer: &CheckedRange, pack: &ByteRange) -> Result<Self, DecodeError> {
-        let mut reader = Reader::new(BLOCK, bytes);
+        let mut reader = WireReader::new(BLOCK, bytes);
         let version = u32::from(reader.u8()?);
         if version != PACK_VERSION && version != PACK_VERSION_VECTORS {
             return Err(DecodeError::Version { block: BLOCK, found: version });
@@ -217,7 +217,7 @@ pub fn footer_of_pack(pack: &[u8], offset: u64) -> Result<CheckedRange, DecodeEr
     Ok(CheckedRange { offset: offset + before as u64, len, crc32c: crc(&pack[before..]) })
 }
 
-fn get_chunk(reader: &mut Reader<'_>, version: u32, chunk: u64, time: i64, offset: &mut u64) -> Result<ChunkEntry, DecodeError> {
+fn get_chunk(reader: &mut WireReader<'_>, version: u32, chunk: u64, time: i64, offset: &mut u64) -> Result<ChunkEntry, DecodeError> {
     let chunk = reader.varint()?.checked_add(chunk).filter(|chunk| *chunk <= CHUNK_ID_MAX);
     let chunk = ChunkId(chunk.ok_or_else(|| reader.corrupt("a chunk id has more than 53 bits"))?);
     let count = reader.varint_max(CHUNK_ROWS_MAX)?;
@@ -235,9 +235,9 @@ fn get_chunk(reader: &mut Reader<'_>, version: u32, chunk: u64, time: i64, offse
     let timestamp_min_ns = time.wrapping_add(unzigzag(reader.varint()?));
     let timestamp_max_ns = timestamp_min_ns.wrapping_add(reader.varint()? as i64);
     let (body_bytes, raw_bytes) = (reader.varint()?, reader.varint()?);
-    let mut ranges = [CheckedRange::default(); Column::ALL.len()];
+    let mut ranges = [CheckedRange::default(); PackColumn::ALL.len()];
     for (column, range) in ranges.iter_mut().enumerate() {
-        let is_stored = column < Column::count(version);
+        let is_stored = column < PackColumn::count(version);
         *range = CheckedRange { offset: *offset, ..if is_stored { get_range(reader)? } else { CheckedRange::default() } };
         *offset = offset.saturating_add(u64::from(range.len));
     }
@@ -250,6 +250,6 @@ fn put_range(out: &mut Vec<u8>, range: &CheckedRange) {
     out.extend_from_slice(&range.crc32c.to_le_bytes());
 }
 
-fn get_range(reader: &mut Reader<'_>) -> Result<CheckedRange, DecodeError> {
+fn get_range(reader: &mut WireReader<'_>) -> Result<CheckedRange, DecodeError> {
     Ok(CheckedRange { offset: 0, len: reader.varint_u32()?, crc32c: reader.u32()? })
 }

@@ -3,13 +3,13 @@
 use crate::columns::{get_tag_sets, get_timestamps, put_tag_sets, put_timestamps};
 use crate::compress::{BlockCompressor, decompress};
 use crate::rows::{Rows, TagColumn};
-use crate::wire::{DecodeError, Reader};
+use crate::wire::{DecodeError, WireReader};
 
 const BLOCK: &str = "a pack's meta block";
 
 /// A decoded meta block.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Meta {
+pub struct ChunkMeta {
     /// Per row: nanoseconds since the Unix epoch.
     pub timestamps_ns: Vec<i64>,
     /// Per row: OpenTelemetry's severity number.
@@ -35,19 +35,19 @@ pub(super) fn put_meta(rows: &Rows, compressor: &mut BlockCompressor, out: &mut 
     raw.len()
 }
 
-pub(super) fn get_meta(bytes: &[u8], rows: usize) -> Result<Meta, DecodeError> {
+pub(super) fn get_meta(bytes: &[u8], rows: usize) -> Result<ChunkMeta, DecodeError> {
     let raw = decompress(BLOCK, bytes)?;
-    let mut reader = Reader::new(BLOCK, &raw);
+    let mut reader = WireReader::new(BLOCK, &raw);
     let timestamps_ns = get_timestamps(&mut reader, rows)?;
     let (severities, flags) = (get_u8s(&mut reader, rows)?, get_u8s(&mut reader, rows)?);
     let [deployment, pod, container] = get_tag_sets(&mut reader, rows)?;
     reader.end()?;
-    Ok(Meta { timestamps_ns, severities, flags, deployment, pod, container })
+    Ok(ChunkMeta { timestamps_ns, severities, flags, deployment, pod, container })
 }
 
 pub(super) fn get_meta_timestamps(bytes: &[u8], rows: usize) -> Result<Vec<i64>, DecodeError> {
     let raw = decompress(BLOCK, bytes)?;
-    get_timestamps(&mut Reader::new(BLOCK, &raw), rows)
+    get_timestamps(&mut WireReader::new(BLOCK, &raw), rows)
 }
 
 /// `is constant u8`, then either a single byte or one byte per row.
@@ -57,7 +57,7 @@ fn put_u8s(out: &mut Vec<u8>, values: &[u8]) {
     out.extend_from_slice(if is_constant { &values[..1] } else { values });
 }
 
-fn get_u8s(reader: &mut Reader<'_>, rows: usize) -> Result<Vec<u8>, DecodeError> {
+fn get_u8s(reader: &mut WireReader<'_>, rows: usize) -> Result<Vec<u8>, DecodeError> {
     match reader.u8()? {
         0 => Ok(reader.bytes(rows)?.to_vec()),
         1 => Ok(vec![reader.u8()?; rows]),

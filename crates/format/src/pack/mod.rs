@@ -20,10 +20,10 @@ mod shape;
 mod streams;
 mod writer;
 
-pub use bodies::Bodies;
+pub use bodies::ChunkBodies;
 pub use error::PackError;
-pub use footer::{ChunkEntry, Column, footer_of_pack};
-pub use meta::Meta;
+pub use footer::{ChunkEntry, PackColumn, footer_of_pack};
+pub use meta::ChunkMeta;
 pub use patterns::PackPatterns;
 pub use reader::PackReader;
 pub use writer::{PackBytes, PackWriter};

@@ -1,4 +1,4 @@
-use super::bodies::Wanted;
+use super::bodies::BodySelection;
 use super::*;
 use crate::manifest::{ByteRange, CheckedRange};
 use crate::rows::tests::{Sample, assert_rows_are, build, samples, shown};
@@ -63,7 +63,7 @@ proptest! {
             prop_assert_eq!(format!("{rows:?}"), format!("{:?}", &blocks[index]));
             prop_assert_eq!(entry.body_bytes, rows.body_bytes());
             prop_assert_eq!((entry.timestamp_min_ns, entry.timestamp_max_ns), rows.time_range_ns().unwrap_or((0, 0)));
-            let times = opened.reader.decode_timestamps(entry, bytes_of(&opened.object, &entry.range(Column::Meta)));
+            let times = opened.reader.decode_timestamps(entry, bytes_of(&opened.object, &entry.range(PackColumn::Meta)));
             prop_assert_eq!(times, Ok(rows.timestamps_ns));
         }
     }
@@ -73,7 +73,7 @@ proptest! {
         let rows = build(&samples);
         let opened = Opened::new(&pack_of(&[rows]));
         let entry = &opened.reader.chunks()[0];
-        let bytes = bytes_of(&opened.object, &entry.range(Column::Body));
+        let bytes = bytes_of(&opened.object, &entry.range(PackColumn::Body));
         let bodies = opened.reader.decode_bodies(entry, &opened.patterns, bytes, Some(&wanted)).expect("bodies that were written");
         for row in wanted {
             let mut body = Vec::new();
@@ -90,7 +90,7 @@ proptest! {
         let rows = build(&lines.iter().map(|line| Sample::of_body(line.as_bytes())).collect::<Vec<_>>());
         let opened = Opened::new(&pack_of(std::slice::from_ref(&rows)));
         let entry = &opened.reader.chunks()[0];
-        let bytes = bytes_of(&opened.object, &entry.range(Column::Body));
+        let bytes = bytes_of(&opened.object, &entry.range(PackColumn::Body));
         let slots = (0..rows.len()).find(|row| rows.pattern(*row).slots == 3).map(|row| (row, wanted.clone())).into_iter().collect::<Vec<_>>();
         let bodies = opened.reader.decode_slots(entry, &opened.patterns, bytes, &slots).expect("bodies that were written");
         for row in 0..rows.len() {
@@ -112,7 +112,7 @@ proptest! {
     fn any_body_block_is_read_or_refused(samples in prop::collection::vec(samples(), 1..30), edits in prop::collection::vec((0..7_usize, any::<prop::sample::Index>(), any::<u8>()), 1..4)) {
         // Mutate the streams themselves, as a buggy writer would.
         let rows = build(&samples);
-        let mut streams = streams::Streams::default();
+        let mut streams = streams::BodyStreams::default();
         body::BodyWriter::default().put(&rows, &mut streams);
         let mut patterns = patterns::PatternCollector::default();
         let numbers = patterns.add(&rows.patterns);
@@ -129,8 +129,8 @@ proptest! {
         shared.put_chunk(&numbers, &mut compressor, &mut own);
         crate::wire::put_bytes(&mut block, &own);
         streams.compress(&mut compressor, &mut block);
-        for (wanted, is_all) in [(Wanted::All, true), (Wanted::Rows(&[0, 3]), false), (Wanted::Slots(&[(0, vec![1])]), false)] {
-            if let Ok(bodies) = Bodies::decode(&block, &PackPatterns::default(), rows.len(), wanted) {
+        for (wanted, is_all) in [(BodySelection::All, true), (BodySelection::Rows(&[0, 3]), false), (BodySelection::Slots(&[(0, vec![1])]), false)] {
+            if let Ok(bodies) = ChunkBodies::decode(&block, &PackPatterns::default(), rows.len(), wanted) {
                 for row in 0..bodies.len() {
                     let is_there = bodies.append(row, &mut Vec::new());
                     prop_assert!(is_there || !is_all);
@@ -147,7 +147,7 @@ proptest! {
         if let Ok(reader) = PackReader::open(&bytes, &footer, &ByteRange { offset: 0, len }) {
             prop_assert!(reader.chunks().len() <= bytes.len());
         }
-        prop_assert!(Bodies::decode(&bytes, &PackPatterns::default(), 5, Wanted::All).is_err());
+        prop_assert!(ChunkBodies::decode(&bytes, &PackPatterns::default(), 5, BodySelection::All).is_err());
         prop_assert!(meta::get_meta(&bytes, 5).is_err());
         if let Ok(patterns) = PackPatterns::decode(&bytes) {
             prop_assert!(patterns.as_slice().len() <= bytes.len());

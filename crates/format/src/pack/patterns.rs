@@ -3,7 +3,7 @@
 
 use crate::compress::{BlockCompressor, decompress};
 use crate::rows::{Pattern, ROWS_BYTES_MAX};
-use crate::wire::{DecodeError, Reader, put_bytes, put_varint};
+use crate::wire::{DecodeError, WireReader, put_bytes, put_varint};
 use hashbrown::HashTable;
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::pattern::{PatternHash, slot_count};
@@ -30,7 +30,7 @@ impl PackPatterns {
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let raw = decompress(SHARED, bytes)?;
-        let mut reader = Reader::new(SHARED, &raw);
+        let mut reader = WireReader::new(SHARED, &raw);
         let count = reader.count(1)?;
         let patterns = (0..count).map(|_| reader.prefixed().map(pattern_of)).collect::<Result<_, _>>()?;
         reader.end()?;
@@ -40,7 +40,7 @@ impl PackPatterns {
     /// Returns a chunk's patterns, indexed by their local numbers.
     pub(super) fn of_chunk(&self, block: &[u8]) -> Result<Vec<Pattern>, DecodeError> {
         let raw = decompress(OWN, block)?;
-        let mut reader = Reader::new(OWN, &raw);
+        let mut reader = WireReader::new(OWN, &raw);
         let count = reader.varint_max(CHUNK_ROWS_MAX)?;
         let references = (0..count).map(|_| reader.varint_u32()).collect::<Result<Vec<_>, _>>()?;
         let mut bytes = 0;
@@ -65,10 +65,10 @@ fn pattern_of(bytes: &[u8]) -> Pattern {
 #[derive(Default)]
 pub(super) struct PatternCollector {
     table: HashTable<u32>,
-    patterns: Vec<Collected>,
+    patterns: Vec<CollectedPattern>,
 }
 
-struct Collected {
+struct CollectedPattern {
     hash: PatternHash,
     bytes: Box<[u8]>,
     chunks: u32,
@@ -87,7 +87,7 @@ impl PatternCollector {
             };
             let number = self.table.find(place(pattern.hash), is_same).copied().unwrap_or_else(|| {
                 let number = self.patterns.len() as u32;
-                self.patterns.push(Collected { hash: pattern.hash, bytes: pattern.bytes.clone(), chunks: 0 });
+                self.patterns.push(CollectedPattern { hash: pattern.hash, bytes: pattern.bytes.clone(), chunks: 0 });
                 self.table.insert_unique(place(pattern.hash), number, |number| place(self.patterns[*number as usize].hash));
                 number
             });
@@ -124,7 +124,7 @@ impl PatternCollector {
 pub(super) struct SharedPatterns {
     /// By collector number: the shared pattern index plus one, or 0 if not shared.
     references: Vec<u32>,
-    patterns: Vec<Collected>,
+    patterns: Vec<CollectedPattern>,
 }
 
 impl SharedPatterns {

@@ -1,14 +1,14 @@
 //! Reads a pack: the footer provides byte ranges, and the reader decodes the bytes that the caller fetches for them.
 
-use super::bodies::{Bodies, Wanted};
-use super::footer::{BLOCK, ChunkEntry, Column, Footer};
-use super::meta::{Meta, get_meta, get_meta_timestamps};
+use super::bodies::{ChunkBodies, BodySelection};
+use super::footer::{BLOCK, ChunkEntry, PackColumn, PackFooter};
+use super::meta::{ChunkMeta, get_meta, get_meta_timestamps};
 use super::patterns::PackPatterns;
 use crate::columns::{get_attributes, get_vector_heads, get_vector_values};
 use crate::compress::decompress;
 use crate::manifest::{ByteRange, CheckedRange};
 use crate::rows::{AttributeColumn, Rows, VectorColumn};
-use crate::wire::{DecodeError, Reader, check_range};
+use crate::wire::{DecodeError, WireReader, check_range};
 use siltstone_core::{ChunkId, NamespaceId};
 
 const ATTRIBUTES: &str = "a pack's attribute block";
@@ -19,14 +19,14 @@ const PATTERNS: &str = "a pack's shared patterns";
 /// An opened pack. Every `decode_…` method verifies the checksum of its input.
 #[derive(Debug)]
 pub struct PackReader {
-    footer: Footer,
+    footer: PackFooter,
 }
 
 impl PackReader {
     /// Opens a pack from the bytes of its footer. `pack` and `footer` are their ranges in the same object.
     pub fn open(bytes: &[u8], footer: &CheckedRange, pack: &ByteRange) -> Result<Self, DecodeError> {
         check_range(BLOCK, bytes, footer)?;
-        Ok(Self { footer: Footer::decode(bytes, footer, pack)? })
+        Ok(Self { footer: PackFooter::decode(bytes, footer, pack)? })
     }
 
     /// The pack's namespace (NS-1).
@@ -61,9 +61,9 @@ impl PackReader {
     }
 
     /// Reads the bodies of a chunk from the bytes of its body block: all of them, or of `wanted` rows.
-    pub fn decode_bodies(&self, entry: &ChunkEntry, patterns: &PackPatterns, bytes: &[u8], wanted: Option<&[usize]>) -> Result<Bodies, DecodeError> {
-        check_range("a pack's body block", bytes, &entry.range(Column::Body))?;
-        Bodies::decode(bytes, patterns, entry.rows as usize, wanted.map_or(Wanted::All, Wanted::Rows))
+    pub fn decode_bodies(&self, entry: &ChunkEntry, patterns: &PackPatterns, bytes: &[u8], wanted: Option<&[usize]>) -> Result<ChunkBodies, DecodeError> {
+        check_range("a pack's body block", bytes, &entry.range(PackColumn::Body))?;
+        ChunkBodies::decode(bytes, patterns, entry.rows as usize, wanted.map_or(BodySelection::All, BodySelection::Rows))
     }
 
     /// Decodes individual variables from a chunk's body block. `wanted` lists slots, each with a row that identifies their pattern.
@@ -73,31 +73,31 @@ impl PackReader {
         patterns: &PackPatterns,
         bytes: &[u8],
         wanted: &[(usize, Vec<u32>)],
-    ) -> Result<Bodies, DecodeError> {
-        check_range("a pack's body block", bytes, &entry.range(Column::Body))?;
-        Bodies::decode(bytes, patterns, entry.rows as usize, Wanted::Slots(wanted))
+    ) -> Result<ChunkBodies, DecodeError> {
+        check_range("a pack's body block", bytes, &entry.range(PackColumn::Body))?;
+        ChunkBodies::decode(bytes, patterns, entry.rows as usize, BodySelection::Slots(wanted))
     }
 
     /// Reads the meta block of a chunk.
-    pub fn decode_meta(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Meta, DecodeError> {
-        check_range("a pack's meta block", bytes, &entry.range(Column::Meta))?;
+    pub fn decode_meta(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<ChunkMeta, DecodeError> {
+        check_range("a pack's meta block", bytes, &entry.range(PackColumn::Meta))?;
         get_meta(bytes, entry.rows as usize)
     }
 
     /// Decodes only the timestamps from a chunk's meta block.
     pub fn decode_timestamps(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Vec<i64>, DecodeError> {
-        check_range("a pack's meta block", bytes, &entry.range(Column::Meta))?;
+        check_range("a pack's meta block", bytes, &entry.range(PackColumn::Meta))?;
         get_meta_timestamps(bytes, entry.rows as usize)
     }
 
     /// Decodes the attributes of a chunk. An empty block means no attributes.
     pub fn decode_attributes(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Vec<AttributeColumn>, DecodeError> {
-        check_range(ATTRIBUTES, bytes, &entry.range(Column::Attributes))?;
+        check_range(ATTRIBUTES, bytes, &entry.range(PackColumn::Attributes))?;
         if bytes.is_empty() {
             return Ok(Vec::new());
         }
         let raw = decompress(ATTRIBUTES, bytes)?;
-        let mut reader = Reader::new(ATTRIBUTES, &raw);
+        let mut reader = WireReader::new(ATTRIBUTES, &raw);
         let columns = get_attributes(&mut reader, entry.rows as usize)?;
         reader.end()?;
         Ok(columns)
@@ -105,12 +105,12 @@ impl PackReader {
 
     /// Decodes which rows of a chunk have vectors in which fields. An empty block means no vectors.
     pub fn decode_vector_fields(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Vec<VectorColumn>, DecodeError> {
-        check_range(FIELDS, bytes, &entry.range(Column::VectorFields))?;
+        check_range(FIELDS, bytes, &entry.range(PackColumn::VectorFields))?;
         if bytes.is_empty() {
             return Ok(Vec::new());
         }
         let raw = decompress(FIELDS, bytes)?;
-        let mut reader = Reader::new(FIELDS, &raw);
+        let mut reader = WireReader::new(FIELDS, &raw);
         let columns = get_vector_heads(&mut reader, entry.rows as usize)?;
         reader.end()?;
         let is_ordered = columns.is_sorted_by(|left, right| left.field < right.field);
@@ -119,12 +119,12 @@ impl PackReader {
 
     /// Reads the vectors of a chunk from the bytes of [`ChunkEntry::range_of_vectors`].
     pub fn decode_vectors(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Vec<VectorColumn>, DecodeError> {
-        let (fields, values) = split(bytes, entry.range(Column::VectorFields).len)?;
+        let (fields, values) = split(bytes, entry.range(PackColumn::VectorFields).len)?;
         let mut columns = self.decode_vector_fields(entry, fields)?;
-        check_range(VECTORS, values, &entry.range(Column::Vectors))?;
+        check_range(VECTORS, values, &entry.range(PackColumn::Vectors))?;
         if !values.is_empty() {
             let raw = decompress(VECTORS, values)?;
-            let mut reader = Reader::new(VECTORS, &raw);
+            let mut reader = WireReader::new(VECTORS, &raw);
             get_vector_values(&mut reader, &mut columns)?;
             reader.end()?;
         }
@@ -147,10 +147,10 @@ impl PackReader {
     }
 
     fn decode_columns(&self, entry: &ChunkEntry, patterns: &PackPatterns, bytes: &[u8], vectors: Vec<VectorColumn>) -> Result<Rows, DecodeError> {
-        let (body, rest) = split(bytes, entry.range(Column::Body).len)?;
-        let (meta, attributes) = split(rest, entry.range(Column::Meta).len)?;
+        let (body, rest) = split(bytes, entry.range(PackColumn::Body).len)?;
+        let (meta, attributes) = split(rest, entry.range(PackColumn::Meta).len)?;
         let bodies = self.decode_bodies(entry, patterns, body, None)?;
-        let Meta { timestamps_ns, severities, flags, deployment, pod, container } = self.decode_meta(entry, meta)?;
+        let ChunkMeta { timestamps_ns, severities, flags, deployment, pod, container } = self.decode_meta(entry, meta)?;
         let attributes = self.decode_attributes(entry, attributes)?;
         let namespace = self.namespace();
         let mut rows = Rows { namespace, timestamps_ns, severities, flags, deployment, pod, container, attributes, vectors, ..Rows::default() };

@@ -2,7 +2,7 @@
 
 /// The shape of values after removing their common prefix and suffix.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Shape {
+pub(super) enum ValueShape {
     /// Decimal numbers below 2^64 without leading zeros.
     Decimal,
     /// Decimal numbers of this many digits, leading zeros included.
@@ -66,7 +66,7 @@ pub(super) fn common_affixes(values: &[&[u8]]) -> (usize, usize) {
 }
 
 /// The most specific shape that all values have.
-pub(super) fn shape_of<'a, I>(values: I) -> Shape
+pub(super) fn shape_of<'a, I>(values: I) -> ValueShape
 where
     I: Iterator<Item = &'a [u8]> + Clone,
 {
@@ -81,12 +81,12 @@ where
     }
     let fixed = u8::try_from(longest).ok().filter(|_| shortest == longest && longest > 0);
     match (seen, fixed) {
-        (DIGIT, _) if !has_leading_zero && shortest > 0 && longest <= DIGITS_MAX => Shape::Decimal,
-        (DIGIT, Some(digits)) if longest <= DIGITS_MAX => Shape::Digits(digits),
-        (_, Some(digits)) if digits % 2 == 0 && seen & !(DIGIT | LOWER) == 0 => Shape::HexLower(digits),
-        (_, Some(digits)) if digits % 2 == 0 && seen & !(DIGIT | UPPER) == 0 => Shape::HexUpper(digits),
-        (_, Some(length)) => Shape::TextFixed(length),
-        _ => Shape::Text,
+        (DIGIT, _) if !has_leading_zero && shortest > 0 && longest <= DIGITS_MAX => ValueShape::Decimal,
+        (DIGIT, Some(digits)) if longest <= DIGITS_MAX => ValueShape::Digits(digits),
+        (_, Some(digits)) if digits % 2 == 0 && seen & !(DIGIT | LOWER) == 0 => ValueShape::HexLower(digits),
+        (_, Some(digits)) if digits % 2 == 0 && seen & !(DIGIT | UPPER) == 0 => ValueShape::HexUpper(digits),
+        (_, Some(length)) => ValueShape::TextFixed(length),
+        _ => ValueShape::Text,
     }
 }
 
@@ -112,22 +112,22 @@ pub(super) fn write_decimal(mut value: u64, digits_min: usize, out: &mut Vec<u8>
 mod tests {
     use super::*;
 
-    fn shape(values: &[&str]) -> Shape {
+    fn shape(values: &[&str]) -> ValueShape {
         shape_of(values.iter().map(|value| value.as_bytes()))
     }
 
     #[test]
     fn values_have_the_most_specific_shape() {
-        assert_eq!(shape(&["1", "20", "0"]), Shape::Decimal);
-        assert_eq!(shape(&["10", "20"]), Shape::Decimal);
-        assert_eq!(shape(&["01", "20"]), Shape::Digits(2));
-        assert_eq!(shape(&["01", "200"]), Shape::Text);
-        assert_eq!(shape(&["0f", "20"]), Shape::HexLower(2));
-        assert_eq!(shape(&["0F", "20"]), Shape::HexUpper(2));
-        assert_eq!(shape(&["0f", "2F"]), Shape::TextFixed(2));
-        assert_eq!(shape(&["", ""]), Shape::Text);
-        assert_eq!(shape(&["18446744073709551615"]), Shape::HexLower(20));
-        assert_eq!(shape(&["184467440737095516151"]), Shape::TextFixed(21));
+        assert_eq!(shape(&["1", "20", "0"]), ValueShape::Decimal);
+        assert_eq!(shape(&["10", "20"]), ValueShape::Decimal);
+        assert_eq!(shape(&["01", "20"]), ValueShape::Digits(2));
+        assert_eq!(shape(&["01", "200"]), ValueShape::Text);
+        assert_eq!(shape(&["0f", "20"]), ValueShape::HexLower(2));
+        assert_eq!(shape(&["0F", "20"]), ValueShape::HexUpper(2));
+        assert_eq!(shape(&["0f", "2F"]), ValueShape::TextFixed(2));
+        assert_eq!(shape(&["", ""]), ValueShape::Text);
+        assert_eq!(shape(&["18446744073709551615"]), ValueShape::HexLower(20));
+        assert_eq!(shape(&["184467440737095516151"]), ValueShape::TextFixed(21));
     }
 
     #[test]

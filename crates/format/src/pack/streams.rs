@@ -1,11 +1,11 @@
 //! The streams of a chunk's body block. Bytes of the same kind are grouped, so that each stream compresses by its own statistics.
 
 use crate::compress::{BlockCompressor, decompress};
-use crate::wire::{DecodeError, Reader, put_bytes};
+use crate::wire::{DecodeError, WireReader, put_bytes};
 
 /// The output buffers of the body encoders. The field order is the order on disk.
 #[derive(Default)]
-pub(super) struct Streams {
+pub(super) struct BodyStreams {
     /// Per row: the number of its pattern in the chunk.
     pub(super) ids: Vec<u8>,
     /// The encoding of each variable column.
@@ -25,7 +25,7 @@ pub(super) struct Streams {
 /// How many streams there are.
 const STREAMS: usize = 7;
 
-impl Streams {
+impl BodyStreams {
     pub(super) fn clear(&mut self) {
         self.all_mut().into_iter().for_each(Vec::clear);
     }
@@ -56,17 +56,17 @@ pub(super) struct RawStreams {
 /// Readers over [`RawStreams`], advancing together.
 #[derive(Clone)]
 pub(super) struct StreamReaders<'a> {
-    pub(super) ids: Reader<'a>,
-    pub(super) heads: Reader<'a>,
-    pub(super) planes: Reader<'a>,
-    pub(super) distinct: Reader<'a>,
-    pub(super) hex: Reader<'a>,
-    pub(super) lengths: Reader<'a>,
-    pub(super) text: Reader<'a>,
+    pub(super) ids: WireReader<'a>,
+    pub(super) heads: WireReader<'a>,
+    pub(super) planes: WireReader<'a>,
+    pub(super) distinct: WireReader<'a>,
+    pub(super) hex: WireReader<'a>,
+    pub(super) lengths: WireReader<'a>,
+    pub(super) text: WireReader<'a>,
 }
 
 impl RawStreams {
-    pub(super) fn read(block: &'static str, reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    pub(super) fn read(block: &'static str, reader: &mut WireReader<'_>) -> Result<Self, DecodeError> {
         let mut raw = [const { Vec::new() }; STREAMS];
         for stream in &mut raw {
             *stream = decompress(block, reader.prefixed()?)?;
@@ -75,13 +75,13 @@ impl RawStreams {
     }
 
     pub(super) fn readers(&self, block: &'static str) -> StreamReaders<'_> {
-        let [ids, heads, planes, distinct, hex, lengths, text] = self.raw.each_ref().map(|bytes| Reader::new(block, bytes));
+        let [ids, heads, planes, distinct, hex, lengths, text] = self.raw.each_ref().map(|bytes| WireReader::new(block, bytes));
         StreamReaders { ids, heads, planes, distinct, hex, lengths, text }
     }
 }
 
 impl StreamReaders<'_> {
     pub(super) fn end(&self) -> Result<(), DecodeError> {
-        [&self.ids, &self.heads, &self.planes, &self.distinct, &self.hex, &self.lengths, &self.text].into_iter().try_for_each(Reader::end)
+        [&self.ids, &self.heads, &self.planes, &self.distinct, &self.hex, &self.lengths, &self.text].into_iter().try_for_each(WireReader::end)
     }
 }

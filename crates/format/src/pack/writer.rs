@@ -2,10 +2,10 @@
 
 use super::PackError;
 use super::body::BodyWriter;
-use super::footer::{ChunkEntry, Footer, runs_of};
+use super::footer::{ChunkEntry, PackFooter, runs_of};
 use super::meta::put_meta;
 use super::patterns::PatternCollector;
-use super::streams::Streams;
+use super::streams::BodyStreams;
 use crate::columns::{put_attributes, put_vector_heads, put_vector_values};
 use crate::compress::BlockCompressor;
 use crate::manifest::CheckedRange;
@@ -22,14 +22,14 @@ pub struct PackWriter {
     namespace: NamespaceId,
     compressor: BlockCompressor,
     bodies: BodyWriter,
-    streams: Streams,
+    streams: BodyStreams,
     patterns: PatternCollector,
-    chunks: Vec<Pending>,
+    chunks: Vec<PendingPackChunk>,
     bytes: usize,
 }
 
 /// A chunk whose pattern block is deferred until the shared patterns are known.
-struct Pending {
+struct PendingPackChunk {
     entry: ChunkEntry,
     patterns: Vec<u32>,
     streams: Vec<u8>,
@@ -64,7 +64,7 @@ impl PackWriter {
             namespace,
             compressor: BlockCompressor::new(ZSTD_LEVEL),
             bodies: BodyWriter::default(),
-            streams: Streams::default(),
+            streams: BodyStreams::default(),
             patterns: PatternCollector::default(),
             chunks: Vec::new(),
             bytes: 0,
@@ -120,7 +120,7 @@ impl PackWriter {
         };
         self.bytes += streams.len() + meta.len() + attributes.len() + vector_fields.len() + vectors.len();
         let patterns = self.patterns.add(&rows.patterns);
-        self.chunks.push(Pending { entry, patterns, streams, meta, attributes, vector_fields, vectors });
+        self.chunks.push(PendingPackChunk { entry, patterns, streams, meta, attributes, vector_fields, vectors });
         Ok(())
     }
 
@@ -142,9 +142,9 @@ impl PackWriter {
         let mut patterns = Vec::new();
         let shared = self.patterns.finish(&mut self.compressor, &mut patterns);
         let mut bytes = Vec::with_capacity(self.bytes);
-        let mut footer = Footer { namespace: self.namespace, chunks: Vec::new(), patterns: CheckedRange::default() };
+        let mut footer = PackFooter { namespace: self.namespace, chunks: Vec::new(), patterns: CheckedRange::default() };
         let (mut body, mut own) = (Vec::new(), Vec::new());
-        for Pending { mut entry, patterns, streams, meta, attributes, vector_fields, vectors } in self.chunks {
+        for PendingPackChunk { mut entry, patterns, streams, meta, attributes, vector_fields, vectors } in self.chunks {
             own.clear();
             shared.put_chunk(&patterns, &mut self.compressor, &mut own);
             body.clear();

@@ -14,7 +14,7 @@ pub use builder::{EntryRef, RowsBuilder};
 pub use check::RowsError;
 pub use vectors::VectorColumn;
 
-use siltstone_core::pattern::{PatternHash, Piece, join, pieces};
+use siltstone_core::pattern::{PatternHash, PatternPiece, join, pieces};
 use siltstone_core::{Entry, EntryFlags, EntryVector, NamespaceId, Severity, Value};
 
 /// Maximum size of a block of rows, as counted by [`EntryRef::block_bytes`] and [`Rows::block_bytes`]: 256 MiB. It guarantees that a reader can
@@ -289,7 +289,7 @@ impl Pattern {
     /// The number of body bytes that are not in variables.
     #[must_use]
     pub fn literal_bytes(&self) -> u64 {
-        let literal = |piece| if let Piece::Literal(bytes) = piece { bytes.len() as u64 } else { 0 };
+        let literal = |piece| if let PatternPiece::Literal(bytes) = piece { bytes.len() as u64 } else { 0 };
         pieces(&self.bytes).map(literal).sum()
     }
 }

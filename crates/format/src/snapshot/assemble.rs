@@ -7,7 +7,7 @@ use super::stored::{
 };
 use super::{ID_SHARD_BITS, OBJECT_SHARD_BITS, SHARD, ShardContent, ShardRef, SnapshotError, SnapshotRoot, skim};
 use crate::manifest::{
-    BatchState, ChunkRecord, ChunkState, EpochOwner, EpochRecord, IdBlocks, Lives, Manifest, Map, ModelRecord, ModelState, NamespaceManifest,
+    BatchState, ChunkRecord, ChunkState, EpochOwner, EpochRecord, IdBlocks, IncarnationHistory, Manifest, Map, ModelRecord, ModelState, NamespaceManifest,
     ObjectState, RetiredBatch, SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SettingRecord, VectorSetRecord, is_namespace_name,
 };
 use crate::vectors::DIMENSION_MAX;
@@ -20,7 +20,7 @@ use std::sync::Arc;
 /// # Errors
 /// [`SnapshotError`] if a shard does not match the root's reference, or the parts are inconsistent. Never panics.
 pub fn assemble<'a>(root: &SnapshotRoot, shards: impl IntoIterator<Item = &'a [u8]>) -> Result<Manifest, SnapshotError> {
-    let mut builder = Builder::new(&root.stored)?;
+    let mut builder = ManifestAssembler::new(&root.stored)?;
     let mut shards = shards.into_iter();
     let mut checked: Vec<(&ShardRef, &[u8])> = Vec::new();
     for reference in root.shards() {
@@ -63,7 +63,7 @@ pub fn assemble<'a>(root: &SnapshotRoot, shards: impl IntoIterator<Item = &'a [u
 }
 
 /// Builds a manifest incrementally. Add batches, objects and models before namespaces, and namespaces before vectors.
-pub(super) struct Builder {
+pub(super) struct ManifestAssembler {
     manifest: Manifest,
     epochs: BTreeMap<Epoch, EpochRecord>,
     batches: BTreeMap<BatchId, BatchState>,
@@ -75,7 +75,7 @@ fn ensure(holds: bool, detail: impl FnOnce() -> String) -> Result<(), SnapshotEr
     if holds { Ok(()) } else { Err(SnapshotError::Inconsistent { detail: detail() }) }
 }
 
-impl Builder {
+impl ManifestAssembler {
     pub(super) fn new(root: &StoredRoot) -> Result<Self, SnapshotError> {
         let manifest = Manifest {
             incarnation: root.incarnation,
@@ -112,7 +112,7 @@ impl Builder {
                 known
             }
         };
-        let is_given = epoch.0 != 0 && epoch.0 < counters.epoch && !self.manifest.is_of_former_life(epoch);
+        let is_given = epoch.0 != 0 && epoch.0 < counters.epoch && !self.manifest.is_from_former_incarnation(epoch);
         ensure(is_new && !owned_twice && is_given, || format!("EP-1: epoch {epoch} cannot be live"))
     }
 
@@ -315,11 +315,11 @@ impl Builder {
 }
 
 /// Builds the incarnation history. The counters must be in the current lane, and incarnation ids must increase with their numbers.
-fn lives(root: &StoredRoot) -> Result<Lives, SnapshotError> {
+fn lives(root: &StoredRoot) -> Result<IncarnationHistory, SnapshotError> {
     let bad = || SnapshotError::Inconsistent {
         detail: format!("RA-1: incarnation {} of the group has an invalid history or invalid counters", root.life),
     };
-    let lives = Lives::new(root.life, &root.former_lives).ok_or_else(bad)?;
+    let lives = IncarnationHistory::new(root.life, &root.former_lives).ok_or_else(bad)?;
     let incarnations = lives.former().iter().map(|life| life.incarnation).chain([root.incarnation]);
     let until = lives.former().iter().map(|life| life.until).chain([root.version]);
     let rises = incarnations.is_sorted_by(|earlier, later| earlier < later) && until.is_sorted();

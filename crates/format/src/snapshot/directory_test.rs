@@ -7,7 +7,7 @@ use crate::manifest::{
     NamespaceManifest, ObjectRecord, ObjectState, PackChunk, PackChunks, PackRecord, SettingRecord, SliceRef, VectorSetRecord,
 };
 use crate::snapshot::stored::StoredShard;
-use crate::snapshot::{DIRECTORY_NAMESPACES_MIN, Encoded, Shard, assemble, encode, encode_changed};
+use crate::snapshot::{DIRECTORY_NAMESPACES_MIN, EncodedSnapshot, EncodedShard, assemble, encode, encode_changed};
 use crate::snapshot::{ID_SHARD_BITS, SHARD, ShardContent, ShardRef, SnapshotError};
 use siltstone_core::{BatchId, ObjectId};
 use siltstone_core::{ChunkId, CommitIndex, Epoch, Incarnation, ModelId, PackId, VectorSetId, WriterId};
@@ -109,7 +109,7 @@ fn a_directory_that_does_not_describe_its_shard_is_refused() {
     let bytes = SHARD.encode(&StoredShard::Directory(directory)).unwrap();
     let reference = ShardRef { hash: *blake3::hash(&bytes).as_bytes(), len: bytes.len() as u64, ..encoded.shards[position].reference };
     encoded.root.stored.shards.iter_mut().filter(|shard| **shard == encoded.shards[position].reference).for_each(|shard| *shard = reference);
-    encoded.shards[position] = Shard { reference, bytes };
+    encoded.shards[position] = EncodedShard { reference, bytes };
     let error = assemble(&encoded.root, encoded.shards.iter().map(|shard| shard.bytes.as_slice())).unwrap_err();
     assert!(matches!(error, SnapshotError::Inconsistent { .. }), "{error}");
 }
@@ -118,7 +118,7 @@ fn a_directory_that_does_not_describe_its_shard_is_refused() {
 fn a_directory_is_written_again_with_its_shard_alone() {
     let earlier = manifest(2_000);
     let first = encode(&earlier).unwrap();
-    assert_eq!(encode_changed(&earlier.clone(), &earlier, &first.root).unwrap(), Encoded { root: first.root.clone(), shards: vec![] });
+    assert_eq!(encode_changed(&earlier.clone(), &earlier, &first.root).unwrap(), EncodedSnapshot { root: first.root.clone(), shards: vec![] });
     let mut later = earlier.clone();
     Arc::make_mut(later.namespaces.get_mut(&NamespaceId(7)).unwrap()).created_at_ms = 6;
     let changed = encode_changed(&later, &earlier, &first.root).unwrap();
@@ -135,7 +135,7 @@ fn a_directory_is_written_again_with_its_shard_alone() {
 }
 
 /// As a program before [`OBJECT_SHARD_BITS`] wrote it.
-fn with_fewer_object_bits(manifest: &Manifest) -> Encoded {
+fn with_fewer_object_bits(manifest: &Manifest) -> EncodedSnapshot {
     let mut encoded = encode(manifest).unwrap();
     let (mut references, mut shards) = (Vec::new(), Vec::new());
     for shard in encoded.shards {
@@ -149,11 +149,11 @@ fn with_fewer_object_bits(manifest: &Manifest) -> Encoded {
             let bytes = SHARD.encode(&StoredShard::Objects(vec![object])).unwrap();
             let reference = ShardRef { content: ShardContent::Objects, number, hash: *blake3::hash(&bytes).as_bytes(), len: bytes.len() as u64 };
             references.push(reference);
-            shards.push(Shard { reference, bytes });
+            shards.push(EncodedShard { reference, bytes });
         }
     }
     encoded.root.stored.shards = references;
-    Encoded { root: encoded.root, shards }
+    EncodedSnapshot { root: encoded.root, shards }
 }
 
 #[test]

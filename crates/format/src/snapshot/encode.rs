@@ -12,16 +12,16 @@ use std::sync::Arc;
 
 /// A snapshot's root, and the bytes of shards.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Encoded {
+pub struct EncodedSnapshot {
     /// The root, which references all shards.
     pub root: SnapshotRoot,
     /// The shards to write.
-    pub shards: Vec<Shard>,
+    pub shards: Vec<EncodedShard>,
 }
 
 /// A shard and its bytes.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Shard {
+pub struct EncodedShard {
     /// Its identity and content hash.
     pub reference: ShardRef,
     /// Its bytes.
@@ -32,20 +32,20 @@ pub struct Shard {
 ///
 /// # Errors
 /// [`SnapshotError::Envelope`] if a part exceeds 4 GiB.
-pub fn encode(manifest: &Manifest) -> Result<Encoded, SnapshotError> {
+pub fn encode(manifest: &Manifest) -> Result<EncodedSnapshot, SnapshotError> {
     encode_shards(manifest, None)
 }
 
 /// Encodes a snapshot incrementally against an earlier one of the same group. Shards whose content still shares its in-memory structure with the
 /// earlier manifest are referenced by the root, but are not encoded or included in `shards`.
-pub fn encode_changed(manifest: &Manifest, earlier: &Manifest, earlier_root: &SnapshotRoot) -> Result<Encoded, SnapshotError> {
+pub fn encode_changed(manifest: &Manifest, earlier: &Manifest, earlier_root: &SnapshotRoot) -> Result<EncodedSnapshot, SnapshotError> {
     encode_shards(manifest, Some((earlier, earlier_root)))
 }
 
 type Key = (ShardContent, u64);
 
 /// The contents of one shard, in id order.
-enum Members<'a> {
+enum ShardMembers<'a> {
     Namespaces(Vec<&'a Arc<NamespaceManifest>>),
     /// Includes the retired batches in this shard number's id range.
     Batches(Vec<&'a Arc<BatchState>>, &'a RetiredBatches, u64),
@@ -56,12 +56,12 @@ enum Members<'a> {
     Settings(Vec<&'a Arc<SettingRecord>>),
 }
 
-fn encode_shards(manifest: &Manifest, earlier: Option<(&Manifest, &SnapshotRoot)>) -> Result<Encoded, SnapshotError> {
+fn encode_shards(manifest: &Manifest, earlier: Option<(&Manifest, &SnapshotRoot)>) -> Result<EncodedSnapshot, SnapshotError> {
     let members_before = earlier.map(|(manifest, _)| members(manifest)).unwrap_or_default();
     let named_before: BTreeMap<Key, ShardRef> =
         earlier.iter().flat_map(|(_, root)| root.shards()).map(|shard| ((shard.content, shard.number), *shard)).collect();
     let has_directories = manifest.namespaces.size() >= DIRECTORY_NAMESPACES_MIN;
-    let is_kept = |key: &Key| key.0 != ShardContent::Objects || goes_by_object_bits(&members_before, &named_before);
+    let is_kept = |key: &Key| key.0 != ShardContent::Objects || uses_object_shard_bits(&members_before, &named_before);
     let (mut references, mut shards, mut directories) = (Vec::new(), Vec::new(), Vec::new());
     let mut described = Vec::<ShardRef>::new();
     for (key, members) in members(manifest) {
@@ -97,52 +97,52 @@ fn encode_shards(manifest: &Manifest, earlier: Option<(&Manifest, &SnapshotRoot)
         epochs: epochs(manifest),
         shards: references,
     };
-    Ok(Encoded { root: SnapshotRoot { stored }, shards })
+    Ok(EncodedSnapshot { root: SnapshotRoot { stored }, shards })
 }
 
-fn shard(key: Key, stored: &StoredShard) -> Result<Shard, SnapshotError> {
+fn shard(key: Key, stored: &StoredShard) -> Result<EncodedShard, SnapshotError> {
     let bytes = SHARD.encode(stored)?;
     let reference = ShardRef { content: key.0, number: key.1, hash: *blake3::hash(&bytes).as_bytes(), len: bytes.len() as u64 };
-    Ok(Shard { reference, bytes })
+    Ok(EncodedShard { reference, bytes })
 }
 
 /// Whether an earlier root's object shards are keyed by [`OBJECT_SHARD_BITS`]. With fewer bits, the last shard number would be greater, unless
 /// all objects are in the first shard, which is then identical.
-fn goes_by_object_bits(members: &BTreeMap<Key, Members<'_>>, named: &BTreeMap<Key, ShardRef>) -> bool {
+fn uses_object_shard_bits(members: &BTreeMap<Key, ShardMembers<'_>>, named: &BTreeMap<Key, ShardRef>) -> bool {
     let last = |keys: &mut dyn Iterator<Item = &Key>| keys.filter(|key| key.0 == ShardContent::Objects).last().copied();
     last(&mut members.keys()) == last(&mut named.keys())
 }
 
-fn members(manifest: &Manifest) -> BTreeMap<Key, Members<'_>> {
-    let mut members = BTreeMap::<Key, Members<'_>>::new();
-    let batches = |number| Members::Batches(Vec::new(), &manifest.retired_batches, number);
+fn members(manifest: &Manifest) -> BTreeMap<Key, ShardMembers<'_>> {
+    let mut members = BTreeMap::<Key, ShardMembers<'_>>::new();
+    let batches = |number| ShardMembers::Batches(Vec::new(), &manifest.retired_batches, number);
     for (&id, namespace) in &manifest.namespaces {
         let place = members.entry((ShardContent::Namespaces, namespace_shard(id)));
-        if let Members::Namespaces(list) = place.or_insert_with(|| Members::Namespaces(Vec::new())) {
+        if let ShardMembers::Namespaces(list) = place.or_insert_with(|| ShardMembers::Namespaces(Vec::new())) {
             list.push(namespace);
         }
         if !namespace.vectors.is_empty() {
             let place = members.entry((ShardContent::Vectors, namespace_shard(id)));
-            if let Members::Vectors(list) = place.or_insert_with(|| Members::Vectors(Vec::new())) {
+            if let ShardMembers::Vectors(list) = place.or_insert_with(|| ShardMembers::Vectors(Vec::new())) {
                 list.push(namespace);
             }
         }
         if !namespace.vector_fields.is_empty() {
             let place = members.entry((ShardContent::EntryVectors, namespace_shard(id)));
-            if let Members::EntryVectors(list) = place.or_insert_with(|| Members::EntryVectors(Vec::new())) {
+            if let ShardMembers::EntryVectors(list) = place.or_insert_with(|| ShardMembers::EntryVectors(Vec::new())) {
                 list.push(namespace);
             }
         }
     }
     if !manifest.models.is_empty() {
-        members.insert((ShardContent::Models, 0), Members::Models(manifest.models.values().collect()));
+        members.insert((ShardContent::Models, 0), ShardMembers::Models(manifest.models.values().collect()));
     }
     if !manifest.settings.is_empty() {
-        members.insert((ShardContent::Settings, 0), Members::Settings(manifest.settings.values().collect()));
+        members.insert((ShardContent::Settings, 0), ShardMembers::Settings(manifest.settings.values().collect()));
     }
     for (id, batch) in &manifest.batches {
         let number = id.0 >> ID_SHARD_BITS;
-        if let Members::Batches(list, ..) = members.entry((ShardContent::Batches, number)).or_insert_with(|| batches(number)) {
+        if let ShardMembers::Batches(list, ..) = members.entry((ShardContent::Batches, number)).or_insert_with(|| batches(number)) {
             list.push(batch);
         }
     }
@@ -151,7 +151,7 @@ fn members(manifest: &Manifest) -> BTreeMap<Key, Members<'_>> {
     }
     for (id, object) in &manifest.objects {
         let place = members.entry((ShardContent::Objects, id.0 >> OBJECT_SHARD_BITS));
-        if let Members::Objects(list) = place.or_insert_with(|| Members::Objects(Vec::new())) {
+        if let ShardMembers::Objects(list) = place.or_insert_with(|| ShardMembers::Objects(Vec::new())) {
             list.push(object);
         }
     }
@@ -163,7 +163,7 @@ pub(super) fn namespace_shard(id: NamespaceId) -> u64 {
     xxhash_rust::xxh3::xxh3_64(&id.0.to_le_bytes()) % u64::from(NAMESPACE_SHARDS)
 }
 
-impl Members<'_> {
+impl ShardMembers<'_> {
     fn is_same(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Namespaces(left), Self::Namespaces(right))

@@ -18,10 +18,10 @@ mod stored;
 pub use assemble::assemble;
 pub use blob::{decode_blob, encode_blob};
 pub use directory::DIRECTORY_NAMESPACES_MIN;
-pub use encode::{Encoded, Shard, encode, encode_changed};
-pub use published::{PublishedRoot, ShardMaker};
+pub use encode::{EncodedSnapshot, EncodedShard, encode, encode_changed};
+pub use published::{PublishedRoot, ShardOrigin};
 
-use crate::envelope::{EnvelopeError, Kind};
+use crate::envelope::{EnvelopeError, EnvelopeKind};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{CommitIndex, ErrorKind, Incarnation};
 use std::fmt;
@@ -37,9 +37,9 @@ pub const ID_SHARD_BITS: u32 = 14;
 pub const OBJECT_SHARD_BITS: u32 = 22;
 
 /// Version 1 had no directories and sharded objects by [`ID_SHARD_BITS`]. Version 2 had no former incarnations.
-const ROOT: Kind = Kind { what: "snapshot root", magic: *b"SLsr", version: 3 };
-const ROOT_V2: Kind = Kind { version: 2, ..ROOT };
-const SHARD: Kind = Kind { what: "snapshot shard", magic: *b"SLss", version: 1 };
+const ROOT: EnvelopeKind = EnvelopeKind { what: "snapshot root", magic: *b"SLsr", version: 3 };
+const ROOT_V2: EnvelopeKind = EnvelopeKind { version: 2, ..ROOT };
+const SHARD: EnvelopeKind = EnvelopeKind { what: "snapshot shard", magic: *b"SLss", version: 1 };
 
 /// A snapshot's root: the small top-level state and references to the shards.
 #[derive(Clone, PartialEq, Debug)]
@@ -138,7 +138,7 @@ impl SnapshotRoot {
     /// # Errors
     /// [`SnapshotError::Envelope`] above 4 GiB.
     pub fn encode(&self) -> Result<Vec<u8>, SnapshotError> {
-        match self.stored.without_lives() {
+        match self.stored.to_version_2() {
             Some(stored) => Ok(ROOT_V2.encode(&stored)?),
             None => Ok(ROOT.encode(&self.stored)?),
         }

@@ -18,7 +18,7 @@ fn manifest() -> Manifest {
 }
 
 /// Returns the blob with one shard's bytes replaced and all hashes recomputed.
-fn replace_shard(encoded: &Encoded, position: usize, bytes: Vec<u8>) -> Vec<u8> {
+fn replace_shard(encoded: &EncodedSnapshot, position: usize, bytes: Vec<u8>) -> Vec<u8> {
     let mut root = encoded.root.clone();
     let shard = &mut root.stored.shards[position];
     (shard.hash, shard.len) = (*blake3::hash(&bytes).as_bytes(), bytes.len() as u64);

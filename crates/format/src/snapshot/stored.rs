@@ -3,7 +3,7 @@
 use super::ShardRef;
 use super::directory::StoredDirectory;
 use crate::manifest::{
-    BatchRecord, ChunkState, Counters, EpochOwner, FormerLife, ModelRecord, ObjectRecord, PackRecord, ProducerKey, ProducerState, SegmentRecord,
+    BatchRecord, ChunkState, IdCounters, EpochOwner, FormerIncarnation, ModelRecord, ObjectRecord, PackRecord, ProducerKey, ProducerState, SegmentRecord,
     SettingRecord, SliceRef, VectorFieldRecord, VectorIndexRecord, VectorSetRecord,
 };
 use serde::{Deserialize, Serialize};
@@ -15,10 +15,10 @@ pub(super) struct StoredRoot {
     /// The current incarnation's sequence number.
     pub(super) life: u32,
     /// In ascending order.
-    pub(super) former_lives: Vec<FormerLife>,
+    pub(super) former_lives: Vec<FormerIncarnation>,
     pub(super) version: CommitIndex,
     pub(super) state_time_ms: i64,
-    pub(super) counters: Counters,
+    pub(super) counters: IdCounters,
     pub(super) epochs: Vec<StoredEpoch>,
     pub(super) shards: Vec<ShardRef>,
 }
@@ -29,14 +29,14 @@ pub(super) struct StoredRootV2 {
     incarnation: Incarnation,
     version: CommitIndex,
     state_time_ms: i64,
-    counters: Counters,
+    counters: IdCounters,
     epochs: Vec<StoredEpoch>,
     shards: Vec<ShardRef>,
 }
 
 impl StoredRoot {
     /// Converts the root to version 2, if that version can represent it.
-    pub(super) fn without_lives(&self) -> Option<StoredRootV2> {
+    pub(super) fn to_version_2(&self) -> Option<StoredRootV2> {
         if self.life > 0 || !self.former_lives.is_empty() {
             return None;
         }

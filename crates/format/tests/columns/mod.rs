@@ -6,7 +6,7 @@ mod sample;
 use sample::{NAMESPACE, chunks, chunks_with_vectors, offsets};
 use siltstone_core::ChunkId;
 use siltstone_format::batch::{BatchWriter, decode_slice};
-use siltstone_format::container::{ObjectBytes, ObjectKind, ObjectWriter, Section, SectionKind, verify};
+use siltstone_format::container::{ObjectBytes, ObjectKind, ObjectWriter, ObjectSection, SectionKind, verify};
 use siltstone_format::manifest::{ByteRange, CheckedRange};
 use siltstone_format::pack::{ChunkEntry, PackError, PackReader, PackWriter, footer_of_pack};
 use siltstone_format::{DecodeError, Rows};
@@ -34,7 +34,7 @@ fn object(chunks: &[Rows]) -> (ObjectBytes, ByteRange, CheckedRange) {
     (writer.finish(), range.range(), pack.footer_at(range.offset))
 }
 
-fn slices(bytes: &[u8], sections: &[Section]) -> Result<Vec<Rows>, DecodeError> {
+fn slices(bytes: &[u8], sections: &[ObjectSection]) -> Result<Vec<Rows>, DecodeError> {
     sections.iter().map(|section| decode_slice(part(bytes, &section.range), &section.range)).collect()
 }
 

@@ -3,10 +3,10 @@
 use crate::metadata::{changes, check_commands, check_damage, check_forged_command, command};
 use proptest::prelude::*;
 use siltstone_core::{CommitIndex, Epoch, NamespaceId, PackId, SegmentId, VectorIndexId};
-use siltstone_format::command::{Command, CommandBody, CommitExpiry, ExpiryPart};
+use siltstone_format::command::{Command, CommandBody, CommitExpiry, NamespaceExpiry};
 
 fn sample() -> Command {
-    let shop = ExpiryPart {
+    let shop = NamespaceExpiry {
         namespace: NamespaceId(1),
         before_ns: 1_699_000_000_000_000_000,
         own_retention: CommitIndex(70_000),
@@ -15,7 +15,7 @@ fn sample() -> Command {
         segments: vec![SegmentId(602), SegmentId(603)],
         indexes: vec![VectorIndexId(721)],
     };
-    let bank = ExpiryPart {
+    let bank = NamespaceExpiry {
         namespace: NamespaceId(70_000),
         before_ns: -1,
         own_retention: CommitIndex(0),

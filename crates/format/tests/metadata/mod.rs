@@ -4,7 +4,7 @@
 
 mod expiry;
 mod indexes;
-mod lives;
+mod incarnations;
 mod published;
 mod read_positions;
 mod retention;

@@ -2,12 +2,12 @@
 
 use crate::metadata::{check_damage, sample};
 use siltstone_core::{CommitIndex, Epoch};
-use siltstone_format::snapshot::{PublishedRoot, ShardMaker, SnapshotError, SnapshotRoot, encode};
+use siltstone_format::snapshot::{PublishedRoot, ShardOrigin, SnapshotError, SnapshotRoot, encode};
 use std::path::PathBuf;
 
 fn published() -> PublishedRoot {
     let root = encode(&sample::manifest()).unwrap().root;
-    let maker = |at: usize| ShardMaker { epoch: Epoch(1 + at as u64 % 2), index: CommitIndex(70_000 + at as u64) };
+    let maker = |at: usize| ShardOrigin { epoch: Epoch(1 + at as u64 % 2), index: CommitIndex(70_000 + at as u64) };
     let makers = (0..root.shards().len()).map(maker).collect();
     PublishedRoot::new(root, makers).unwrap()
 }

@@ -2,15 +2,15 @@
 
 use crate::metadata::{changes, check_damage, check_golden, forge};
 use proptest::prelude::*;
-use siltstone_format::manifest::{Fingerprint, READ_POSITION_LEN_MAX, ReadPosition, SEQUENCE_WINDOW};
+use siltstone_format::manifest::{FileFingerprint, READ_POSITION_LEN_MAX, ReadPosition, SEQUENCE_WINDOW};
 
 fn positions() -> [(&'static str, ReadPosition); 3] {
-    let begun = ReadPosition { producer: "import-a".to_owned(), head: Fingerprint::of(b"one\n"), batch_ends: vec![4], ..ReadPosition::default() };
+    let begun = ReadPosition { producer: "import-a".to_owned(), head: FileFingerprint::of(b"one\n"), batch_ends: vec![4], ..ReadPosition::default() };
     let read = ReadPosition {
         producer: "import-0123456789abcdef0123456789abcdef-18c5a0b1c2d3e4f5-1-0".to_owned(),
         date: "20260302".to_owned(),
-        head: Fingerprint::of(&[b'x'; 1_024]),
-        tail: Fingerprint::of(b"the last line\n"),
+        head: FileFingerprint::of(&[b'x'; 1_024]),
+        tail: FileFingerprint::of(b"the last line\n"),
         sequence: 1_234_567,
         offset: 99_999_999_999,
         open_bytes: 14,

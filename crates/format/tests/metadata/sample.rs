@@ -2,10 +2,10 @@
 
 use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, NamespaceId, ObjectId, PackId, SegmentId, WriterId, address::CHUNK_ID_MAX};
 use siltstone_format::command::{
-    ChunkEnd, ClientKey, Command, CommandBody, CommitBatch, CommitMerge, CommitSeal, MergePart, Rejection, Reply, SealPart, SliceCommit, SliceOutcome,
+    ChunkEnd, ClientKey, Command, CommandBody, CommitBatch, CommitMerge, CommitSeal, NamespaceMerge, Rejection, Reply, NamespaceSeal, SliceCommit, SliceOutcome,
 };
 use siltstone_format::manifest::{
-    BatchRecord, BatchState, ByteRange, CheckedRange, ChunkList, ChunkRecord, ChunkState, Counters, EpochOwner, EpochRecord, IdBlocks, Manifest, Map,
+    BatchRecord, BatchState, ByteRange, CheckedRange, ChunkList, ChunkRecord, ChunkState, IdCounters, EpochOwner, EpochRecord, IdBlocks, Manifest, Map,
     NamespaceManifest, ObjectRecord, ObjectState, PackChunk, PackChunks, PackRecord, ProducerKey, ProducerState, RetiredBatch, SegmentRecord,
     SliceRef,
 };
@@ -96,7 +96,7 @@ pub(crate) fn commands() -> Vec<Command> {
         CommandBody::CommitSeal(CommitSeal {
             epoch: Epoch(4),
             object: object(600),
-            parts: vec![SealPart {
+            parts: vec![NamespaceSeal {
                 namespace: NamespaceId(1),
                 inputs: vec![ChunkEnd { chunk: ChunkId(1), end_offset: 2_048 }, ChunkEnd { chunk: ChunkId(2), end_offset: 1_024 }],
                 packs: vec![pack(601, 600, &pack_chunks()[..2])],
@@ -106,7 +106,7 @@ pub(crate) fn commands() -> Vec<Command> {
         CommandBody::CommitMerge(CommitMerge {
             epoch: Epoch(4),
             object: object(610),
-            parts: vec![MergePart {
+            parts: vec![NamespaceMerge {
                 namespace: NamespaceId(1),
                 segments_in: vec![SegmentId(602), SegmentId(603)],
                 segments_out: vec![segment(611, 610, 3_048, &chunk_ids())],
@@ -188,7 +188,7 @@ pub(crate) fn manifest() -> Manifest {
         incarnation: Incarnation(0x1234_5678_9abc_def0),
         version: CommitIndex(4_711),
         state_time_ms: TIME,
-        counters: Counters { epoch: 6, namespace: 3, chunk: 400, id: 1 << 20 },
+        counters: IdCounters { epoch: 6, namespace: 3, chunk: 400, id: 1 << 20 },
         ..Manifest::default()
     };
     manifest.totals = shop.totals;

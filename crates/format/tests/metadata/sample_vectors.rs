@@ -3,7 +3,7 @@
 use crate::metadata::sample;
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{Epoch, ModelId, NamespaceId, ObjectId, VectorSetId};
-use siltstone_format::command::{Command, CommandBody, CommitVectors, Rejection, Reply, VectorPart};
+use siltstone_format::command::{Command, CommandBody, CommitVectors, Rejection, Reply, NamespaceVectorChange};
 use siltstone_format::manifest::{CheckedRange, Manifest, ModelRecord, ModelState, NamespaceManifest, ObjectRecord, ObjectState, VectorSetRecord};
 use siltstone_format::vectors::PatternVectors;
 use std::sync::Arc;
@@ -31,8 +31,8 @@ pub(crate) fn commands() -> Vec<Command> {
             epoch: Epoch(4),
             object: object(620),
             parts: vec![
-                VectorPart { namespace: NamespaceId(1), sets_in: vec![], sets_out: vec![set(621, 620, wide, 384, 200)] },
-                VectorPart {
+                NamespaceVectorChange { namespace: NamespaceId(1), sets_in: vec![], sets_out: vec![set(621, 620, wide, 384, 200)] },
+                NamespaceVectorChange {
                     namespace: NamespaceId(70_000),
                     sets_in: vec![VectorSetId(3), VectorSetId(1 << 40)],
                     sets_out: vec![set(622, 620, "static-1+p1", 64, 3), set(623, 620, wide, 384, u32::MAX)],

@@ -4,7 +4,7 @@
 //! scanned until they look like a sentence. The meaning of the message is ignored: "no error found" has no level.
 
 use super::{priority, usual};
-use crate::plain::{Plain, START_BYTES_MAX};
+use crate::plain::{UncoloredPrefix, START_BYTES_MAX};
 use siltstone_core::Severity;
 
 /// PostgreSQL via syslog has a dozen words before the level.
@@ -14,7 +14,7 @@ const WORDS_MAX: usize = 16;
 /// Returns `None` if there is none; words in the message do not count.
 #[must_use]
 pub fn of_line(line: &[u8]) -> Option<Severity> {
-    match Plain::of(line) {
+    match UncoloredPrefix::of(line) {
         None => of_plain(line, None),
         Some(plain) => level(plain.bytes()),
     }
@@ -70,7 +70,7 @@ fn level(text: &[u8]) -> Option<Severity> {
 
 /// Finds the level in the first words of a text.
 fn in_words(text: &[u8], words_max: usize, is_redis: bool) -> Option<Severity> {
-    let mut before = Before::default();
+    let mut before = PrecedingWords::default();
     let mut rest = text;
     for _ in 0..words_max {
         let len = rest.iter().position(u8::is_ascii_whitespace).unwrap_or(rest.len());
@@ -124,14 +124,14 @@ const fn mark_of_redis(word: &[u8]) -> Option<Severity> {
 
 /// The context preceding a word.
 #[derive(Default)]
-struct Before {
+struct PrecedingWords {
     /// The number of preceding words that may belong to a sentence.
     plain_words: usize,
     is_in_brackets: bool,
     is_number: bool,
 }
 
-impl Before {
+impl PrecedingWords {
     /// Adds a word and returns whether the message has started.
     fn add(&mut self, word: &[u8]) -> bool {
         self.is_number = word.iter().all(u8::is_ascii_digit);
@@ -171,7 +171,7 @@ fn is_plain(word: &[u8]) -> bool {
 
 /// Finds the level in the first word of `text`, which has `len` bytes and may contain other parts: `[core:error]`, `thread/INFO]:`,
 /// `2026-03-02|WARN|Mailer|full`.
-fn in_word(text: &[u8], len: usize, before: &Before) -> Option<Severity> {
+fn in_word(text: &[u8], len: usize, before: &PrecedingWords) -> Option<Severity> {
     let is_mark = |byte: &u8| matches!(byte, b'[' | b']' | b'(' | b')' | b'{' | b'}' | b'<' | b'>' | b'|' | b'/' | b':' | b';' | b',');
     let mut start = 0;
     while start < len {
@@ -197,7 +197,7 @@ struct Piece<'a> {
 
 impl Piece<'_> {
     /// Returns the severity if this is a level name in a position where levels appear.
-    fn level(&self, before: &Before) -> Option<Severity> {
+    fn level(&self, before: &PrecedingWords) -> Option<Severity> {
         // npm writes "ERR!", Erlang "=ERROR".
         let name = without_punctuation(self.text);
         // Most non-level pieces are numbers.
@@ -221,7 +221,7 @@ impl Piece<'_> {
     }
 
     /// Returns whether the text after a single letter suggests a level, unlike "I am", "I/O" or "C/C++".
-    fn is_letter_of_a_level(&self, before: &Before) -> bool {
+    fn is_letter_of_a_level(&self, before: &PrecedingWords) -> bool {
         match self.behind {
             // Android: E/Mailer( 4711)
             [b'/', tag @ ..] => self.text != b"C" && tag.iter().take_while(|byte| byte.is_ascii_alphanumeric()).count() > 1,

@@ -5,11 +5,11 @@ mod scale;
 
 pub use line::of_line;
 pub use line::{behind_time, is_only_a_level, of_plain};
-pub use scale::Scale;
+pub use scale::SeverityScale;
 
 use siltstone_core::Severity;
 
-/// Parses a value that is only a severity: `warn`, `E`, `[Error]`, `INFO2`, `daemon.err`, `<3>`. Use [`Scale`] for plain numbers.
+/// Parses a value that is only a severity: `warn`, `E`, `[Error]`, `INFO2`, `daemon.err`, `<3>`. Use [`SeverityScale`] for plain numbers.
 #[must_use]
 pub fn of_text(text: &str) -> Option<Severity> {
     if let Some(severity) = usual(text.as_bytes()) {

@@ -4,7 +4,7 @@ use siltstone_core::Severity;
 
 /// A severity numbering scheme.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Numbers {
+enum NumberingScheme {
     /// 1 to 24, ascending. Source: OpenTelemetry log data model, "Field: `SeverityNumber`".
     OpenTelemetry,
     /// 0 (worst) to 7. Source: RFC 5424, section 6.2.1. Also journald and GELF.
@@ -25,7 +25,7 @@ enum Numbers {
     Logback,
 }
 
-impl Numbers {
+impl NumberingScheme {
     fn severity(self, number: i64) -> Option<Severity> {
         use Severity as S;
         Some(match (self, number) {
@@ -54,14 +54,14 @@ pub(super) const PRIORITY_MAX: i64 = 191;
 
 /// Returns the severity of a syslog priority or bare severity. The lowest three bits are the severity; the rest is the facility.
 pub(super) fn syslog(priority: i64) -> Option<Severity> {
-    Numbers::Syslog.severity(priority & 7)
+    NumberingScheme::Syslog.severity(priority & 7)
 }
 
 /// What a key name implies about the numbering scheme.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Key {
     /// The key always uses this scheme.
-    Of(Numbers),
+    Of(NumberingScheme),
     /// `level` and similar keys: pino, GELF, Monolog or logback numbers.
     Level,
     /// `Level`, which is ascending in .NET and descending from 1 to 5 in Windows.
@@ -71,11 +71,11 @@ enum Key {
 }
 
 /// What a single number implies about the scheme of its key.
-enum Clue {
+enum SchemeHint {
     /// Only this scheme has the number.
-    Only(Numbers),
+    Only(NumberingScheme),
     /// Several schemes have it; assume this one until another number decides.
-    Usually(Numbers),
+    Usually(NumberingScheme),
     /// Several schemes have it, and a wrong guess would turn ordinary lines into errors.
     Open,
 }
@@ -89,27 +89,27 @@ enum Clue {
 /// A severity therefore depends on its own number and earlier ones, never on later numbers or batch boundaries. A caller that starts in the
 /// middle of a source must first pass the numbers from its beginning to [`learn`](Self::learn).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Scale {
+pub struct SeverityScale {
     key: Key,
-    told: Option<Numbers>,
+    told: Option<NumberingScheme>,
 }
 
-impl Scale {
+impl SeverityScale {
     /// Returns the scale for a flattened key as spelled in the source, such as `log.syslog.severity.code`. Capitalization identifies .NET keys.
     #[must_use]
     pub fn of_key(key: &str) -> Self {
         let last = key.rsplit('.').next().unwrap_or(key);
         let plain = |text: &str| text.bytes().filter(u8::is_ascii_alphanumeric).map(|byte| byte.to_ascii_lowercase() as char).collect::<String>();
         let key = match plain(last).as_str() {
-            _ if plain(key).contains("syslog") => Key::Of(Numbers::Syslog),
-            "priority" | "pri" => Key::Of(Numbers::Syslog),
-            "severitynumber" => Key::Of(Numbers::OpenTelemetry),
-            "severitylevel" => Key::Of(Numbers::ApplicationInsights),
-            "levelno" | "levelnumber" => Key::Of(Numbers::Python),
-            "no" if key.ends_with("level.no") => Key::Of(Numbers::Python),
-            "levelvalue" => Key::Of(Numbers::Logback),
+            _ if plain(key).contains("syslog") => Key::Of(NumberingScheme::Syslog),
+            "priority" | "pri" => Key::Of(NumberingScheme::Syslog),
+            "severitynumber" => Key::Of(NumberingScheme::OpenTelemetry),
+            "severitylevel" => Key::Of(NumberingScheme::ApplicationInsights),
+            "levelno" | "levelnumber" => Key::Of(NumberingScheme::Python),
+            "no" if key.ends_with("level.no") => Key::Of(NumberingScheme::Python),
+            "levelvalue" => Key::Of(NumberingScheme::Logback),
             // The .NET spellings. With other capitalization, the key could be from any logger.
-            _ if matches!(last, "LogLevel" | "logLevel") => Key::Of(Numbers::DotNet),
+            _ if matches!(last, "LogLevel" | "logLevel") => Key::Of(NumberingScheme::DotNet),
             _ if last == "Level" => Key::PascalLevel,
             "level" | "lvl" | "l" | "loglevel" => Key::Level,
             _ => Key::Any,
@@ -120,7 +120,7 @@ impl Scale {
     /// Updates the inferred scheme from a number.
     pub fn learn(&mut self, number: i64) {
         if self.told.is_none()
-            && let Clue::Only(numbers) = self.clue(number)
+            && let SchemeHint::Only(numbers) = self.clue(number)
         {
             self.told = Some(numbers);
         }
@@ -128,33 +128,33 @@ impl Scale {
 
     /// Returns the severity for a number, or `None` if it is unrecognized. Also updates the inferred scheme.
     pub fn read(&mut self, number: i64) -> Option<Severity> {
-        if self.key == Key::Of(Numbers::Syslog) && (0..=PRIORITY_MAX).contains(&number) {
+        if self.key == Key::Of(NumberingScheme::Syslog) && (0..=PRIORITY_MAX).contains(&number) {
             return syslog(number);
         }
         self.learn(number);
         match (self.clue(number), self.told) {
-            (Clue::Only(numbers), _) => numbers.severity(number),
-            (Clue::Usually(usual), told) => told.and_then(|told| told.severity(number)).or_else(|| usual.severity(number)),
-            (Clue::Open, told) => told?.severity(number),
+            (SchemeHint::Only(numbers), _) => numbers.severity(number),
+            (SchemeHint::Usually(usual), told) => told.and_then(|told| told.severity(number)).or_else(|| usual.severity(number)),
+            (SchemeHint::Open, told) => told?.severity(number),
         }
     }
 
-    const fn clue(&self, number: i64) -> Clue {
+    const fn clue(&self, number: i64) -> SchemeHint {
         match (self.key, number) {
-            (Key::Of(numbers), _) => Clue::Only(numbers),
-            (Key::Any, 0 | 1 | 5) => Clue::Usually(Numbers::OpenTelemetry),
-            (Key::Any, 2..=7) | (Key::Level, 0 | 2..=4 | 6 | 7) => Clue::Only(Numbers::Syslog),
-            (Key::Any, 10 | 20) | (Key::PascalLevel, ..=7) => Clue::Open,
-            (Key::Any, 8..=24) | (Key::Level | Key::PascalLevel, 9 | 13 | 17 | 21) => Clue::Only(Numbers::OpenTelemetry),
-            (Key::Any, 25..60) => Clue::Only(Numbers::Python),
-            (Key::Any, 60) => Clue::Only(Numbers::Pino),
-            (Key::Any, 100..=800) => Clue::Only(Numbers::GoogleCloud),
-            (Key::Level, 1 | 5) => Clue::Usually(Numbers::Syslog),
-            (Key::Level | Key::PascalLevel, 10 | 20) => Clue::Usually(Numbers::Pino),
-            (Key::Level | Key::PascalLevel, 11..70) => Clue::Only(Numbers::Pino),
-            (Key::Level | Key::PascalLevel, 100..=600) => Clue::Only(Numbers::Monolog),
-            (Key::Any | Key::Level | Key::PascalLevel, 5_000..=50_000) => Clue::Only(Numbers::Logback),
-            _ => Clue::Open,
+            (Key::Of(numbers), _) => SchemeHint::Only(numbers),
+            (Key::Any, 0 | 1 | 5) => SchemeHint::Usually(NumberingScheme::OpenTelemetry),
+            (Key::Any, 2..=7) | (Key::Level, 0 | 2..=4 | 6 | 7) => SchemeHint::Only(NumberingScheme::Syslog),
+            (Key::Any, 10 | 20) | (Key::PascalLevel, ..=7) => SchemeHint::Open,
+            (Key::Any, 8..=24) | (Key::Level | Key::PascalLevel, 9 | 13 | 17 | 21) => SchemeHint::Only(NumberingScheme::OpenTelemetry),
+            (Key::Any, 25..60) => SchemeHint::Only(NumberingScheme::Python),
+            (Key::Any, 60) => SchemeHint::Only(NumberingScheme::Pino),
+            (Key::Any, 100..=800) => SchemeHint::Only(NumberingScheme::GoogleCloud),
+            (Key::Level, 1 | 5) => SchemeHint::Usually(NumberingScheme::Syslog),
+            (Key::Level | Key::PascalLevel, 10 | 20) => SchemeHint::Usually(NumberingScheme::Pino),
+            (Key::Level | Key::PascalLevel, 11..70) => SchemeHint::Only(NumberingScheme::Pino),
+            (Key::Level | Key::PascalLevel, 100..=600) => SchemeHint::Only(NumberingScheme::Monolog),
+            (Key::Any | Key::Level | Key::PascalLevel, 5_000..=50_000) => SchemeHint::Only(NumberingScheme::Logback),
+            _ => SchemeHint::Open,
         }
     }
 }
@@ -165,7 +165,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn read(key: &str, numbers: &[i64]) -> Vec<Option<&'static str>> {
-        let mut scale = Scale::of_key(key);
+        let mut scale = SeverityScale::of_key(key);
         numbers.iter().map(|&number| scale.read(number).map(Severity::name)).collect()
     }
 
@@ -203,7 +203,7 @@ mod tests {
         fn a_number_is_read_alike_by_whoever_knows_the_numbers_before_it(numbers in proptest::collection::vec(0i64..70, 1..20), cut in 0usize..20) {
             let cut = cut.min(numbers.len());
             for key in ["severity", "level", "PRIORITY"] {
-                let mut later = Scale::of_key(key);
+                let mut later = SeverityScale::of_key(key);
                 numbers[..cut].iter().for_each(|&number| later.learn(number));
                 let rest: Vec<_> = numbers[cut..].iter().map(|&number| later.read(number).map(Severity::name)).collect();
                 prop_assert_eq!(&rest, &read(key, &numbers)[cut..]);

@@ -1,5 +1,5 @@
 use super::*;
-use crate::timestamp::plainest_at_start;
+use crate::timestamp::iso_timestamp_at_start;
 use proptest::prelude::*;
 
 #[test]
@@ -141,7 +141,7 @@ proptest! {
         rest in "[ |:\t]?((INFO|info|WARN|ERROR|Error|E|T|LOG|a|The|[0-9]|-|\\[[a-z]{1,2}|[A-Z]\\])[ :|/\t]{1,2}){0,18}",
     ) {
         let line = format!("{date}{end}{rest}");
-        if let Some((_, time_bytes)) = plainest_at_start(line.as_bytes(), None) {
+        if let Some((_, time_bytes)) = iso_timestamp_at_start(line.as_bytes(), None) {
             let expected = of_line(line.as_bytes());
             prop_assert_eq!(of_plain(line.as_bytes(), Some(time_bytes)), expected, "{}", line);
             let at_once = behind_time(line.as_bytes(), time_bytes);

@@ -1,6 +1,6 @@
 //! Calendar dates and times of day, before they are resolved to an instant.
 
-use super::Stamp;
+use super::ParsedTimestamp;
 use super::zone::Zone;
 
 /// A Gregorian date. It may be invalid, such as June 31.
@@ -19,7 +19,7 @@ impl Date {
 
 /// A date and time of day as written in the source.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Written {
+pub(super) struct ParsedDateTime {
     pub(super) date: Date,
     pub(super) second_of_day: i64,
     pub(super) fraction_ns: i64,
@@ -29,19 +29,19 @@ pub(super) struct Written {
 /// The mean length of a year.
 const YEAR_NS: i64 = 31_556_952 * 1_000_000_000;
 
-impl Written {
+impl ParsedDateTime {
     /// Resolves to an instant. Without a year, picks the one nearest to `reference_ns`.
     #[inline]
-    pub(super) fn stamp(&self, reference_ns: Option<i64>) -> Stamp {
+    pub(super) fn stamp(&self, reference_ns: Option<i64>) -> ParsedTimestamp {
         let ns = match (self.date.year, reference_ns) {
             (Some(year), _) => self.ns_in(year),
             (None, Some(reference_ns)) => self.nearest(reference_ns),
             (None, None) => None,
         };
         match ns {
-            Some(_) if self.zone == Zone::Unknown => Stamp::UnknownZone,
-            Some(ns) => Stamp::At(ns),
-            None => Stamp::Unreadable,
+            Some(_) if self.zone == Zone::Unknown => ParsedTimestamp::UnknownZone,
+            Some(ns) => ParsedTimestamp::At(ns),
+            None => ParsedTimestamp::Unreadable,
         }
     }
 

@@ -1,6 +1,6 @@
 //! Parses times of day and their suffixes: fraction, AM or PM, and zone.
 
-use super::calendar::{Date, Written, number};
+use super::calendar::{Date, ParsedDateTime, number};
 use super::zone::zone;
 
 /// Parses `HH:MM:SS` as seconds. A leap second becomes the first second of the next minute.
@@ -19,13 +19,13 @@ pub(super) fn seconds_of(hour: i64, minute: i64, second: i64) -> Option<i64> {
 
 /// Completes a date and a time of day (in seconds) by parsing the suffixes that follow.
 #[inline]
-pub(super) fn complete(date: Date, second_of_day: i64, text: &[u8]) -> (Written, &[u8]) {
+pub(super) fn complete(date: Date, second_of_day: i64, text: &[u8]) -> (ParsedDateTime, &[u8]) {
     let (fraction_ns, text) = fraction(text);
     // AM and PM are rare.
     let may_have_half = matches!(text, [b' ' | b'A' | b'P' | b'a' | b'p' | 0xc2 | 0xe2, ..]);
     let (second_of_day, text) = if may_have_half { half_of_day(second_of_day, text) } else { (second_of_day, text) };
     let (zone, rest) = zone(text);
-    (Written { date, second_of_day, fraction_ns, zone }, rest)
+    (ParsedDateTime { date, second_of_day, fraction_ns, zone }, rest)
 }
 
 /// Parses a dot or comma and digits as nanoseconds, dropping digits beyond the ninth. Some formats put milliseconds after a colon.

@@ -9,14 +9,14 @@ const AT_NS: i64 = 1_772_424_141 * SECOND_NS;
 const REFERENCE_NS: i64 = AT_NS + 40 * 86_400 * SECOND_NS;
 
 /// Returns the timestamp and the text after it.
-fn read(line: &str) -> Option<(Stamp, &str)> {
+fn read(line: &str) -> Option<(ParsedTimestamp, &str)> {
     let (stamp, len) = timestamp_at_start(line.as_bytes(), Some(REFERENCE_NS))?;
     Some((stamp, &line[len..]))
 }
 
 #[test]
 fn the_start_of_a_line_tells_the_time() {
-    let (exact, second) = (Stamp::At(AT_NS + 373_000_000), Stamp::At(AT_NS));
+    let (exact, second) = (ParsedTimestamp::At(AT_NS + 373_000_000), ParsedTimestamp::At(AT_NS));
     for (line, stamp, rest) in [
         ("2026-03-02T04:02:21Z started", second, " started"),
         ("2026-03-02 04:02:21 INFO started", second, " INFO started"),
@@ -27,7 +27,7 @@ fn the_start_of_a_line_tells_the_time() {
         ("2026-03-02 01:02:21 -03 [17] LOG:  ready", second, " [17] LOG:  ready"),
         ("2026-03-02 04:02:21 AM ERROR x", second, " ERROR x"),
         ("2026/03/02 04:02:21 [error] 7#7: *1 open() failed", second, " [error] 7#7: *1 open() failed"),
-        ("2026-03-02 04:02:21.373461: I tensorflow/x.cc:7] x", Stamp::At(AT_NS + 373_461_000), ": I tensorflow/x.cc:7] x"),
+        ("2026-03-02 04:02:21.373461: I tensorflow/x.cc:7] x", ParsedTimestamp::At(AT_NS + 373_461_000), ": I tensorflow/x.cc:7] x"),
         ("2026-03-02 04:02:21.3730|INFO|Mailer|x", exact, "|INFO|Mailer|x"),
         ("2026-03-02 04:02:21:373 x", exact, " x"),
         ("2026-03-02\t04:02:21\tGET", second, "\tGET"),
@@ -35,7 +35,7 @@ fn the_start_of_a_line_tells_the_time() {
         ("260302  4:02:21 [Note] x", second, " [Note] x"),
         ("2026.03.02 04:02:21.373 [ 17 ] {} <Error> x", exact, " [ 17 ] {} <Error> x"),
         ("[2026-03-02 04:02:21] x", second, " x"),
-        ("[2026-03-02 14:02:21 AEST] - [main] ERROR x", Stamp::At(AT_NS), " - [main] ERROR x"),
+        ("[2026-03-02 14:02:21 AEST] - [main] ERROR x", ParsedTimestamp::At(AT_NS), " - [main] ERROR x"),
         ("[2026-03-02T04:02:21Z INFO  actix] x", second, " INFO  actix] x"),
         ("\"2026-03-02T04:02:21Z\",x", second, ",x"),
         ("  2026-03-02T04:02:21Z x", second, " x"),
@@ -80,19 +80,19 @@ fn the_start_of_a_line_tells_the_time() {
 #[test]
 fn a_time_that_cannot_be_known_is_told() {
     for (line, stamp) in [
-        ("2026-03-02 09:15:02 GMT+3 [4711] x", Stamp::UnknownZone),
-        ("2026-03-02 09:15:02 IST x", Stamp::UnknownZone),
-        ("[02-Mar-2026 09:15:02 Europe/Berlin] PHP Notice:  x", Stamp::UnknownZone),
-        ("2026-02-30 09:15:02 x", Stamp::Unreadable),
-        ("03/02/2026 09:15:02 x", Stamp::Unreadable),
-        ("3/2/2026 9:15:02 AM x", Stamp::Unreadable),
-        ("04:02:21.373 [main] INFO x", Stamp::Unreadable),
-        ("[04:02:21] [Server thread/INFO]: x", Stamp::Unreadable),
-        ("9999-03-02 09:15:02 x", Stamp::Unreadable),
+        ("2026-03-02 09:15:02 GMT+3 [4711] x", ParsedTimestamp::UnknownZone),
+        ("2026-03-02 09:15:02 IST x", ParsedTimestamp::UnknownZone),
+        ("[02-Mar-2026 09:15:02 Europe/Berlin] PHP Notice:  x", ParsedTimestamp::UnknownZone),
+        ("2026-02-30 09:15:02 x", ParsedTimestamp::Unreadable),
+        ("03/02/2026 09:15:02 x", ParsedTimestamp::Unreadable),
+        ("3/2/2026 9:15:02 AM x", ParsedTimestamp::Unreadable),
+        ("04:02:21.373 [main] INFO x", ParsedTimestamp::Unreadable),
+        ("[04:02:21] [Server thread/INFO]: x", ParsedTimestamp::Unreadable),
+        ("9999-03-02 09:15:02 x", ParsedTimestamp::Unreadable),
     ] {
         assert_eq!(read(line).map(|(stamp, _)| stamp), Some(stamp), "{line}");
     }
-    assert_eq!(timestamp_at_start(b"Mar  2 04:02:21 web-1 x", None), Some((Stamp::Unreadable, 15)), "no year and no reference");
+    assert_eq!(timestamp_at_start(b"Mar  2 04:02:21 web-1 x", None), Some((ParsedTimestamp::Unreadable, 15)), "no year and no reference");
 }
 
 #[test]

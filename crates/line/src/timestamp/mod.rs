@@ -10,7 +10,7 @@ mod spelled;
 mod start;
 mod zone;
 
-use crate::plain::Plain;
+use crate::plain::UncoloredPrefix;
 use std::str::FromStr;
 use zone::Zone;
 
@@ -80,7 +80,7 @@ pub use number::{timestamp_from_float, timestamp_from_number};
 
 /// The result of parsing a timestamp.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Stamp {
+pub enum ParsedTimestamp {
     /// Nanoseconds since the Unix epoch.
     At(i64),
     /// The time zone is unknown or ambiguous. A guess could be wrong by hours.
@@ -89,7 +89,7 @@ pub enum Stamp {
     Unreadable,
 }
 
-impl Stamp {
+impl ParsedTimestamp {
     /// The time, if it is known.
     #[must_use]
     pub const fn ns(self) -> Option<i64> {
@@ -103,7 +103,7 @@ impl Stamp {
 /// Parses a whole text as a timestamp or as a number of `unit`s. A timestamp without a year resolves to the one nearest to `reference_ns`, and is
 /// unreadable without a reference. A timestamp without a zone is UTC.
 #[must_use]
-pub fn timestamp_from_text(text: &str, unit: Option<TimeUnit>, reference_ns: Option<i64>) -> Stamp {
+pub fn timestamp_from_text(text: &str, unit: Option<TimeUnit>, reference_ns: Option<i64>) -> ParsedTimestamp {
     let text = text.trim();
     // The legacy .NET JSON date format.
     let text = text.strip_prefix("/Date(").and_then(|text| text.strip_suffix(")/")).unwrap_or(text);
@@ -111,24 +111,24 @@ pub fn timestamp_from_text(text: &str, unit: Option<TimeUnit>, reference_ns: Opt
     if plainest.is_none()
         && let Some(ns) = timestamp_from_number(text, unit)
     {
-        return Stamp::At(ns);
+        return ParsedTimestamp::At(ns);
     }
     let bytes = text.as_bytes();
     let written = plainest.or_else(|| spelled::spelled(bytes, reference_ns)).or_else(|| spelled::digits_alone(bytes));
-    let Some((written, rest)) = written else { return Stamp::Unreadable };
+    let Some((written, rest)) = written else { return ParsedTimestamp::Unreadable };
     let is_zone = |word: &[u8]| word.len() <= 5 && word.iter().all(u8::is_ascii_alphabetic);
     match (written.zone, rest.trim_ascii_start()) {
         // An offset may be followed by a zone name: +0500 YEKT, GMT+0100 (Central European Standard Time).
         (_, [] | [b'(', .., b')']) => written.stamp(reference_ns),
         (Zone::East(_), word) if is_zone(word) => written.stamp(reference_ns),
-        (Zone::Unsaid, word) if word.len() < rest.len() && is_zone(word) => Stamp::UnknownZone,
-        _ => Stamp::Unreadable,
+        (Zone::Unsaid, word) if word.len() < rest.len() && is_zone(word) => ParsedTimestamp::UnknownZone,
+        _ => ParsedTimestamp::Unreadable,
     }
 }
 
 /// Parses a leading timestamp in the common format, `2026-03-02T04:02:21`, and also returns its length. Returns `None` for any other line.
 #[inline]
-pub fn plainest_at_start(line: &[u8], reference_ns: Option<i64>) -> Option<(Stamp, usize)> {
+pub fn iso_timestamp_at_start(line: &[u8], reference_ns: Option<i64>) -> Option<(ParsedTimestamp, usize)> {
     let (written, rest) = spelled::plainest(line).filter(|(_, rest)| start::ends(rest))?;
     Some((written.stamp(reference_ns), line.len() - rest.len()))
 }
@@ -137,12 +137,12 @@ pub fn plainest_at_start(line: &[u8], reference_ns: Option<i64>) -> Option<(Stam
 /// and user of an access log. Also returns its end offset, including a closing bracket. Returns `None` if the line starts with something else; an
 /// unresolvable timestamp is still returned. Bare integers are not treated as timestamps.
 #[must_use]
-pub fn timestamp_at_start(line: &[u8], reference_ns: Option<i64>) -> Option<(Stamp, usize)> {
-    let plainest = plainest_at_start(line, reference_ns);
+pub fn timestamp_at_start(line: &[u8], reference_ns: Option<i64>) -> Option<(ParsedTimestamp, usize)> {
+    let plainest = iso_timestamp_at_start(line, reference_ns);
     if plainest.is_some() {
         return plainest;
     }
-    match Plain::of(line) {
+    match UncoloredPrefix::of(line) {
         None => start::find(line, reference_ns).map(|(stamp, rest)| (stamp, line.len() - rest.len())),
         Some(plain) => {
             let (stamp, rest) = start::find(plain.bytes(), reference_ns)?;

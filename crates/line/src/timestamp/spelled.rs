@@ -2,13 +2,13 @@
 //!
 //! Not supported: non-English month names, week dates, ordinal dates, and times with a dot between hours and minutes.
 
-use super::calendar::{Date, Written, number};
+use super::calendar::{Date, ParsedDateTime, number};
 use super::clock::{complete, seconds_of};
 use super::zone::{Zone, zone};
 
 /// Parses RFC 3339 and its variants (`YYYY-MM-DD HH:MM:SS`). Also returns the remaining text.
 #[inline]
-pub(super) fn plainest(text: &[u8]) -> Option<(Written, &[u8])> {
+pub(super) fn plainest(text: &[u8]) -> Option<(ParsedDateTime, &[u8])> {
     let (start, rest) = text.split_first_chunk::<19>()?;
     // Cheaply rejects most texts that start with something else.
     let [y1, y2, y3, y4, b'-' | b'/', m1, m2, _, d1, d2, b'T' | b't' | b' ' | b'_', h1, h2, b':', n1, n2, b':', s1, s2] = *start else { return None };
@@ -21,7 +21,7 @@ pub(super) fn plainest(text: &[u8]) -> Option<(Written, &[u8])> {
 }
 
 /// Parses a date and time in any supported format, and also returns the remaining text. `reference_ns` disambiguates the order of `26/03/02`.
-pub(super) fn spelled(text: &[u8], reference_ns: Option<i64>) -> Option<(Written, &[u8])> {
+pub(super) fn spelled(text: &[u8], reference_ns: Option<i64>) -> Option<(ParsedDateTime, &[u8])> {
     let weekday = name(text, &WEEKDAYS);
     let (date, rest) = date(weekday.map_or(text, |(_, rest)| gap(rest).unwrap_or(rest)), reference_ns)?;
     let clock = separated(rest)?;
@@ -47,7 +47,7 @@ pub(super) fn spelled(text: &[u8], reference_ns: Option<i64>) -> Option<(Written
 }
 
 /// Parses `YYYYMMDDHHMMSS`, optionally with milliseconds. Such a number is not a Unix time: in any unit it would be after the year 2262.
-pub(super) fn digits_alone(text: &[u8]) -> Option<(Written, &[u8])> {
+pub(super) fn digits_alone(text: &[u8]) -> Option<(ParsedDateTime, &[u8])> {
     let len = digits(text);
     if len != 14 && len != 17 {
         return None;
@@ -186,7 +186,7 @@ fn numbers(first: i64, text: &[u8], reference_ns: Option<i64>) -> Option<(Date, 
 fn nearest(dates: [Date; 3], reference_ns: Option<i64>) -> Date {
     const DAY_NS: i64 = 86_400_000_000_000;
     let is_near = |date: &&Date| {
-        let noon = Written { date: **date, second_of_day: 43_200, fraction_ns: 0, zone: Zone::Unsaid };
+        let noon = ParsedDateTime { date: **date, second_of_day: 43_200, fraction_ns: 0, zone: Zone::Unsaid };
         let Some((ns, reference_ns)) = noon.stamp(None).ns().zip(reference_ns) else { return false };
         (-366 * DAY_NS..2 * DAY_NS).contains(&ns.saturating_sub(reference_ns))
     };

@@ -9,7 +9,7 @@ use proptest::prelude::*;
 /// 2026-03-02T04:02:21Z.
 const AT_NS: i64 = 1_772_424_141_000_000_000;
 
-fn read(text: &str) -> Stamp {
+fn read(text: &str) -> ParsedTimestamp {
     timestamp_from_text(text, None, None)
 }
 
@@ -39,7 +39,7 @@ fn a_moment_is_read_in_every_spelling() {
                 "1772424141.373",
                 "/Date(1772424141373)/",
             ][..],
-            Stamp::At(AT_NS + 373_000_000),
+            ParsedTimestamp::At(AT_NS + 373_000_000),
         ),
         (
             &[
@@ -62,13 +62,13 @@ fn a_moment_is_read_in_every_spelling() {
                 "02.03.26 04:02:21",
                 "2026-03-02 04:02:21 a.m.",
             ],
-            Stamp::At(AT_NS),
+            ParsedTimestamp::At(AT_NS),
         ),
         (
             &["2026-03-02T04:02Z", "2026-03-02 04:02", "20260302T0402Z", "2026-03-02T05:02+01:00", "Mar  2 2026  4:02AM"],
-            Stamp::At(AT_NS - 21_000_000_000),
+            ParsedTimestamp::At(AT_NS - 21_000_000_000),
         ),
-        (&["2026-03-02T04", "2026-03-02T05+01"], Stamp::At(AT_NS - 141_000_000_000)),
+        (&["2026-03-02T04", "2026-03-02T05+01"], ParsedTimestamp::At(AT_NS - 141_000_000_000)),
         (
             &[
                 "2026-03-02 04:02:21 IST",
@@ -77,11 +77,11 @@ fn a_moment_is_read_in_every_spelling() {
                 "2026-03-02 04:02:21 Europe/Berlin",
                 "2026-03-02 04:02:21 GMT+3",
             ],
-            Stamp::UnknownZone,
+            ParsedTimestamp::UnknownZone,
         ),
         (
             &["Mar  2 04:02:21", "03/02/2026 04:02:21", "26/03/02 04:02:21", "02/03/2026 4:02:21 PM", "2026-03-02", "20260302040261"],
-            Stamp::Unreadable,
+            ParsedTimestamp::Unreadable,
         ),
     ] {
         for text in texts {
@@ -110,10 +110,10 @@ fn an_order_of_day_and_month_is_taken_where_only_one_is_possible() {
     }
     // With a two-digit year, only the reference time can decide the order.
     let near = |text| timestamp_from_text(text, None, Some(AT_NS));
-    assert_eq!(near("26/03/02 04:02:21"), Stamp::At(AT_NS));
+    assert_eq!(near("26/03/02 04:02:21"), ParsedTimestamp::At(AT_NS));
     assert_eq!(near("25/12/26 04:02:21"), read("2025-12-26T04:02:21Z"));
     assert_eq!(near("26/02/26 04:02:21"), read("2026-02-26T04:02:21Z"));
-    assert_eq!(near("02/03/26 04:02:21"), Stamp::Unreadable);
+    assert_eq!(near("02/03/26 04:02:21"), ParsedTimestamp::Unreadable);
 }
 
 /// ISO 8601 with and without separators.
@@ -165,7 +165,7 @@ proptest! {
             prop_assert_eq!(read(&text).ns(), expected, "{}", text);
             // The same at the start of a line, unless the zone belongs to the next word there.
             let line = format!("{text} ready");
-            prop_assert_eq!(timestamp_at_start(line.as_bytes(), None), Some((Stamp::At(second * 1_000_000_000), text.len())), "{}", line);
+            prop_assert_eq!(timestamp_at_start(line.as_bytes(), None), Some((ParsedTimestamp::At(second * 1_000_000_000), text.len())), "{}", line);
         }
         prop_assert_eq!(read(&rfc2822::to_string(&zoned).unwrap()).ns(), expected);
     }

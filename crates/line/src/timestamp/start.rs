@@ -1,9 +1,9 @@
 //! Locates the timestamp in a line: at the start, optionally after a level or process id, or after the host, identity and user of an access log.
 
-use super::calendar::{Date, Written, number};
+use super::calendar::{Date, ParsedDateTime, number};
 use super::clock::{complete, time_of_day};
 use super::spelled::{digits, plainest, spelled};
-use super::{Stamp, TimeUnit, timestamp_from_number};
+use super::{ParsedTimestamp, TimeUnit, timestamp_from_number};
 use crate::severity;
 use siltstone_core::Severity;
 
@@ -11,7 +11,7 @@ use siltstone_core::Severity;
 const LEAD_INS_MAX: usize = 3;
 
 /// Returns the timestamp of a line and the text after it.
-pub(super) fn find(line: &[u8], reference_ns: Option<i64>) -> Option<(Stamp, &[u8])> {
+pub(super) fn find(line: &[u8], reference_ns: Option<i64>) -> Option<(ParsedTimestamp, &[u8])> {
     let mut text = line.trim_ascii_start();
     for _ in 0..=LEAD_INS_MAX {
         let inner = opened(text);
@@ -64,7 +64,7 @@ fn lead_in(text: &[u8]) -> Option<&[u8]> {
 }
 
 /// `I0302 04:02:21.373461`, as klog writes it, or `I20260302 …`, as glog may.
-fn klog(text: &[u8]) -> Option<(Written, &[u8])> {
+fn klog(text: &[u8]) -> Option<(ParsedDateTime, &[u8])> {
     let (_, text) = text.split_first().filter(|(level, _)| level.is_ascii_uppercase())?;
     match digits(text) {
         4 => {
@@ -78,7 +78,7 @@ fn klog(text: &[u8]) -> Option<(Written, &[u8])> {
 }
 
 /// A time of day without a date starts an entry, unless the line is indented. The date is unknown.
-fn clock_alone<'a>(text: &'a [u8], line: &[u8]) -> Option<(Written, &'a [u8])> {
+fn clock_alone<'a>(text: &'a [u8], line: &[u8]) -> Option<(ParsedDateTime, &'a [u8])> {
     let (second_of_day, rest) = time_of_day(text)?;
     (!line.first()?.is_ascii_whitespace()).then(|| complete(Date::UNKNOWN, second_of_day, rest))
 }
@@ -86,7 +86,7 @@ fn clock_alone<'a>(text: &'a [u8], line: &[u8]) -> Option<(Written, &'a [u8])> {
 /// The maximum offset of the bracket that opens an access log timestamp.
 const ACCESS_LOG_PREFIX_BYTES_MAX: usize = 256;
 
-fn access_log(line: &[u8], reference_ns: Option<i64>) -> Option<(Stamp, &[u8])> {
+fn access_log(line: &[u8], reference_ns: Option<i64>) -> Option<(ParsedTimestamp, &[u8])> {
     let prefix = &line[..line.len().min(ACCESS_LOG_PREFIX_BYTES_MAX)];
     let bracket = memchr::memchr(b'[', prefix)?;
     // 02/Mar/2026:
@@ -100,7 +100,7 @@ fn access_log(line: &[u8], reference_ns: Option<i64>) -> Option<(Stamp, &[u8])> 
 }
 
 /// Parses the leading Unix time of Squid (with milliseconds), Nagios (in brackets) and the Linux audit log. Other numbers are not timestamps.
-fn unix_time(line: &[u8]) -> Option<(Stamp, &[u8])> {
+fn unix_time(line: &[u8]) -> Option<(ParsedTimestamp, &[u8])> {
     const AUDIT: &[u8] = b"msg=audit(";
     let (text, is_enclosed) = match line {
         [b'[', text @ ..] => (text, true),
@@ -117,5 +117,5 @@ fn unix_time(line: &[u8]) -> Option<(Stamp, &[u8])> {
         return None;
     }
     let ns = timestamp_from_number(str::from_utf8(seconds).ok()?, Some(TimeUnit::Seconds))?;
-    ends(rest).then(|| (Stamp::At(ns), closed(rest)))
+    ends(rest).then(|| (ParsedTimestamp::At(ns), closed(rest)))
 }

@@ -113,8 +113,8 @@ proptest! {
         reference_ns in any::<Option<i64>>(),
     ) {
         for text in [&String::from_utf8_lossy(&line).into_owned(), &text, &words] {
-            let (stamp, len) = timestamp_at_start(text.as_bytes(), reference_ns).unwrap_or((Stamp::Unreadable, 0));
-            prop_assert!(len <= text.len() && (len > 0 || stamp == Stamp::Unreadable));
+            let (stamp, len) = timestamp_at_start(text.as_bytes(), reference_ns).unwrap_or((ParsedTimestamp::Unreadable, 0));
+            prop_assert!(len <= text.len() && (len > 0 || stamp == ParsedTimestamp::Unreadable));
             let _ = (timestamp_from_text(text, None, reference_ns), timestamp_from_text(text, Some(TimeUnit::Nanos), None));
         }
         let _ = timestamp_at_start(&line, reference_ns);

@@ -23,13 +23,13 @@ const PARSERS_MAX: usize = 3;
 pub struct ColumnPlan<'q> {
     selector: &'q Selector,
     wanted: WantedLabels,
-    steps: Vec<Step<'q>>,
+    steps: Vec<ColumnStep<'q>>,
     /// The series labels, if the steps cover the whole range aggregation.
     by: Option<Vec<usize>>,
 }
 
 #[derive(Clone, Debug)]
-enum Step<'q> {
+enum ColumnStep<'q> {
     Parse,
     Filter(Filter<'q>),
     Drop(&'q [LabelPick]),
@@ -47,7 +47,7 @@ enum Filter<'q> {
 
 /// The result of evaluating a line on columns.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub enum Verdict {
+pub enum ColumnVerdict {
     /// The query filters it out.
     Skip,
     /// The evaluator must read it.
@@ -61,7 +61,7 @@ impl LogQuery {
     #[must_use]
     pub fn column_plan(&self) -> Option<ColumnPlan<'_>> {
         let (plan, _) = ColumnPlan::of_pipeline(self);
-        let filters_fields = plan.steps.iter().skip_while(|step| !matches!(step, Step::Parse)).any(|step| matches!(step, Step::Filter(_)));
+        let filters_fields = plan.steps.iter().skip_while(|step| !matches!(step, ColumnStep::Parse)).any(|step| matches!(step, ColumnStep::Filter(_)));
         filters_fields.then_some(plan)
     }
 }
@@ -80,10 +80,10 @@ impl RangeAggregation {
         };
         if let Some(unwrap) = &self.unwrap {
             let label = plan.place_of(&unwrap.label)?;
-            plan.steps.push(Step::Unwrap(label, unwrap.conversion));
+            plan.steps.push(ColumnStep::Unwrap(label, unwrap.conversion));
             for filter in &unwrap.filters {
                 let filter = plan.filter_of(filter)?;
-                plan.steps.push(Step::Filter(filter));
+                plan.steps.push(ColumnStep::Filter(filter));
             }
         }
         plan.by = Some(by.iter().map(|name| plan.place_of(name)).collect::<Option<_>>()?);
@@ -103,14 +103,14 @@ impl<'q> ColumnPlan<'q> {
     fn add(&mut self, stage: &'q Stage) -> Option<()> {
         let step = match stage {
             Stage::Line(_) | Stage::Near(_) | Stage::ShardLike(_) => return Some(()),
-            Stage::Parse(_) if self.steps.iter().filter(|step| matches!(step, Step::Parse)).count() == PARSERS_MAX => return None,
+            Stage::Parse(_) if self.steps.iter().filter(|step| matches!(step, ColumnStep::Parse)).count() == PARSERS_MAX => return None,
             Stage::Parse(Parser::Json(_) | Parser::Logfmt(_)) => {
                 self.wanted.parsers.push_str(&format!(" {stage}"));
-                Step::Parse
+                ColumnStep::Parse
             }
-            Stage::Labels(filter) => Step::Filter(self.filter_of(filter)?),
-            Stage::Drop(picks) => Step::Drop(picks),
-            Stage::Keep(picks) => Step::Keep(picks),
+            Stage::Labels(filter) => ColumnStep::Filter(self.filter_of(filter)?),
+            Stage::Drop(picks) => ColumnStep::Drop(picks),
+            Stage::Keep(picks) => ColumnStep::Keep(picks),
             Stage::Parse(_) | Stage::LineFormat(_) | Stage::LabelFormat(_) | Stage::Decolorize => return None,
         };
         self.steps.push(step);
@@ -187,14 +187,14 @@ pub struct ColumnRun<'a> {
 
 impl<'a> ColumnRun<'a> {
     /// Evaluates a line from its record and the values that [`ColumnPlan::stored`] returned for it.
-    pub fn verdict(&mut self, stored: &[Option<&'a str>], records: &'a Records, record: RecordId) -> Verdict {
+    pub fn verdict(&mut self, stored: &[Option<&'a str>], records: &'a Records, record: RecordId) -> ColumnVerdict {
         let (plan, values) = (self.plan, &mut self.values);
         values.clear();
         values.extend_from_slice(stored);
         let (mut first_cell, mut sample) = (0, 1.0);
         for step in &plan.steps {
             match step {
-                Step::Parse => {
+                ColumnStep::Parse => {
                     // The last error wins, but the first value wins.
                     values[ERROR] = records.get(record, first_cell + ERROR).or(values[ERROR]);
                     for (place, value) in values.iter_mut().enumerate().skip(1) {
@@ -202,17 +202,17 @@ impl<'a> ColumnRun<'a> {
                     }
                     first_cell += values.len();
                 }
-                Step::Filter(filter) if filter.passes(values) => {}
-                Step::Filter(_) => return Verdict::Skip,
-                Step::Drop(picks) | Step::Keep(picks) => {
-                    let keeps = matches!(step, Step::Keep(_));
+                ColumnStep::Filter(filter) if filter.passes(values) => {}
+                ColumnStep::Filter(_) => return ColumnVerdict::Skip,
+                ColumnStep::Drop(picks) | ColumnStep::Keep(picks) => {
+                    let keeps = matches!(step, ColumnStep::Keep(_));
                     // `keep` always retains the error label.
                     for (value, name) in values.iter_mut().zip(&plan.wanted.names).skip(usize::from(keeps)) {
                         *value = value.filter(|value| picks.iter().any(|pick| pick.picks(name, value)) == keeps);
                     }
                 }
-                Step::Unwrap(label, conversion) => match values[*label].map(|text| conversion.read(text)) {
-                    None => return Verdict::Skip,
+                ColumnStep::Unwrap(label, conversion) => match values[*label].map(|text| conversion.read(text)) {
+                    None => return ColumnVerdict::Skip,
                     Some(None) => values[ERROR] = Some(LineError::Sample.name()),
                     Some(Some(value)) => sample = value,
                 },
@@ -220,8 +220,8 @@ impl<'a> ColumnRun<'a> {
         }
         match &plan.by {
             // Lines with errors go to the evaluator, which reports the details.
-            Some(by) if values[ERROR].is_none() => Verdict::Sample(self.series_of(by), sample),
-            _ => Verdict::Read,
+            Some(by) if values[ERROR].is_none() => ColumnVerdict::Sample(self.series_of(by), sample),
+            _ => ColumnVerdict::Read,
         }
     }
 

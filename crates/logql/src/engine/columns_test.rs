@@ -82,7 +82,7 @@ proptest! {
         let Ok(Query::Metric(metric)) = parse(&text) else { panic!("{text}") };
         let steps = Steps::range(0, 240_000_000_000, 20_000_000_000).unwrap();
         let on_columns = || {
-            let mut evaluator = MetricEvaluator::new(&metric, steps, Limits::default());
+            let mut evaluator = MetricEvaluator::new(&metric, steps, MetricLimits::default());
             for (index, range) in evaluator.ranges().cloned().collect::<Vec<_>>().iter().enumerate() {
                 let plan = range.column_plan().or_else(|| range.log.column_plan());
                 for entry in entries.iter().filter(|entry| range.log.needs().lines.iter().all(|filter| filter.passes(&entry.line))) {
@@ -92,10 +92,10 @@ proptest! {
                     };
                     let (records, record) = record_of(plan.wanted(), entry.line.as_bytes()).0.unwrap();
                     let mut run = plan.run();
-                    match plan.stored(entry).map_or(Verdict::Skip, |stored| run.verdict(&stored, &records, record)) {
-                        Verdict::Skip => {}
-                        Verdict::Read => evaluator.push_to(index, entry)?,
-                        Verdict::Sample(series, value) => {
+                    match plan.stored(entry).map_or(ColumnVerdict::Skip, |stored| run.verdict(&stored, &records, record)) {
+                        ColumnVerdict::Skip => {}
+                        ColumnVerdict::Read => evaluator.push_to(index, entry)?,
+                        ColumnVerdict::Sample(series, value) => {
                             evaluator.push_values(index, &run.into_series(), &mut [SeriesValue { timestamp_ns: entry.timestamp_ns, series, value }])?;
                         }
                     }
@@ -104,6 +104,6 @@ proptest! {
             evaluator.finish()
         };
         // Which of several errors occurs first depends on the order in which the range aggregations are fed.
-        prop_assert_eq!(on_columns().ok(), evaluate(&metric, steps, Limits::default(), &entries).ok());
+        prop_assert_eq!(on_columns().ok(), evaluate(&metric, steps, MetricLimits::default(), &entries).ok());
     }
 }

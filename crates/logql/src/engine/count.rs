@@ -1,6 +1,6 @@
 //! Range aggregations that only count, which an engine can compute without reading any line.
 
-use super::needs::Needs;
+use super::needs::PushdownFilters;
 use crate::line::{ERROR_DETAILS_LABEL, ERROR_LABEL};
 use crate::metric::Steps;
 use crate::query::{Grouping, LabelPick, RangeAggregation, RangeOp, Stage};
@@ -9,7 +9,7 @@ use crate::query::{Grouping, LabelPick, RangeAggregation, RangeOp, Stage};
 #[derive(Clone, PartialEq, Debug)]
 pub struct Count<'q> {
     /// Exactly the entries that meet these conditions are counted.
-    pub needs: Needs<'q>,
+    pub needs: PushdownFilters<'q>,
     /// The labels and structured metadata that identify a series, named as in [`Entry::all_labels`](crate::Entry::all_labels).
     pub by: CountBy,
     /// Whether to sum line bytes instead of counting entries.

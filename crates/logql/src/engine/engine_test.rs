@@ -2,7 +2,7 @@ use super::*;
 use crate::generate::{entries, log_query, metric_query};
 use crate::line::ERROR_LABEL;
 use crate::query::{LabelPick, LogQuery, Metric, Parser, Pipeline, Query, RangeAggregation, Selector, Stage};
-use crate::{Entry, Labels, Limits, LogLine, LogfmtOptions, MetricEvaluator, NeededText, Steps, evaluate, parse};
+use crate::{Entry, Labels, MetricLimits, LogLine, LogfmtOptions, MetricEvaluator, RequiredLiteral, Steps, evaluate, parse};
 use proptest::prelude::*;
 
 fn log(text: &str) -> LogQuery {
@@ -19,7 +19,7 @@ fn metric(text: &str) -> Metric {
     }
 }
 
-fn labels(needs: &Needs<'_>) -> Vec<String> {
+fn labels(needs: &PushdownFilters<'_>) -> Vec<String> {
     needs.labels.iter().map(|need| format!("{} {:?} {}", need.filter, need.origin, need.passes_errors)).collect()
 }
 
@@ -51,7 +51,7 @@ fn labels_that_the_query_makes_are_no_needs() {
 #[test]
 fn grafanas_histogram_is_a_count() {
     let metric = metric(r#"sum by (level, detected_level) (count_over_time({app="a"} |= "x" | drop __error__ [15s]))"#);
-    let evaluator = MetricEvaluator::new(&metric, Steps::instant(0), Limits::default());
+    let evaluator = MetricEvaluator::new(&metric, Steps::instant(0), MetricLimits::default());
     let count = evaluator.ranges().next().unwrap().as_count().unwrap();
     assert_eq!(count.by, CountBy::Only(vec!["level".to_owned(), "detected_level".to_owned()]));
     assert_eq!((count.is_bytes, count.needs.lines.len(), count.needs.labels.len()), (false, 1, 0));
@@ -61,7 +61,7 @@ fn grafanas_histogram_is_a_count() {
 fn what_needs_a_look_at_lines_is_no_count() {
     let is_count = |text: &str| {
         let metric = metric(text);
-        let evaluator = MetricEvaluator::new(&metric, Steps::instant(0), Limits::default());
+        let evaluator = MetricEvaluator::new(&metric, Steps::instant(0), MetricLimits::default());
         evaluator.ranges().all(|range| range.as_count().is_some())
     };
     for text in [
@@ -91,7 +91,7 @@ fn passes(stages: Vec<Stage>, entry: &Entry) -> Option<LogLine> {
 }
 
 /// Whether an entry meets a label condition, checked with a separate query.
-fn meets(query: &LogQuery, need: &LabelNeed<'_>, entry: &Entry) -> bool {
+fn meets(query: &LogQuery, need: &LabelPushdown<'_>, entry: &Entry) -> bool {
     let (json, logfmt) = (Parser::Json(Vec::new()), Parser::Logfmt(LogfmtOptions::default()));
     let parsers = match need.origin {
         LabelOrigin::Stored => Vec::new(),
@@ -111,7 +111,7 @@ fn meets(query: &LogQuery, need: &LabelNeed<'_>, entry: &Entry) -> bool {
 
 fn has_needs(query: &LogQuery, entry: &Entry) -> bool {
     let needs = query.needs();
-    let has = |needed: &NeededText| {
+    let has = |needed: &RequiredLiteral| {
         if needed.ignores_case { entry.line.to_lowercase().contains(&needed.text.to_lowercase()) } else { entry.line.contains(&needed.text) }
     };
     needs.matchers.iter().all(|matcher| matcher.test.holds(entry.labels.get(&matcher.name).unwrap_or_default()))
@@ -161,7 +161,7 @@ proptest! {
     fn a_count_by_an_engine_is_the_count_of_lines(text in metric_query(), entries in entries()) {
         let metric = metric(&text);
         let steps = Steps::range(0, 200_000_000_000, 15_000_000_000).unwrap();
-        let mut given = MetricEvaluator::new(&metric, steps, Limits::default());
+        let mut given = MetricEvaluator::new(&metric, steps, MetricLimits::default());
         let ranges: Vec<_> = given.ranges().cloned().collect();
         for (index, range) in ranges.iter().enumerate() {
             let done = match range.as_count() {
@@ -170,6 +170,6 @@ proptest! {
             };
             prop_assume!(done.is_ok());
         }
-        prop_assert_eq!(given.finish(), evaluate(&metric, steps, Limits::default(), &entries), "{}", text);
+        prop_assert_eq!(given.finish(), evaluate(&metric, steps, MetricLimits::default(), &entries), "{}", text);
     }
 }

@@ -6,9 +6,9 @@ mod needs;
 mod records;
 mod slots;
 
-pub use columns::{ColumnPlan, ColumnRun, Verdict};
+pub use columns::{ColumnPlan, ColumnRun, ColumnVerdict};
 pub use count::{Count, CountBy};
-pub use needs::{LabelNeed, LabelOrigin, Needs};
+pub use needs::{LabelPushdown, LabelOrigin, PushdownFilters};
 pub use records::{RecordId, Records};
 pub use slots::{SlotParser, SlotTemplate, WantedLabels};
 

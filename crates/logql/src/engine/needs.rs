@@ -2,20 +2,20 @@
 
 use crate::line::{ERROR_DETAILS_LABEL, ERROR_LABEL};
 use crate::query::{LabelFilter, LabelSource, LabelTest, LineFilter, LineTest, LogQuery, Matcher, Parser, Stage, TextTest};
-use crate::regex::{AnyText, NeededText};
+use crate::regex::{LiteralAlternatives, RequiredLiteral};
 use std::collections::BTreeMap;
 
 /// Necessary conditions for an entry to appear in the result. They may not be sufficient.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct Needs<'q> {
+pub struct PushdownFilters<'q> {
     /// Matchers on the stream labels.
     pub matchers: &'q [Matcher],
     /// Filters on the stored text.
     pub lines: Vec<&'q LineFilter>,
     /// Substrings of the stored text: at least one from each set. Derived from `lines`, for use with a token index.
-    pub texts: Vec<AnyText>,
+    pub texts: Vec<LiteralAlternatives>,
     /// Filters on stored and parsed labels.
-    pub labels: Vec<LabelNeed<'q>>,
+    pub labels: Vec<LabelPushdown<'q>>,
     /// Semantic search texts (`near="…"`). The evaluator does not recheck them.
     pub near: Vec<&'q str>,
     /// Log shards to be similar to (`shard_like="…"`). The evaluator does not recheck these either.
@@ -24,7 +24,7 @@ pub struct Needs<'q> {
 
 /// A label filter that can be pushed down.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub struct LabelNeed<'q> {
+pub struct LabelPushdown<'q> {
     /// The filter.
     pub filter: &'q LabelFilter,
     /// Where its labels come from.
@@ -64,8 +64,8 @@ impl LabelOrigin {
 impl LogQuery {
     /// Returns the conditions that every result line satisfies.
     #[must_use]
-    pub fn needs(&self) -> Needs<'_> {
-        let mut walk = Walk { needs: Needs { matchers: &self.selector.matchers, ..Needs::default() }, ..Walk::default() };
+    pub fn needs(&self) -> PushdownFilters<'_> {
+        let mut walk = PushdownAnalysis { needs: PushdownFilters { matchers: &self.selector.matchers, ..PushdownFilters::default() }, ..PushdownAnalysis::default() };
         self.pipeline.stages.iter().for_each(|stage| walk.stage(stage));
         walk.needs
     }
@@ -73,8 +73,8 @@ impl LogQuery {
 
 /// The analysis state at one stage of the pipeline.
 #[derive(Default)]
-struct Walk<'q> {
-    needs: Needs<'q>,
+struct PushdownAnalysis<'q> {
+    needs: PushdownFilters<'q>,
     /// Whether a stage has rewritten the text.
     is_changed: bool,
     /// Whether the labels can no longer be predicted.
@@ -87,7 +87,7 @@ struct Walk<'q> {
     errors_from: usize,
 }
 
-impl<'q> Walk<'q> {
+impl<'q> PushdownAnalysis<'q> {
     fn stage(&mut self, stage: &'q Stage) {
         match stage {
             Stage::Line(filter) if !self.is_changed => {
@@ -153,7 +153,7 @@ impl<'q> Walk<'q> {
         let Some(Some(origin)) = origins.next() else { return };
         if origins.all(|other| other == Some(origin)) {
             let passes_errors = tests.iter().any(|(_, test)| !matches!(test, LabelTest::Text(_)));
-            self.needs.labels.push(LabelNeed { filter, origin, passes_errors });
+            self.needs.labels.push(LabelPushdown { filter, origin, passes_errors });
         }
     }
 
@@ -180,14 +180,14 @@ impl LabelFilter {
 impl LineFilter {
     /// Returns sets of substrings such that every passing text contains at least one from each set. Empty if nothing is known.
     #[must_use]
-    pub fn needed(&self) -> Vec<AnyText> {
+    pub fn needed(&self) -> Vec<LiteralAlternatives> {
         match self.any.as_slice() {
             _ if self.is_negated => Vec::new(),
             [test] => test.needed(),
             tests => {
                 // For each test, pick the most selective set: the one whose shortest text is longest.
                 let best = |test: &LineTest| test.needed().into_iter().max_by_key(|any| any.iter().map(|needed| needed.text.len()).min());
-                let all: Option<Vec<AnyText>> = tests.iter().map(best).collect();
+                let all: Option<Vec<LiteralAlternatives>> = tests.iter().map(best).collect();
                 all.map(|all| all.concat()).into_iter().collect()
             }
         }
@@ -195,8 +195,8 @@ impl LineFilter {
 }
 
 impl LineTest {
-    fn needed(&self) -> Vec<AnyText> {
-        let exact = |text: &str| (!text.is_empty()).then(|| vec![NeededText { text: text.to_owned(), ignores_case: false }]);
+    fn needed(&self) -> Vec<LiteralAlternatives> {
+        let exact = |text: &str| (!text.is_empty()).then(|| vec![RequiredLiteral { text: text.to_owned(), ignores_case: false }]);
         match self {
             Self::Contains(text) => exact(text).into_iter().collect(),
             Self::Matches(regex) => regex.needed().to_vec(),

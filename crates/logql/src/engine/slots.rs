@@ -10,7 +10,7 @@ use crate::line::Line;
 use crate::parse::parse;
 use crate::query::{Parser, Query, Stage};
 use serde::{Deserialize, Serialize};
-use siltstone_core::pattern::{Piece, join, pieces};
+use siltstone_core::pattern::{PatternPiece, join, pieces};
 
 /// The labels to extract and the parsers to use, as plain data.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -32,18 +32,18 @@ pub struct SlotParser {
 
 /// The plan for reading the lines of one pattern.
 #[derive(Clone, Debug)]
-pub struct SlotTemplate(Way);
+pub struct SlotTemplate(SlotStrategy);
 
 #[derive(Clone, Debug)]
-enum Way {
+enum SlotStrategy {
     /// Each line is reconstructed and parsed.
     Whole { pattern: Box<[u8]>, slot_count: u32 },
     /// Valid only for lines whose `numbers` slots are all digits: `{"a":12}` is JSON, but `{"a":1x}` has the same pattern and is not.
-    Slots { numbers: Vec<u32>, cells: Vec<Option<Vec<Part>>>, is_constant: bool },
+    Slots { numbers: Vec<u32>, cells: Vec<Option<Vec<ValuePart>>>, is_constant: bool },
 }
 
 #[derive(Clone, Debug)]
-enum Part {
+enum ValuePart {
     Text(String),
     Slot(u32),
 }
@@ -53,8 +53,8 @@ impl SlotTemplate {
     #[must_use]
     pub fn slots(&self) -> Vec<u32> {
         match &self.0 {
-            Way::Whole { slot_count, .. } => (0..*slot_count).collect(),
-            Way::Slots { numbers, cells, .. } => numbers.iter().copied().chain(slots_of(cells)).collect(),
+            SlotStrategy::Whole { slot_count, .. } => (0..*slot_count).collect(),
+            SlotStrategy::Slots { numbers, cells, .. } => numbers.iter().copied().chain(slots_of(cells)).collect(),
         }
     }
 }
@@ -83,14 +83,14 @@ impl SlotParser {
         let (mut is_whole, mut is_quoted, mut is_escaped) = (self.has_digits || has_digit(pattern), false, false);
         for piece in pieces(pattern) {
             match piece {
-                Piece::Literal(bytes) => {
+                PatternPiece::Literal(bytes) => {
                     for byte in bytes {
                         is_quoted ^= *byte == b'"' && !is_escaped;
                         is_escaped = *byte == b'\\' && !is_escaped;
                     }
                     numbered.extend_from_slice(bytes);
                 }
-                Piece::Slot => {
+                PatternPiece::Slot => {
                     is_whole |= numbered.ends_with(b"\\");
                     numbers.extend((!is_quoted).then_some(slot_count));
                     numbered.extend_from_slice(slot_count.to_string().as_bytes());
@@ -99,7 +99,7 @@ impl SlotParser {
             }
         }
         if is_whole {
-            return SlotTemplate(Way::Whole { pattern: pattern.into(), slot_count });
+            return SlotTemplate(SlotStrategy::Whole { pattern: pattern.into(), slot_count });
         }
         if !numbered.trim_ascii_start().starts_with(b"{") || !self.parsers.iter().any(|parser| matches!(parser, Parser::Json(_))) {
             numbers.clear();
@@ -107,7 +107,7 @@ impl SlotParser {
         let mut cells = Vec::new();
         self.for_each_cell(&numbered, |value| cells.push(value.map(parts_of)));
         let is_constant = slots_of(&cells).next().is_none();
-        SlotTemplate(Way::Slots { numbers, cells, is_constant })
+        SlotTemplate(SlotStrategy::Slots { numbers, cells, is_constant })
     }
 
     /// Returns the record of a line, or `None` if it cannot be derived from the slots. The caller keeps `shared` per template and table; it
@@ -118,19 +118,19 @@ impl SlotParser {
     {
         let record = records.begin()?;
         match &template.0 {
-            Way::Whole { pattern, slot_count } => {
+            SlotStrategy::Whole { pattern, slot_count } => {
                 let mut line = Vec::new();
                 join(pattern, (0..*slot_count).map(variable), &mut line).ok()?;
                 self.for_each_cell(&line, |value| records.push(value));
             }
-            Way::Slots { numbers, .. } if !numbers.iter().all(|slot| variable(*slot).iter().all(u8::is_ascii_digit)) => return None,
-            Way::Slots { .. } if shared.is_some() => return *shared,
-            Way::Slots { cells, is_constant, .. } => {
+            SlotStrategy::Slots { numbers, .. } if !numbers.iter().all(|slot| variable(*slot).iter().all(u8::is_ascii_digit)) => return None,
+            SlotStrategy::Slots { .. } if shared.is_some() => return *shared,
+            SlotStrategy::Slots { cells, is_constant, .. } => {
                 for cell in cells {
                     for part in cell.iter().flatten() {
                         match part {
-                            Part::Text(text) => records.write(text),
-                            Part::Slot(slot) => records.write(&String::from_utf8_lossy(variable(*slot))),
+                            ValuePart::Text(text) => records.write(text),
+                            ValuePart::Slot(slot) => records.write(&String::from_utf8_lossy(variable(*slot))),
                         }
                     }
                     records.push(cell.as_ref().map(|_| ""));
@@ -155,12 +155,12 @@ fn has_digit(bytes: &[u8]) -> bool {
     bytes.iter().any(u8::is_ascii_digit)
 }
 
-fn slots_of(cells: &[Option<Vec<Part>>]) -> impl Iterator<Item = u32> {
-    cells.iter().flatten().flatten().filter_map(|part| if let Part::Slot(slot) = part { Some(*slot) } else { None })
+fn slots_of(cells: &[Option<Vec<ValuePart>>]) -> impl Iterator<Item = u32> {
+    cells.iter().flatten().flatten().filter_map(|part| if let ValuePart::Slot(slot) = part { Some(*slot) } else { None })
 }
 
 /// Splits a value parsed from a numbered pattern into text and slots.
-fn parts_of(value: &str) -> Vec<Part> {
+fn parts_of(value: &str) -> Vec<ValuePart> {
     let runs = value.as_bytes().chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit()).map(String::from_utf8_lossy);
-    runs.map(|run| run.parse().map_or_else(|_| Part::Text(run.into_owned()), Part::Slot)).collect()
+    runs.map(|run| run.parse().map_or_else(|_| ValuePart::Text(run.into_owned()), ValuePart::Slot)).collect()
 }

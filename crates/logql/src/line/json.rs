@@ -70,11 +70,11 @@ impl<'t> Json<'t> {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct JsonPath {
     text: String,
-    steps: Vec<Step>,
+    steps: Vec<JsonPathStep>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-enum Step {
+enum JsonPathStep {
     Name(String),
     Index(usize),
 }
@@ -89,11 +89,11 @@ impl JsonPath {
             if let Some(inner) = rest.strip_prefix('[') {
                 if inner.starts_with('"') {
                     let mut reader = Reader { text: inner, at: 0, depth: 0, wrong: None };
-                    steps.push(Step::Name(reader.text()?.into_owned()));
+                    steps.push(JsonPathStep::Name(reader.text()?.into_owned()));
                     rest = inner[reader.at..].strip_prefix(']')?;
                 } else {
                     let (index, behind) = inner.split_once(']')?;
-                    steps.push(Step::Index(index.parse().ok()?));
+                    steps.push(JsonPathStep::Index(index.parse().ok()?));
                     rest = behind;
                 }
                 continue;
@@ -103,7 +103,7 @@ impl JsonPath {
             if name.is_empty() || name.contains([']', '"', ' ']) {
                 return None;
             }
-            steps.push(Step::Name(name.to_owned()));
+            steps.push(JsonPathStep::Name(name.to_owned()));
             rest = behind;
         }
         (!steps.is_empty()).then(|| Self { text: text.to_owned(), steps })
@@ -119,7 +119,7 @@ impl JsonPath {
     #[must_use]
     pub fn as_name(&self) -> Option<&str> {
         match self.steps.as_slice() {
-            [Step::Name(name)] => Some(name),
+            [JsonPathStep::Name(name)] => Some(name),
             _ => None,
         }
     }
@@ -127,8 +127,8 @@ impl JsonPath {
     /// Returns the value at this path.
     pub(crate) fn find<'j, 't>(&self, json: &'j Json<'t>) -> Option<&'j Json<'t>> {
         self.steps.iter().try_fold(json, |json, step| match (step, json) {
-            (Step::Name(name), Json::Object(members, _)) => members.iter().find(|(key, _)| key == name).map(|(_, value)| value),
-            (Step::Index(index), Json::List(items, _)) => items.get(*index),
+            (JsonPathStep::Name(name), Json::Object(members, _)) => members.iter().find(|(key, _)| key == name).map(|(_, value)| value),
+            (JsonPathStep::Index(index), Json::List(items, _)) => items.get(*index),
             _ => None,
         })
     }

@@ -4,11 +4,11 @@
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LinePattern {
     text: String,
-    parts: Vec<Part>,
+    parts: Vec<LinePatternPart>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-enum Part {
+enum LinePatternPart {
     Text(String),
     Place(Option<String>),
 }
@@ -40,17 +40,17 @@ impl LinePattern {
         let mut rest = text;
         while !rest.is_empty() {
             if let Some((name, behind)) = place(rest) {
-                if matches!(parts.last(), Some(Part::Place(_))) {
+                if matches!(parts.last(), Some(LinePatternPart::Place(_))) {
                     return Err(format!("the pattern {text:?} has two consecutive captures: put text before <{name}>"));
                 }
-                parts.push(Part::Place((name != "_").then(|| name.to_owned())));
+                parts.push(LinePatternPart::Place((name != "_").then(|| name.to_owned())));
                 rest = behind;
                 continue;
             }
             let letter = rest.chars().next().map_or(1, char::len_utf8);
             match parts.last_mut() {
-                Some(Part::Text(text)) => text.push_str(&rest[..letter]),
-                _ => parts.push(Part::Text(rest[..letter].to_owned())),
+                Some(LinePatternPart::Text(text)) => text.push_str(&rest[..letter]),
+                _ => parts.push(LinePatternPart::Text(rest[..letter].to_owned())),
             }
             rest = &rest[letter..];
         }
@@ -66,16 +66,16 @@ impl LinePattern {
     /// Returns the names of the captures.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.parts.iter().filter_map(|part| match part {
-            Part::Place(name) => name.as_deref(),
-            Part::Text(_) => None,
+            LinePatternPart::Place(name) => name.as_deref(),
+            LinePatternPart::Text(_) => None,
         })
     }
 
     /// Returns the literals between the captures. A matching line contains all of them.
     pub fn texts(&self) -> impl Iterator<Item = &str> {
         self.parts.iter().filter_map(|part| match part {
-            Part::Text(text) => Some(text.as_str()),
-            Part::Place(_) => None,
+            LinePatternPart::Text(text) => Some(text.as_str()),
+            LinePatternPart::Place(_) => None,
         })
     }
 
@@ -84,7 +84,7 @@ impl LinePattern {
     pub fn matches(&self, line: &str) -> bool {
         let (mut rest, mut is_place) = (line, false);
         for (index, part) in self.parts.iter().enumerate() {
-            let Part::Text(text) = part else {
+            let LinePatternPart::Text(text) = part else {
                 is_place = true;
                 continue;
             };
@@ -93,7 +93,7 @@ impl LinePattern {
             let begin = match (is_place, is_last) {
                 (false, _) => rest.starts_with(text.as_str()).then_some(0),
                 (true, true) => rest.ends_with(text.as_str()).then(|| rest.len() - text.len()),
-                (true, false) => find_behind_one(rest, text),
+                (true, false) => find_after_first_char(rest, text),
             };
             match begin {
                 Some(begin) if begin > 0 || !is_place => rest = &rest[begin + text.len()..],
@@ -110,13 +110,13 @@ impl LinePattern {
         let mut parts = self.parts.iter().peekable();
         while let Some(part) = parts.next() {
             match part {
-                Part::Text(text) => match rest.strip_prefix(text.as_str()) {
+                LinePatternPart::Text(text) => match rest.strip_prefix(text.as_str()) {
                     Some(behind) => rest = behind,
                     None => return,
                 },
-                Part::Place(name) => {
+                LinePatternPart::Place(name) => {
                     let end = match parts.peek() {
-                        Some(Part::Text(text)) => rest.find(text.as_str()).unwrap_or(rest.len()),
+                        Some(LinePatternPart::Text(text)) => rest.find(text.as_str()).unwrap_or(rest.len()),
                         _ => rest.len(),
                     };
                     if let Some(name) = name {
@@ -138,7 +138,7 @@ fn place(text: &str) -> Option<(&str, &str)> {
 }
 
 /// Finds a text in a line, skipping at least one character.
-fn find_behind_one(line: &str, text: &str) -> Option<usize> {
+fn find_after_first_char(line: &str, text: &str) -> Option<usize> {
     let first = line.chars().next()?.len_utf8();
     line[first..].find(text).map(|place| first + place)
 }

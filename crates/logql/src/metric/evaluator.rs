@@ -13,14 +13,14 @@ use std::sync::Arc;
 
 /// Resource limits of a metric query.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Limits {
+pub struct MetricLimits {
     /// Maximum number of series in a result.
     pub series_max: usize,
     /// Maximum number of series and values held by all open windows. Each takes a few hundred bytes.
     pub held_max: usize,
 }
 
-impl Default for Limits {
+impl Default for MetricLimits {
     /// 500 series, which is more than a chart can usefully show, and about 200 MB.
     fn default() -> Self {
         Self { series_max: 500, held_max: 1_000_000 }
@@ -38,7 +38,7 @@ pub struct Series {
 
 /// The result of a metric query.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Answer {
+pub enum MetricResult {
     /// A scalar at one instant.
     Number(f64),
     /// Series at one instant, in the order that the query specifies.
@@ -57,7 +57,7 @@ pub struct MetricEvaluator {
     metric: Metric,
     ranges: Vec<RangeState>,
     steps: Steps,
-    limits: Limits,
+    limits: MetricLimits,
     /// The next step to evaluate.
     next: usize,
     series: BTreeMap<Arc<Labels>, Vec<(i64, f64)>>,
@@ -68,12 +68,12 @@ pub struct MetricEvaluator {
 impl MetricEvaluator {
     /// Creates an evaluator.
     #[must_use]
-    pub fn new(metric: &Metric, steps: Steps, limits: Limits) -> Self {
+    pub fn new(metric: &Metric, steps: Steps, limits: MetricLimits) -> Self {
         Self::as_written(simplified(metric.clone()), steps, limits)
     }
 
     /// Creates an evaluator without simplifying the query.
-    pub(super) fn as_written(metric: Metric, steps: Steps, limits: Limits) -> Self {
+    pub(super) fn as_written(metric: Metric, steps: Steps, limits: MetricLimits) -> Self {
         let ranges = metric.ranges().into_iter().map(|range| RangeState::new(range.clone(), steps)).collect();
         Self { metric, ranges, steps, limits, next: 0, series: BTreeMap::new(), instant: None }
     }
@@ -123,13 +123,13 @@ impl MetricEvaluator {
     }
 
     /// Returns the result once all lines have been fed.
-    pub fn finish(mut self) -> Result<Answer, EvalError> {
+    pub fn finish(mut self) -> Result<MetricResult, EvalError> {
         self.ranges.iter_mut().for_each(|range| range.end_windows(self.steps.len()));
         self.advance()?;
         Ok(match self.instant {
-            Some(Value::Number(number)) => Answer::Number(number),
-            Some(Value::Series(samples)) => Answer::Vector(samples),
-            None => Answer::Matrix(self.series.into_iter().map(|(labels, samples)| Series { labels, samples }).collect()),
+            Some(Value::Number(number)) => MetricResult::Number(number),
+            Some(Value::Series(samples)) => MetricResult::Vector(samples),
+            None => MetricResult::Matrix(self.series.into_iter().map(|(labels, samples)| Series { labels, samples }).collect()),
         })
     }
 
@@ -164,7 +164,7 @@ impl MetricEvaluator {
 }
 
 /// Evaluates a metric query over lines in time order.
-pub fn evaluate<'e>(metric: &Metric, steps: Steps, limits: Limits, entries: impl IntoIterator<Item = &'e Entry>) -> Result<Answer, EvalError> {
+pub fn evaluate<'e>(metric: &Metric, steps: Steps, limits: MetricLimits, entries: impl IntoIterator<Item = &'e Entry>) -> Result<MetricResult, EvalError> {
     let mut evaluator = MetricEvaluator::new(metric, steps, limits);
     entries.into_iter().try_for_each(|entry| evaluator.push(entry))?;
     evaluator.finish()

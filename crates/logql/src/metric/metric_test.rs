@@ -26,20 +26,20 @@ fn log(count: i64) -> Vec<Entry> {
 
 /// Returns the result at 10 s, with one word per series.
 fn at_ten(text: &str) -> String {
-    match evaluate(&metric(text), Steps::instant(10 * S), Limits::default(), &log(12)) {
-        Ok(Answer::Number(number)) => number.to_string(),
-        Ok(Answer::Vector(samples)) => {
+    match evaluate(&metric(text), Steps::instant(10 * S), MetricLimits::default(), &log(12)) {
+        Ok(MetricResult::Number(number)) => number.to_string(),
+        Ok(MetricResult::Vector(samples)) => {
             samples.iter().map(|sample| format!("{}{}", sample.labels, sample.value)).collect::<Vec<_>>().join(" ").replace("app=\"a\"", "a")
         }
-        Ok(Answer::Matrix(series)) => panic!("{series:?}"),
+        Ok(MetricResult::Matrix(series)) => panic!("{series:?}"),
         Err(error) => error.to_string(),
     }
 }
 
 #[test]
 fn grafanas_health_check_gets_two() {
-    let answer = evaluate(&metric("vector(1)+vector(1)"), Steps::instant(4_000_000_000 * S), Limits::default(), &[]);
-    assert_eq!(answer, Ok(Answer::Vector(vec![Sample { labels: Arc::default(), value: 2.0 }])));
+    let answer = evaluate(&metric("vector(1)+vector(1)"), Steps::instant(4_000_000_000 * S), MetricLimits::default(), &[]);
+    assert_eq!(answer, Ok(MetricResult::Vector(vec![Sample { labels: Arc::default(), value: 2.0 }])));
 }
 
 #[test]
@@ -112,16 +112,16 @@ fn a_line_that_cannot_be_read_fails_the_query_unless_it_is_left_out() {
 fn an_engine_may_read_the_numbers_itself() {
     let metric = metric(r#"max by (app) (quantile_over_time(0.5, {app="a"} | logfmt | unwrap n [4s]) by (app))"#);
     let steps = Steps::range(0, 12 * S, 3 * S).unwrap();
-    let mut given = MetricEvaluator::new(&metric, steps, Limits::default());
+    let mut given = MetricEvaluator::new(&metric, steps, MetricLimits::default());
     let mut values: Vec<_> = (1..=12).map(|n| crate::SeriesValue { timestamp_ns: n * S, series: 0, value: n as f64 }).collect();
     given.push_values(0, &[Labels::from_iter([("app", "a")])], &mut values).unwrap();
-    assert_eq!(given.finish(), evaluate(&metric, steps, Limits::default(), &log(12)));
+    assert_eq!(given.finish(), evaluate(&metric, steps, MetricLimits::default(), &log(12)));
 }
 
 #[test]
 fn memory_is_bounded_by_series_and_windows() {
     let run = |text: &str, limits| evaluate(&metric(text), Steps::range(0, 1_000 * S, 10 * S).unwrap(), limits, &log(1_000));
-    let limits = Limits { series_max: 10, held_max: 100 };
+    let limits = MetricLimits { series_max: 10, held_max: 100 };
     assert_eq!(run(r#"count_over_time({app="a"} | logfmt [10s])"#, limits).unwrap_err(), EvalError::TooManySeries { max: 10 });
     assert_eq!(run(r#"count(count_over_time({app="a"} | logfmt [500s]))"#, limits).unwrap_err(), EvalError::TooMuchHeld { max: 100 });
     assert!(run(r#"count(count_over_time({app="a"} | logfmt [50s]))"#, limits).is_ok(), "windows that are over are forgotten");
@@ -138,11 +138,11 @@ proptest! {
     #[test]
     fn the_simplified_query_has_the_same_answer(text in metric_query(), entries in entries()) {
         let steps = Steps::range(0, 200 * S, 15 * S).unwrap();
-        let mut plain = MetricEvaluator::as_written(metric(&text), steps, Limits::default());
+        let mut plain = MetricEvaluator::as_written(metric(&text), steps, MetricLimits::default());
         let expected = entries.iter().try_for_each(|entry| plain.push(entry)).and_then(|()| plain.finish());
-        let found = evaluate(&metric(&text), steps, Limits::default(), &entries);
+        let found = evaluate(&metric(&text), steps, MetricLimits::default(), &entries);
         let is_same = match (&found, &expected) {
-            (Ok(Answer::Matrix(found)), Ok(Answer::Matrix(expected))) => found.len() == expected.len() && found.iter().zip(expected).all(is_near),
+            (Ok(MetricResult::Matrix(found)), Ok(MetricResult::Matrix(expected))) => found.len() == expected.len() && found.iter().zip(expected).all(is_near),
             _ => found == expected,
         };
         // Unparsable lines do not matter if their fields are not used.

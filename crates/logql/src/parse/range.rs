@@ -8,7 +8,7 @@ use crate::query::{Conversion, LogQuery, Pipeline, RangeAggregation, RangeOp, Se
 
 /// The argument of a range aggregation. The range may appear in several positions.
 #[derive(Default)]
-struct Parts {
+struct RangeArgument {
     selector: Selector,
     stages: Vec<Stage>,
     unwrap: Option<Unwrap>,
@@ -43,13 +43,13 @@ pub(super) fn aggregation(cursor: &mut Cursor<'_>, op: RangeOp) -> Result<RangeA
     Ok(RangeAggregation { op, quantile, log, unwrap: parts.unwrap, range_ns, offset_ns: parts.offset_ns.unwrap_or(0), grouping })
 }
 
-fn parts(cursor: &mut Cursor<'_>) -> Result<Parts, ParseError> {
+fn parts(cursor: &mut Cursor<'_>) -> Result<RangeArgument, ParseError> {
     let mut parts = if cursor.takes("(") {
         let inner = cursor.deeper(self::parts)?;
         cursor.expect(")")?;
         inner
     } else {
-        Parts { selector: stage::selector(cursor)?, ..Parts::default() }
+        RangeArgument { selector: stage::selector(cursor)?, ..RangeArgument::default() }
     };
     loop {
         if cursor.is_sign("[") && parts.range_ns.is_none() {

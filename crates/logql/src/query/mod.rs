@@ -10,7 +10,7 @@ pub use filter::{Comparison, LabelFilter, LabelTest};
 pub use metric::{
     Binary, BinaryOp, Conversion, Grouping, LabelReplace, Matching, Metric, RangeAggregation, RangeOp, Side, Unwrap, VectorAggregation, VectorOp,
 };
-pub use selector::{Matcher, Selector, TextTest, Unselective};
+pub use selector::{Matcher, Selector, TextTest, UnselectiveSelector};
 pub use stage::{LabelFormat, LabelPick, LabelSource, LineFilter, LineTest, LogfmtOptions, Parser, Pipeline, Stage};
 
 /// A parsed LogQL query.
@@ -43,7 +43,7 @@ impl Query {
 
     /// Rejects a query with a selector that could match every stream. This is separate from parsing, because the label and series endpoints allow
     /// such selectors.
-    pub fn check_selectors(&self) -> Result<(), Unselective> {
+    pub fn check_selectors(&self) -> Result<(), UnselectiveSelector> {
         self.selectors().into_iter().try_for_each(Selector::check)
     }
 }

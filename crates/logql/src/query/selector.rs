@@ -54,8 +54,8 @@ impl Selector {
     }
 
     /// Rejects a selector that could match every stream, that is, one that matches a stream without labels.
-    pub fn check(&self) -> Result<(), Unselective> {
-        if self.matches(&Labels::new()) { Err(Unselective { selector: self.to_string() }) } else { Ok(()) }
+    pub fn check(&self) -> Result<(), UnselectiveSelector> {
+        if self.matches(&Labels::new()) { Err(UnselectiveSelector { selector: self.to_string() }) } else { Ok(()) }
     }
 }
 
@@ -64,12 +64,12 @@ impl Selector {
 #[error(
     "the selector {selector} could match every stream: add a matcher that requires a non-empty value, such as {{namespace=\"shop\"}} or {{namespace=~\".+\"}}"
 )]
-pub struct Unselective {
+pub struct UnselectiveSelector {
     /// The selector as text.
     pub selector: String,
 }
 
-impl Unselective {
+impl UnselectiveSelector {
     /// Returns the error kind.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {

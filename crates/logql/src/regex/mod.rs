@@ -4,7 +4,7 @@ mod class;
 mod needed;
 mod syntax;
 
-pub use needed::{AnyText, NeededText};
+pub use needed::{LiteralAlternatives, RequiredLiteral};
 
 use regex::{Captures, RegexBuilder};
 use std::fmt;
@@ -19,7 +19,7 @@ const COMPILED_BYTES_MAX: (usize, usize) = (1 << 20, 256);
 pub struct Regex {
     text: String,
     compiled: Arc<regex::Regex>,
-    needed: Vec<AnyText>,
+    needed: Vec<LiteralAlternatives>,
 }
 
 impl Regex {
@@ -74,7 +74,7 @@ impl Regex {
 
     /// Returns sets of substrings such that every match contains at least one from each set. Empty if nothing is known.
     #[must_use]
-    pub fn needed(&self) -> &[AnyText] {
+    pub fn needed(&self) -> &[LiteralAlternatives] {
         &self.needed
     }
 

@@ -71,7 +71,7 @@ fn what_is_wrong_is_said() {
 fn needed_texts_are_those_that_cannot_be_absent() {
     let needed = |expression: &str| {
         let regex = Regex::anywhere(expression).unwrap();
-        let text = |needed: &NeededText| if needed.ignores_case { format!("~{}", needed.text) } else { needed.text.clone() };
+        let text = |needed: &RequiredLiteral| if needed.ignores_case { format!("~{}", needed.text) } else { needed.text.clone() };
         regex.needed().iter().map(|any| any.iter().map(text).collect::<Vec<_>>().join("|")).collect::<Vec<_>>()
     };
     assert_eq!(needed("error.*time(out)?d"), ["error", "time", "d"]);
@@ -92,7 +92,7 @@ proptest! {
     #[test]
     fn a_match_has_all_that_is_needed(expression in r"(\(\?i\))?([ab.]|\[ab\]|[ab]\?|\((a|b|ab)\|(ba|b\*)\)|[ab]\+){1,5}", text in "[abAB]{0,8}") {
         let regex = Regex::anywhere(&expression).unwrap();
-        let has = |needed: &NeededText| if needed.ignores_case { text.to_lowercase().contains(&needed.text) } else { text.contains(&needed.text) };
+        let has = |needed: &RequiredLiteral| if needed.ignores_case { text.to_lowercase().contains(&needed.text) } else { text.contains(&needed.text) };
         prop_assert!(!regex.is_match(&text) || regex.needed().iter().all(|any| any.iter().any(has)), "{expression} {text}");
     }
 }

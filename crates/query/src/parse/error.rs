@@ -18,19 +18,19 @@ pub struct Span {
 /// `Display` prints one line. [`ParseError::render`] prints the query with the position marked, followed by the help.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ParseError {
-    pub(super) problem: Problem,
+    pub(super) problem: ParseProblem,
     pub(super) span: Span,
     pub(super) query: String,
 }
 
 impl ParseError {
-    pub(super) fn new(query: &str, problem: Problem, span: Span) -> Self {
+    pub(super) fn new(query: &str, problem: ParseProblem, span: Span) -> Self {
         Self { problem, span, query: query.to_owned() }
     }
 
     /// Returns the problem.
     #[must_use]
-    pub fn problem(&self) -> &Problem {
+    pub fn problem(&self) -> &ParseProblem {
         &self.problem
     }
 
@@ -56,7 +56,7 @@ impl ParseError {
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self.problem {
-            Problem::Unsupported(_) => ErrorKind::Unsupported,
+            ParseProblem::Unsupported(_) => ErrorKind::Unsupported,
             _ => ErrorKind::InvalidInput,
         }
     }
@@ -72,7 +72,7 @@ impl std::error::Error for ParseError {}
 
 /// The kind of problem in a query.
 #[derive(Clone, PartialEq, Debug, thiserror::Error)]
-pub enum Problem {
+pub enum ParseProblem {
     #[error("the query is empty")]
     Empty,
     #[error("the query is {bytes} bytes long, more than the limit of {max}", max = super::TEXT_BYTES_MAX)]
@@ -137,7 +137,7 @@ pub enum Problem {
     EmptyTag { field: String },
 }
 
-impl Problem {
+impl ParseProblem {
     /// Whether the problem is caused by query syntax that would be literal text in quotes.
     pub(super) const fn is_of_signs(&self) -> bool {
         matches!(

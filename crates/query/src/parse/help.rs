@@ -1,6 +1,6 @@
 //! The help text for each parse problem.
 
-use super::error::{ParseError, Problem, Unsupported};
+use super::error::{ParseError, ParseProblem, Unsupported};
 use super::{DEPTH_MAX, TEXT_BYTES_MAX};
 use crate::question::question_words;
 
@@ -30,63 +30,63 @@ impl ParseError {
     fn help_at_place(&self) -> String {
         let place = || self.query[self.span.start..self.span.end].trim_matches('"').to_owned();
         match &self.problem {
-            Problem::Empty => "use * to match every entry".to_owned(),
-            Problem::TooLong { .. } => format!("split it into queries of at most {TEXT_BYTES_MAX} bytes"),
-            Problem::TooDeep => format!("rewrite it with at most {DEPTH_MAX} levels"),
-            Problem::OpenQuote => "add a \" at the end, or write \\\" for a quote that belongs to the text".to_owned(),
-            Problem::OpenGroup => "add a ) at the end, or put the ( in double quotes".to_owned(),
-            Problem::StrayClose => "remove it, or put it in double quotes".to_owned(),
-            Problem::EmptyGroup => "remove them, or put the text in double quotes".to_owned(),
-            Problem::NothingLeft { operator } | Problem::NothingRight { operator: operator @ ("AND" | "OR" | "NOT") } => {
+            ParseProblem::Empty => "use * to match every entry".to_owned(),
+            ParseProblem::TooLong { .. } => format!("split it into queries of at most {TEXT_BYTES_MAX} bytes"),
+            ParseProblem::TooDeep => format!("rewrite it with at most {DEPTH_MAX} levels"),
+            ParseProblem::OpenQuote => "add a \" at the end, or write \\\" for a quote that belongs to the text".to_owned(),
+            ParseProblem::OpenGroup => "add a ) at the end, or put the ( in double quotes".to_owned(),
+            ParseProblem::StrayClose => "remove it, or put it in double quotes".to_owned(),
+            ParseProblem::EmptyGroup => "remove them, or put the text in double quotes".to_owned(),
+            ParseProblem::NothingLeft { operator } | ParseProblem::NothingRight { operator: operator @ ("AND" | "OR" | "NOT") } => {
                 format!("add the missing operand, or write \"{operator}\" in double quotes to search for the word")
             }
-            Problem::NothingRight { operator } => format!("put the negated term directly after the {operator}"),
-            Problem::MissingValue { field } => {
+            ParseProblem::NothingRight { operator } => format!("put the negated term directly after the {operator}"),
+            ParseProblem::MissingValue { field } => {
                 format!("write the value right after it, without a space, or put it in double quotes to search for the word: \"{}\"", escape(field))
             }
-            Problem::MissingField => "write the field right before it, without a space: latency_ms>250".to_owned(),
-            Problem::NoToken { is_quoted: false } if matches!(place().as_str(), "&&" | "||" | "&" | "|" | "!") => {
+            ParseProblem::MissingField => "write the field right before it, without a space: latency_ms>250".to_owned(),
+            ParseProblem::NoToken { is_quoted: false } if matches!(place().as_str(), "&&" | "||" | "&" | "|" | "!") => {
                 "write AND, OR or NOT in capitals".to_owned()
             }
-            Problem::NoToken { is_quoted: false } if place() == "-" => "put the - directly before the negated term, or remove it".to_owned(),
-            Problem::NoToken { .. } => "only letters and digits are indexed: remove this, or add a word from the line".to_owned(),
-            Problem::PrefixOfPhrase { parts, .. } => match parts.split_last() {
+            ParseProblem::NoToken { is_quoted: false } if place() == "-" => "put the - directly before the negated term, or remove it".to_owned(),
+            ParseProblem::NoToken { .. } => "only letters and digits are indexed: remove this, or add a word from the line".to_owned(),
+            ParseProblem::PrefixOfPhrase { parts, .. } => match parts.split_last() {
                 Some((last, others)) => format!("write \"{}\" {last}* to find both anywhere in the line, or remove the *", others.join(" ")),
                 None => "remove the *".to_owned(),
             },
-            Problem::PrefixOfNothing { word } => format!("remove the *: {}", quote(word)),
-            Problem::Unsupported(what) => self.help_unsupported(*what),
-            Problem::UnknownSeverity { suggestion: Some(name), .. } => format!("did you mean {name}?"),
-            Problem::UnknownSeverity { suggestion: None, .. } => {
+            ParseProblem::PrefixOfNothing { word } => format!("remove the *: {}", quote(word)),
+            ParseProblem::Unsupported(what) => self.help_unsupported(*what),
+            ParseProblem::UnknownSeverity { suggestion: Some(name), .. } => format!("did you mean {name}?"),
+            ParseProblem::UnknownSeverity { suggestion: None, .. } => {
                 "write one of trace, debug, info, warn, error, fatal, unspecified, or a number from 0 to 24".to_owned()
             }
-            Problem::NoSeverity => {
+            ParseProblem::NoSeverity => {
                 "severities range from trace (1) to fatal (24); entries without one match none of these: severity:unspecified finds them".to_owned()
             }
-            Problem::NotANumber { .. } => {
+            ParseProblem::NotANumber { .. } => {
                 "write a number such as 250 or 0.5, without a unit; to search for it as text, put the whole term in double quotes".to_owned()
             }
-            Problem::SwappedRange => "swap the two ends".to_owned(),
-            Problem::EmptyRange => "its bounds are equal and at least one is exclusive: { and } exclude a bound, [ and ] include it".to_owned(),
-            Problem::BrokenRange => "write [1 TO 5], {1 TO 5} to exclude the bounds, and * for no bound".to_owned(),
-            Problem::RangeOverText { field } => format!("write {field}:value or {field}:val*"),
-            Problem::BadTime(_) => "write 2026-01-02T03:04:05Z, 2026-01-02, 21:10, Unix time, now, 15m or \"15m ago\"".to_owned(),
-            Problem::GroupAfterComparison => "move the comparison into the group: status:(>=500 OR 404)".to_owned(),
-            Problem::FieldInGroup { .. } => "close the group first, or put the value in double quotes".to_owned(),
-            Problem::MinusInGroup => "write NOT 5, or [-5 TO -5] for the number".to_owned(),
-            Problem::NearInside { .. } => {
+            ParseProblem::SwappedRange => "swap the two ends".to_owned(),
+            ParseProblem::EmptyRange => "its bounds are equal and at least one is exclusive: { and } exclude a bound, [ and ] include it".to_owned(),
+            ParseProblem::BrokenRange => "write [1 TO 5], {1 TO 5} to exclude the bounds, and * for no bound".to_owned(),
+            ParseProblem::RangeOverText { field } => format!("write {field}:value or {field}:val*"),
+            ParseProblem::BadTime(_) => "write 2026-01-02T03:04:05Z, 2026-01-02, 21:10, Unix time, now, 15m or \"15m ago\"".to_owned(),
+            ParseProblem::GroupAfterComparison => "move the comparison into the group: status:(>=500 OR 404)".to_owned(),
+            ParseProblem::FieldInGroup { .. } => "close the group first, or put the value in double quotes".to_owned(),
+            ParseProblem::MinusInGroup => "write NOT 5, or [-5 TO -5] for the number".to_owned(),
+            ParseProblem::NearInside { .. } => {
                 "it ranks the matches of the rest of the query, so it must be at the top level: near:\"database is down\" severity>=warn; \
                 put \"near\" in double quotes if you mean an attribute of that name"
                     .to_owned()
             }
-            Problem::NearTwice => "combine them into one: near:\"database is down, payments fail\"".to_owned(),
-            Problem::NearNothing => "describe the lines to find: near:\"database is down\"".to_owned(),
-            Problem::NotAPattern { .. } => {
+            ParseProblem::NearTwice => "combine them into one: near:\"database is down, payments fail\"".to_owned(),
+            ParseProblem::NearNothing => "describe the lines to find: near:\"database is down\"".to_owned(),
+            ParseProblem::NotAPattern { .. } => {
                 "write the 32 hexadecimal digits that `siltstone patterns --output json` shows; put \"pattern\" in double quotes if you mean an \
                 attribute of that name"
                     .to_owned()
             }
-            Problem::EmptyTag { field } => format!("write -{field}:* for the entries without one"),
+            ParseProblem::EmptyTag { field } => format!("write -{field}:* for the entries without one"),
         }
     }
 

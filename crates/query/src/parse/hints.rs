@@ -5,8 +5,8 @@ use super::ast::Clause;
 use super::error::Span;
 use super::token::{FieldName, Value, Word};
 use crate::expr::Predicate;
-use crate::names::{NameUse, Written, edits};
-use crate::reserved::{Reserved, is_name_part, is_name_start};
+use crate::names::{NameUse, NameSyntax, edits};
+use crate::reserved::{ReservedField, is_name_part, is_name_start};
 use siltstone_core::Severity;
 
 /// `status:5*` does not match numbers, because only text has a prefix.
@@ -59,9 +59,9 @@ pub(super) fn of_word(word: &Word, span: Span, names: &mut Vec<NameUse>, hints: 
         }
         text => {
             if let Some(name) = name_before_sign(text) {
-                match Reserved::from_name(name) {
+                match ReservedField::from_name(name) {
                     Some(_) => format!("{name}{} is read as text: the field is written {name}:value", &text[name.len()..=name.len()]),
-                    None => return names.push(NameUse { name: name.to_owned(), written: Written::AsText, span }),
+                    None => return names.push(NameUse { name: name.to_owned(), written: NameSyntax::AsText, span }),
                 }
             } else {
                 return;

@@ -3,12 +3,12 @@
 //! Lexing is context-sensitive. After a field's operator, everything up to the next space or parenthesis is the value. Inside a field's group,
 //! words are values. Elsewhere, a word may start with a field name.
 
-use super::error::{Problem, Span, Unsupported};
+use super::error::{ParseProblem, Span, Unsupported};
 use super::scan::{Cursor, bare_word, quoted_text, quoted_word};
 use super::token::{Comparison, Edge, FieldName, RangeValue, Spanned, Token, Value};
-use crate::reserved::{Reserved, is_name_part, is_name_start};
+use crate::reserved::{ReservedField, is_name_part, is_name_start};
 
-type Failure = (Problem, Span);
+type Failure = (ParseProblem, Span);
 
 /// All tokens of a query.
 pub(super) fn lex(text: &str) -> Result<Vec<Spanned>, Failure> {
@@ -52,7 +52,7 @@ impl Lexer<'_> {
             '-' if self.is_negation() => {
                 self.cursor.next();
                 if self.field_of_group().is_some() && self.cursor.rest().starts_with(|next: char| next.is_ascii_digit()) {
-                    return Err((Problem::MinusInGroup, self.cursor.span_from(start)));
+                    return Err((ParseProblem::MinusInGroup, self.cursor.span_from(start)));
                 }
                 self.push(Token::Not("-"), start);
             }
@@ -70,7 +70,7 @@ impl Lexer<'_> {
             }
             '>' | '<' if self.is_loose_comparison() => {
                 self.cursor.next();
-                return Err((Problem::MissingField, self.cursor.span_from(start)));
+                return Err((ParseProblem::MissingField, self.cursor.span_from(start)));
             }
             _ => {
                 if let Some((name, comparison)) = self.bare_field()? {
@@ -109,9 +109,9 @@ impl Lexer<'_> {
             "NOT" => Token::Not("NOT"),
             raw => {
                 if raw.starts_with("!=") {
-                    word.refused = Some((Problem::Unsupported(Unsupported::NotEqual), Span { start, end: start + 2 }));
+                    word.refused = Some((ParseProblem::Unsupported(Unsupported::NotEqual), Span { start, end: start + 2 }));
                 } else if raw.strip_prefix('!').is_some_and(|negated| negated.starts_with(char::is_alphanumeric)) {
-                    word.refused = Some((Problem::Unsupported(Unsupported::Bang), Span { start, end: start + 1 }));
+                    word.refused = Some((ParseProblem::Unsupported(Unsupported::Bang), Span { start, end: start + 1 }));
                 }
                 Token::Value(Value::Word(word))
             }
@@ -140,7 +140,7 @@ impl Lexer<'_> {
     }
 
     fn field_in_group(&self, start: usize) -> Failure {
-        (Problem::FieldInGroup { field: self.field_of_group().unwrap_or_default().to_owned() }, self.cursor.span_from(start))
+        (ParseProblem::FieldInGroup { field: self.field_of_group().unwrap_or_default().to_owned() }, self.cursor.span_from(start))
     }
 
     /// A field's name and operator at the start of a bare word.
@@ -154,7 +154,7 @@ impl Lexer<'_> {
         let (name, after) = rest.split_at(length);
         if after.starts_with("!=") {
             let start = start + length;
-            return Err((Problem::Unsupported(Unsupported::NotEqual), Span { start, end: start + 2 }));
+            return Err((ParseProblem::Unsupported(Unsupported::NotEqual), Span { start, end: start + 2 }));
         }
         // `std::io`, `https://host`, `C:\dir`, `refused: no route` and `a->b` are text.
         let is_path = after.strip_prefix(':').is_some_and(|value| value.starts_with(':') || value.starts_with("//") || is_windows_path(value));
@@ -192,7 +192,7 @@ impl Lexer<'_> {
         let open = self.cursor.at;
         self.cursor.next();
         if comparison != Comparison::Match {
-            return Err((Problem::GroupAfterComparison, self.cursor.span_from(open)));
+            return Err((ParseProblem::GroupAfterComparison, self.cursor.span_from(open)));
         }
         self.groups.push(Some(field));
         self.push(Token::Open, open);
@@ -212,7 +212,7 @@ impl Lexer<'_> {
         };
         if self.cursor.at == start {
             let span = self.cursor.span_from(field_start);
-            return Err((Problem::MissingValue { field: self.cursor.text[span.start..span.end].to_owned() }, span));
+            return Err((ParseProblem::MissingValue { field: self.cursor.text[span.start..span.end].to_owned() }, span));
         }
         self.push(Token::Value(value), start);
         Ok(())
@@ -239,7 +239,7 @@ impl Lexer<'_> {
             _ => {
                 // The span covers everything up to the error.
                 self.cursor.next();
-                Err((Problem::BrokenRange, self.cursor.span_from(start)))
+                Err((ParseProblem::BrokenRange, self.cursor.span_from(start)))
             }
         }
     }
@@ -273,7 +273,7 @@ fn is_colon_of_text(after: &str) -> bool {
 
 /// Whether a name and the following text form a type such as `List<String>`. Attributes are compared with numbers, which do not start with a letter.
 fn is_type(name: &str, after: &str) -> bool {
-    Reserved::from_name(name).is_none() && after.strip_prefix(['<', '>']).is_some_and(|value| value.starts_with(char::is_alphabetic))
+    ReservedField::from_name(name).is_none() && after.strip_prefix(['<', '>']).is_some_and(|value| value.starts_with(char::is_alphabetic))
 }
 
 /// Whether the text after `C:` looks like a Windows path such as `C:\Users`.

@@ -1,19 +1,19 @@
 //! Lowers the syntax tree to an expression: words are analyzed, and fields and values are typed.
 
 use super::ast::{Ast, Clause};
-use super::error::{Problem, Span, Unsupported};
+use super::error::{ParseProblem, Span, Unsupported};
 use super::token::{Comparison, Edge, FieldName, RangeValue, Value, Word};
 use super::{Hint, ParseOptions, hints, near, time_range};
 use crate::expr::{Expr, Field, Literal, Number, Predicate, Text};
-use crate::names::{NameUse, Written, read_into};
-use crate::reserved::Reserved;
+use crate::names::{NameUse, NameSyntax, read_into};
+use crate::reserved::ReservedField;
 use crate::words::{text_of, tokens_of};
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{Severity, analyze};
 use std::cmp::Ordering;
 use std::ops::Bound;
 
-type Failure = (Problem, Span);
+type Failure = (ParseProblem, Span);
 
 /// The result of lowering: the filter, the semantic search text, the names used, and hints.
 pub(super) struct Lowered {
@@ -80,24 +80,24 @@ impl Lowerer<'_> {
         let Some(name) = clause.field.as_deref() else {
             return self.text(clause, false);
         };
-        let reserved = if name.is_quoted { None } else { Reserved::from_name(&name.text) };
+        let reserved = if name.is_quoted { None } else { ReservedField::from_name(&name.text) };
         match reserved {
-            Some(Reserved::Body) => self.text(clause, true),
-            Some(Reserved::Near) => Err((Problem::NearInside { place: "OR, NOT or a group" }, Span { start: name.span.start, end: clause.span.end })),
-            Some(Reserved::Pattern) => pattern(clause),
-            Some(Reserved::Deployment) => tag(clause, name).map(|predicate| Expr::Field(Field::Deployment, predicate)),
-            Some(Reserved::Pod) => tag(clause, name).map(|predicate| Expr::Field(Field::Pod, predicate)),
-            Some(Reserved::Container) => tag(clause, name).map(|predicate| Expr::Field(Field::Container, predicate)),
-            Some(Reserved::Namespace) => tag(clause, name).map(Expr::Namespace),
-            Some(Reserved::Severity) => severity(clause),
-            Some(Reserved::Timestamp) => time_range::time(clause, self.options.now_ns),
+            Some(ReservedField::Body) => self.text(clause, true),
+            Some(ReservedField::Near) => Err((ParseProblem::NearInside { place: "OR, NOT or a group" }, Span { start: name.span.start, end: clause.span.end })),
+            Some(ReservedField::Pattern) => pattern(clause),
+            Some(ReservedField::Deployment) => tag(clause, name).map(|predicate| Expr::Field(Field::Deployment, predicate)),
+            Some(ReservedField::Pod) => tag(clause, name).map(|predicate| Expr::Field(Field::Pod, predicate)),
+            Some(ReservedField::Container) => tag(clause, name).map(|predicate| Expr::Field(Field::Container, predicate)),
+            Some(ReservedField::Namespace) => tag(clause, name).map(Expr::Namespace),
+            Some(ReservedField::Severity) => severity(clause),
+            Some(ReservedField::Timestamp) => time_range::time(clause, self.options.now_ns),
             None => {
                 if let Some(expr) = self.read_or_left(clause, name) {
                     return Ok(expr);
                 }
                 let predicate = attribute(clause)?;
                 hints::of_predicate(name, &predicate, clause.span, &mut self.hints);
-                let written = if name.is_quoted { Written::Quoted } else { Written::Bare };
+                let written = if name.is_quoted { NameSyntax::Quoted } else { NameSyntax::Bare };
                 self.names.push(NameUse { name: name.text.clone(), written, span: Span { start: name.span.start, end: clause.span.end } });
                 Ok(Expr::Field(Field::Attribute(name.text.clone()), predicate))
             }
@@ -111,8 +111,8 @@ impl Lowerer<'_> {
             _ => return None,
         };
         let read = match read_into(&name.text)? {
-            Reserved::Severity if Severity::range_of_name(&word.text).is_some() => severity(clause).ok()?,
-            Reserved::Body if clause.comparison == Comparison::Match => self.text(clause, true).ok()?,
+            ReservedField::Severity if Severity::range_of_name(&word.text).is_some() => severity(clause).ok()?,
+            ReservedField::Body if clause.comparison == Comparison::Match => self.text(clause, true).ok()?,
             _ => return None,
         };
         // Attributes support ordering only for numbers.
@@ -126,7 +126,7 @@ impl Lowerer<'_> {
     fn text(&mut self, clause: &Clause, is_named: bool) -> Result<Expr, Failure> {
         let word = match &clause.value {
             Value::Word(word) if clause.comparison == Comparison::Match => word,
-            _ => return Err((Problem::RangeOverText { field: "body".to_owned() }, clause.span)),
+            _ => return Err((ParseProblem::RangeOverText { field: "body".to_owned() }, clause.span)),
         };
         if word.text.is_empty() && word.is_prefix && !word.is_quoted {
             return Ok(Expr::All);
@@ -135,7 +135,7 @@ impl Lowerer<'_> {
             hints::of_word(word, clause.span, &mut self.names, &mut self.hints);
         }
         if !word.is_prefix {
-            let text = text_of(&word.text).ok_or((Problem::NoToken { is_quoted: word.is_quoted }, clause.span))?;
+            let text = text_of(&word.text).ok_or((ParseProblem::NoToken { is_quoted: word.is_quoted }, clause.span))?;
             return Ok(match message_of_object(word).filter(|message| *message != text) {
                 Some(message) => Expr::Or(vec![Expr::Text(text), Expr::Text(message)]),
                 None => Expr::Text(text),
@@ -143,7 +143,7 @@ impl Lowerer<'_> {
         }
         let mut tokens = tokens_of(&word.text);
         if !word.text.ends_with(analyze::continues_word) {
-            return Err((Problem::PrefixOfNothing { word: word.text.clone() }, clause.span));
+            return Err((ParseProblem::PrefixOfNothing { word: word.text.clone() }, clause.span));
         }
         match tokens.pop() {
             Some(only) if tokens.is_empty() => Ok(Expr::Text(Text::Prefix(only))),
@@ -152,10 +152,10 @@ impl Lowerer<'_> {
                 tokens.push(last);
                 Ok(Expr::Text(Text::Phrase(tokens)))
             }
-            Some(_) if word.is_quoted => Err((Problem::Unsupported(Unsupported::PhrasePrefix), clause.span)),
+            Some(_) if word.is_quoted => Err((ParseProblem::Unsupported(Unsupported::PhrasePrefix), clause.span)),
             last => {
                 tokens.extend(last);
-                Err((Problem::PrefixOfPhrase { count: tokens.len(), parts: tokens }, clause.span))
+                Err((ParseProblem::PrefixOfPhrase { count: tokens.len(), parts: tokens }, clause.span))
             }
         }
     }
@@ -164,12 +164,12 @@ impl Lowerer<'_> {
 fn pattern(clause: &Clause) -> Result<Expr, Failure> {
     let word = match &clause.value {
         Value::Word(word) if clause.comparison == Comparison::Match => word_text(word),
-        _ => return Err((Problem::RangeOverText { field: "pattern".to_owned() }, clause.span)),
+        _ => return Err((ParseProblem::RangeOverText { field: "pattern".to_owned() }, clause.span)),
     };
     let is_whole = word.len() == 32 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
     match u128::from_str_radix(&word, 16) {
         Ok(hash) if is_whole => Ok(Expr::Patterns([PatternHash(hash)].into())),
-        _ => Err((Problem::NotAPattern { word }, clause.span)),
+        _ => Err((ParseProblem::NotAPattern { word }, clause.span)),
     }
 }
 
@@ -204,11 +204,11 @@ fn tag(clause: &Clause, name: &FieldName) -> Result<Predicate, Failure> {
     match &clause.value {
         Value::Word(word) if clause.comparison == Comparison::Match => {
             if word.text.is_empty() && word.is_quoted {
-                return Err((Problem::EmptyTag { field: name.text.clone() }, clause.span));
+                return Err((ParseProblem::EmptyTag { field: name.text.clone() }, clause.span));
             }
             Ok(equality(word))
         }
-        _ => Err((Problem::RangeOverText { field: name.text.clone() }, clause.span)),
+        _ => Err((ParseProblem::RangeOverText { field: name.text.clone() }, clause.span)),
     }
 }
 
@@ -231,8 +231,8 @@ fn attribute(clause: &Clause) -> Result<Predicate, Failure> {
         _ => Ordering::Less,
     };
     match (order, &lower, &upper) {
-        (Ordering::Greater, ..) => Err((Problem::SwappedRange, clause.span)),
-        (Ordering::Equal, Bound::Excluded(_), _) | (Ordering::Equal, _, Bound::Excluded(_)) => Err((Problem::EmptyRange, clause.span)),
+        (Ordering::Greater, ..) => Err((ParseProblem::SwappedRange, clause.span)),
+        (Ordering::Equal, Bound::Excluded(_), _) | (Ordering::Equal, _, Bound::Excluded(_)) => Err((ParseProblem::EmptyRange, clause.span)),
         _ => Ok(Predicate::Range(lower, upper)),
     }
 }
@@ -243,7 +243,7 @@ fn word_text(word: &Word) -> String {
 }
 
 fn number(text: &str, span: Span) -> Result<Number, Failure> {
-    Number::from_text(text).ok_or_else(|| (Problem::NotANumber { word: text.to_owned() }, span))
+    Number::from_text(text).ok_or_else(|| (ParseProblem::NotANumber { word: text.to_owned() }, span))
 }
 
 fn number_edge(edge: &Edge) -> Result<Bound<Number>, Failure> {
@@ -258,7 +258,7 @@ fn severity(clause: &Clause) -> Result<Expr, Failure> {
     let least = Severity::TRACE.number();
     let (first, last) = match (&clause.value, clause.comparison) {
         (Value::Word(word), Comparison::Match) if word.is_prefix && word.text.is_empty() => (least, Severity::MAX),
-        (Value::Word(word), Comparison::Match) if word.is_prefix => return Err((Problem::Unsupported(Unsupported::TypedPrefix), clause.span)),
+        (Value::Word(word), Comparison::Match) if word.is_prefix => return Err((ParseProblem::Unsupported(Unsupported::TypedPrefix), clause.span)),
         (Value::Word(word), comparison) => {
             let (first, last) = severity_range(&word_text(word), clause.span)?;
             match comparison {
@@ -282,7 +282,7 @@ fn severity(clause: &Clause) -> Result<Expr, Failure> {
                 None => Severity::MAX,
                 Some(text) => {
                     let (first, last) = severity_range(text, upper.span)?;
-                    if upper.is_included { last } else { first.checked_sub(1).ok_or((Problem::NoSeverity, clause.span))? }
+                    if upper.is_included { last } else { first.checked_sub(1).ok_or((ParseProblem::NoSeverity, clause.span))? }
                 }
             };
             (first, last)
@@ -291,7 +291,7 @@ fn severity(clause: &Clause) -> Result<Expr, Failure> {
     let is_exact = matches!((&clause.value, clause.comparison), (Value::Word(_), Comparison::Match));
     let first = if is_exact { first } else { first.max(least) };
     if first > last {
-        return Err((Problem::NoSeverity, clause.span));
+        return Err((ParseProblem::NoSeverity, clause.span));
     }
     Ok(Expr::Severity(Severity::from_number(first), Severity::from_number(last)))
 }
@@ -303,6 +303,6 @@ fn severity_range(word: &str, span: Span) -> Result<(u8, u8), Failure> {
     }
     match word.parse() {
         Ok(number) if number <= Severity::MAX => Ok((number, number)),
-        _ => Err((Problem::UnknownSeverity { word: word.to_owned(), suggestion: hints::similar_severity(word) }, span)),
+        _ => Err((ParseProblem::UnknownSeverity { word: word.to_owned(), suggestion: hints::similar_severity(word) }, span)),
     }
 }

@@ -14,7 +14,7 @@ mod scan;
 mod time_range;
 mod token;
 
-pub use error::{ParseError, Problem, Span};
+pub use error::{ParseError, ParseProblem, Span};
 
 use crate::expr::Expr;
 use crate::names::NameUse;
@@ -63,9 +63,9 @@ pub struct Hint {
 /// # Errors
 /// Returns a [`ParseError`] with the position and a suggested fix. Never panics on any input.
 pub fn parse(text: &str, options: &ParseOptions) -> Result<Query, ParseError> {
-    let failed = |(problem, span): (Problem, Span)| ParseError::new(text, problem, span);
+    let failed = |(problem, span): (ParseProblem, Span)| ParseError::new(text, problem, span);
     if text.len() > TEXT_BYTES_MAX {
-        return Err(failed((Problem::TooLong { bytes: text.len() }, Span { start: 0, end: 0 })));
+        return Err(failed((ParseProblem::TooLong { bytes: text.len() }, Span { start: 0, end: 0 })));
     }
     let read = |text: &str| lower::lower(parser::parse_tokens(lexer::lex(text)?, text.len())?, options);
     let pasted = container::prefix_of(text).and_then(|(length, prefix)| {

@@ -1,11 +1,11 @@
 //! Extracts `near:` from a query. It ranks without filtering, so it applies to the whole query regardless of its position.
 
 use super::ast::{Ast, Clause};
-use super::error::{Problem, Span};
+use super::error::{ParseProblem, Span};
 use super::token::{Comparison, Value};
-use crate::reserved::Reserved;
+use crate::reserved::ReservedField;
 
-type Failure = (Problem, Span);
+type Failure = (ParseProblem, Span);
 
 /// Returns the tree without `near:` (`None` if nothing else remains) and the `near:` text. A nested `near:` is left in place and rejected later.
 pub(super) fn take(tree: Ast) -> Result<(Option<Ast>, Option<String>), Failure> {
@@ -17,7 +17,7 @@ pub(super) fn take(tree: Ast) -> Result<(Option<Ast>, Option<String>), Failure> 
                 match part {
                     Ast::Clause(clause) if is_near(&clause) => {
                         if near.is_some() {
-                            return Err((Problem::NearTwice, clause.span));
+                            return Err((ParseProblem::NearTwice, clause.span));
                         }
                         near = Some(text_of(&clause)?);
                     }
@@ -36,19 +36,19 @@ pub(super) fn take(tree: Ast) -> Result<(Option<Ast>, Option<String>), Failure> 
 }
 
 fn is_near(clause: &Clause) -> bool {
-    clause.field.as_deref().is_some_and(|name| !name.is_quoted && Reserved::from_name(&name.text) == Some(Reserved::Near))
+    clause.field.as_deref().is_some_and(|name| !name.is_quoted && ReservedField::from_name(&name.text) == Some(ReservedField::Near))
 }
 
 fn text_of(clause: &Clause) -> Result<String, Failure> {
     let Value::Word(word) = &clause.value else {
-        return Err((Problem::RangeOverText { field: "near".to_owned() }, clause.span));
+        return Err((ParseProblem::RangeOverText { field: "near".to_owned() }, clause.span));
     };
     if let Some(refused) = &word.refused {
         return Err(refused.clone());
     }
     match clause.comparison {
         Comparison::Match if word.text.chars().any(char::is_alphanumeric) => Ok(word.text.clone()),
-        Comparison::Match => Err((Problem::NearNothing, clause.span)),
-        _ => Err((Problem::RangeOverText { field: "near".to_owned() }, clause.span)),
+        Comparison::Match => Err((ParseProblem::NearNothing, clause.span)),
+        _ => Err((ParseProblem::RangeOverText { field: "near".to_owned() }, clause.span)),
     }
 }

@@ -320,13 +320,13 @@ fn broken_structure_is_marked() {
 fn depth_and_length_are_bounded() {
     let nested = |depth: usize| format!("{}a{}", "(".repeat(depth), ")".repeat(depth));
     assert_eq!(expr(&nested(DEPTH_MAX)), term("a"));
-    assert_eq!(error(&nested(1_000)).problem(), &Problem::TooDeep);
-    assert_eq!(error(&nested(30_000)).problem(), &Problem::TooDeep);
-    assert_eq!(error(&format!("{}a", "NOT ".repeat(1_000))).problem(), &Problem::TooDeep);
-    assert_eq!(error(&"(".repeat(60_000)).problem(), &Problem::TooDeep);
+    assert_eq!(error(&nested(1_000)).problem(), &ParseProblem::TooDeep);
+    assert_eq!(error(&nested(30_000)).problem(), &ParseProblem::TooDeep);
+    assert_eq!(error(&format!("{}a", "NOT ".repeat(1_000))).problem(), &ParseProblem::TooDeep);
+    assert_eq!(error(&"(".repeat(60_000)).problem(), &ParseProblem::TooDeep);
     let long = "a ".repeat(TEXT_BYTES_MAX / 2);
     assert!(matches!(expr(&long), Expr::And(parts) if parts.len() == TEXT_BYTES_MAX / 2));
-    assert_eq!(error(&format!("{long}a")).problem(), &Problem::TooLong { bytes: TEXT_BYTES_MAX + 1 });
+    assert_eq!(error(&format!("{long}a")).problem(), &ParseProblem::TooLong { bytes: TEXT_BYTES_MAX + 1 });
 }
 
 #[test]

@@ -2,25 +2,25 @@
 
 use super::DEPTH_MAX;
 use super::ast::{Ast, Clause};
-use super::error::{Problem, Span};
+use super::error::{ParseProblem, Span};
 use super::token::{Comparison, FieldName, Spanned, Token};
 use std::iter::Peekable;
 use std::rc::Rc;
 use std::vec::IntoIter;
 
-type Failure = (Problem, Span);
+type Failure = (ParseProblem, Span);
 
 /// The tree of a whole query of `text_length` bytes.
 pub(super) fn parse_tokens(tokens: Vec<Spanned>, text_length: usize) -> Result<Ast, Failure> {
     if tokens.is_empty() {
-        return Err((Problem::Empty, Span { start: 0, end: text_length }));
+        return Err((ParseProblem::Empty, Span { start: 0, end: text_length }));
     }
     let mut parser = Parser { tokens: tokens.into_iter().peekable(), field: None, depth: 0 };
     let tree = parser.any()?;
     match parser.tokens.next() {
         None => Ok(tree),
         // `any` stops early only at a closing parenthesis.
-        Some(Spanned { span, .. }) => Err((Problem::StrayClose, span)),
+        Some(Spanned { span, .. }) => Err((ParseProblem::StrayClose, span)),
     }
 }
 
@@ -58,20 +58,20 @@ impl Parser {
     }
 
     fn part(&mut self, after: Option<(&'static str, Span)>) -> Result<Ast, Failure> {
-        let nothing_right = |operator, span| Err((Problem::NothingRight { operator }, span));
+        let nothing_right = |operator, span| Err((ParseProblem::NothingRight { operator }, span));
         let Some(Spanned { token, span }) = self.tokens.next() else {
             return match after {
                 Some((operator, span)) => nothing_right(operator, span),
                 // Unreachable without an operator for a non-empty query or an open group.
-                None => Err((Problem::Empty, Span { start: 0, end: 0 })),
+                None => Err((ParseProblem::Empty, Span { start: 0, end: 0 })),
             };
         };
         match token {
-            Token::And => Err((Problem::NothingLeft { operator: "AND" }, span)),
-            Token::Or => Err((Problem::NothingLeft { operator: "OR" }, span)),
+            Token::And => Err((ParseProblem::NothingLeft { operator: "AND" }, span)),
+            Token::Or => Err((ParseProblem::NothingLeft { operator: "OR" }, span)),
             Token::Close => match after {
                 Some((operator, span)) => nothing_right(operator, span),
-                None => Err((Problem::StrayClose, span)),
+                None => Err((ParseProblem::StrayClose, span)),
             },
             Token::Not(operator) => {
                 self.descend(span)?;
@@ -99,7 +99,7 @@ impl Parser {
     fn compared(&mut self, field: Option<Rc<FieldName>>, comparison: Comparison, operator: Span) -> Result<Ast, Failure> {
         match self.tokens.next() {
             Some(Spanned { token: Token::Value(value), span }) => Ok(Ast::Clause(Clause { field, comparison, value, span })),
-            _ => Err((Problem::MissingValue { field: field.map_or_else(String::new, |field| field.text.clone()) }, operator)),
+            _ => Err((ParseProblem::MissingValue { field: field.map_or_else(String::new, |field| field.text.clone()) }, operator)),
         }
     }
 
@@ -107,19 +107,19 @@ impl Parser {
     fn group(&mut self, open: Span) -> Result<Ast, Failure> {
         self.descend(open)?;
         match self.tokens.peek() {
-            None => return Err((Problem::OpenGroup, open)),
-            Some(Spanned { token: Token::Close, span }) => return Err((Problem::EmptyGroup, Span { start: open.start, end: span.end })),
+            None => return Err((ParseProblem::OpenGroup, open)),
+            Some(Spanned { token: Token::Close, span }) => return Err((ParseProblem::EmptyGroup, Span { start: open.start, end: span.end })),
             Some(_) => {}
         }
         let inner = self.any()?;
         self.depth -= 1;
         // `any` stops at a closing parenthesis or at the end.
-        self.tokens.next().map(|_| inner).ok_or((Problem::OpenGroup, open))
+        self.tokens.next().map(|_| inner).ok_or((ParseProblem::OpenGroup, open))
     }
 
     fn descend(&mut self, span: Span) -> Result<(), Failure> {
         self.depth += 1;
-        if self.depth > DEPTH_MAX { Err((Problem::TooDeep, span)) } else { Ok(()) }
+        if self.depth > DEPTH_MAX { Err((ParseProblem::TooDeep, span)) } else { Ok(()) }
     }
 }
 

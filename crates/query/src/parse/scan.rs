@@ -4,7 +4,7 @@
 //! escapes any character that is not a letter or digit. Syntax that commonly appears inside the words of log lines is treated as text: `main()`,
 //! `/search?q=1`, and whole JSON objects.
 
-use super::error::{Problem, Span, Unsupported};
+use super::error::{ParseProblem, Span, Unsupported};
 use super::token::Word;
 
 /// A position in the query.
@@ -63,14 +63,14 @@ impl<'a> Cursor<'a> {
 }
 
 /// Scans the quoted text that starts here.
-pub(super) fn quoted_text(cursor: &mut Cursor<'_>) -> Result<String, (Problem, Span)> {
+pub(super) fn quoted_text(cursor: &mut Cursor<'_>) -> Result<String, (ParseProblem, Span)> {
     let start = cursor.at;
     cursor.next();
     let opening = cursor.span_from(start);
     let mut text = String::new();
     loop {
         match cursor.next() {
-            None => return Err((Problem::OpenQuote, opening)),
+            None => return Err((ParseProblem::OpenQuote, opening)),
             Some('"') => return Ok(text),
             Some('\\') if matches!(cursor.peek(), Some('"' | '\\')) => text.extend(cursor.next()),
             Some(character) => text.push(character),
@@ -92,7 +92,7 @@ pub(super) fn quoted_word(text: String, cursor: &mut Cursor<'_>) -> Word {
         while cursor.peek().is_some_and(|character| !is_end(character, false)) {
             cursor.next();
         }
-        (Problem::Unsupported(what), cursor.span_from(start))
+        (ParseProblem::Unsupported(what), cursor.span_from(start))
     });
     Word { text, is_quoted: true, is_prefix, refused }
 }
@@ -103,7 +103,7 @@ fn is_end(character: char, is_in_range: bool) -> bool {
 }
 
 /// Scans the bare word that starts here, which may be empty.
-pub(super) fn bare_word(cursor: &mut Cursor<'_>, is_in_range: bool) -> Result<Word, (Problem, Span)> {
+pub(super) fn bare_word(cursor: &mut Cursor<'_>, is_in_range: bool) -> Result<Word, (ParseProblem, Span)> {
     let start = cursor.at;
     let mut text = String::new();
     // The positions of wildcards, in the query and in `text`.
@@ -189,8 +189,8 @@ fn object_length(text: &str) -> Option<usize> {
 const REGEX: [char; 13] = ['.', '*', '+', '?', '|', '^', '$', '\\', '[', ']', '{', '}', '('];
 
 /// Detects unsupported syntax from other query languages. `raw` is the word as written, and `tail` is its part after any escaped characters.
-fn refuse(raw: &str, tail: &str, wildcard: Option<Span>, word: Span) -> Option<(Problem, Span)> {
-    let refused = |what, span| Some((Problem::Unsupported(what), span));
+fn refuse(raw: &str, tail: &str, wildcard: Option<Span>, word: Span) -> Option<(ParseProblem, Span)> {
+    let refused = |what, span| Some((ParseProblem::Unsupported(what), span));
     if raw.len() > 2 && raw.starts_with('/') && raw.ends_with('/') && !raw.ends_with("\\/") && raw.contains(REGEX) {
         return refused(Unsupported::Regex, word);
     }

@@ -1,6 +1,6 @@
 //! The tokens that the lexer produces.
 
-use super::error::{Problem, Span};
+use super::error::{ParseProblem, Span};
 
 /// A token and its position.
 #[derive(Clone, Debug)]
@@ -64,7 +64,7 @@ pub(crate) struct Word {
     /// A `*` follows directly.
     pub(crate) is_prefix: bool,
     /// Unsupported syntax in the word. The error is deferred until the word's context is known.
-    pub(crate) refused: Option<(Problem, Span)>,
+    pub(crate) refused: Option<(ParseProblem, Span)>,
 }
 
 /// `[1 TO 5]`, `{1 TO 5}`, or a mix of both brackets.

@@ -2,7 +2,7 @@
 //!
 //! Each operation has its own breaker, because a policy may allow reads but deny deletes.
 
-use crate::error::{Fault, Operation};
+use crate::error::{StoreFault, StoreOperation};
 use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -12,9 +12,9 @@ const DENIALS_MAX: u32 = 3;
 
 /// The breakers of all operations. While closed, requests pass. While open, they fail immediately with the store's last error, except for one
 /// probe per pause that checks whether access was restored.
-pub(super) struct Breaker {
+pub(super) struct AccessBreaker {
     pause: Duration,
-    states: Mutex<[State; Operation::ALL.len()]>,
+    states: Mutex<[State; StoreOperation::ALL.len()]>,
 }
 
 #[derive(Default)]
@@ -26,17 +26,17 @@ struct State {
 }
 
 struct Open {
-    denied: Fault,
+    denied: StoreFault,
     next_try: Instant,
 }
 
-impl Breaker {
+impl AccessBreaker {
     pub(super) fn new(pause: Duration) -> Self {
         Self { pause, states: Mutex::default() }
     }
 
     /// Whether a request may be sent.
-    pub(super) fn check(&self, operation: Operation) -> Result<(), Fault> {
+    pub(super) fn check(&self, operation: StoreOperation) -> Result<(), StoreFault> {
         let now = Instant::now();
         match &mut self.states.lock()[operation as usize].open {
             Some(open) if now < open.next_try => Err(open.denied.clone()),
@@ -49,22 +49,22 @@ impl Breaker {
     }
 
     /// Records the outcome of a request. Returns the state change, if any.
-    pub(super) fn learn(&self, operation: Operation, outcome: Result<(), &Fault>) -> Option<Change> {
+    pub(super) fn learn(&self, operation: StoreOperation, outcome: Result<(), &StoreFault>) -> Option<BreakerTransition> {
         let state = &mut self.states.lock()[operation as usize];
         match outcome {
-            Err(denied @ Fault::AccessDenied { .. }) => {
+            Err(denied @ StoreFault::AccessDenied { .. }) => {
                 state.denials = state.denials.saturating_add(1);
                 if state.denials < DENIALS_MAX {
                     return None;
                 }
-                let opened = state.open.is_none().then_some(Change::Opened);
+                let opened = state.open.is_none().then_some(BreakerTransition::Opened);
                 state.open = Some(Open { denied: denied.clone(), next_try: Instant::now() + self.pause });
                 opened
             }
             // The store evaluated the request, so access was granted.
-            Ok(()) | Err(Fault::NotFound | Fault::AlreadyExists | Fault::RangeBeyondEnd { .. }) => {
+            Ok(()) | Err(StoreFault::NotFound | StoreFault::AlreadyExists | StoreFault::RangeBeyondEnd { .. }) => {
                 state.denials = 0;
-                state.open.take().map(|_| Change::Closed)
+                state.open.take().map(|_| BreakerTransition::Closed)
             }
             // Other errors carry no information about access.
             Err(_) => None,
@@ -74,7 +74,7 @@ impl Breaker {
 
 /// A breaker state change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Change {
+pub(super) enum BreakerTransition {
     Opened,
     Closed,
 }

@@ -1,6 +1,6 @@
 //! Counts object store requests, which are billed individually.
 
-use crate::error::{Operation, StoreError};
+use crate::error::{StoreOperation, StoreError};
 use crate::key::ObjectKey;
 use crate::object_store::{ListPage, ObjectStore};
 use async_trait::async_trait;
@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// Request counts for all operations, shared between a store and its metrics readers.
 #[derive(Debug, Default)]
 pub struct StoreMetrics {
-    operations: [Counters; Operation::ALL.len()],
+    operations: [Counters; StoreOperation::ALL.len()],
 }
 
 #[derive(Debug, Default)]
@@ -36,7 +36,7 @@ pub struct OperationCounts {
 impl StoreMetrics {
     /// The counts of one operation.
     #[must_use]
-    pub fn of(&self, operation: Operation) -> OperationCounts {
+    pub fn of(&self, operation: StoreOperation) -> OperationCounts {
         let counters = &self.operations[operation as usize];
         OperationCounts {
             requests: counters.requests.load(Ordering::Relaxed),
@@ -45,7 +45,7 @@ impl StoreMetrics {
         }
     }
 
-    fn count<T>(&self, operation: Operation, result: &Result<T, StoreError>, bytes: impl FnOnce(&T) -> u64) {
+    fn count<T>(&self, operation: StoreOperation, result: &Result<T, StoreError>, bytes: impl FnOnce(&T) -> u64) {
         let counters = &self.operations[operation as usize];
         counters.requests.fetch_add(1, Ordering::Relaxed);
         match result {
@@ -74,44 +74,44 @@ impl ObjectStore for CountingStore {
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
         let size = bytes.len() as u64;
         let result = self.inner.put(key, bytes).await;
-        self.metrics.count(Operation::Put, &result, |()| size);
+        self.metrics.count(StoreOperation::Put, &result, |()| size);
         result
     }
 
     async fn put_if_absent(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
         let size = bytes.len() as u64;
         let result = self.inner.put_if_absent(key, bytes).await;
-        self.metrics.count(Operation::PutIfAbsent, &result, |()| size);
+        self.metrics.count(StoreOperation::PutIfAbsent, &result, |()| size);
         result
     }
 
     async fn get(&self, key: &ObjectKey) -> Result<Bytes, StoreError> {
         let result = self.inner.get(key).await;
-        self.metrics.count(Operation::Get, &result, |bytes| bytes.len() as u64);
+        self.metrics.count(StoreOperation::Get, &result, |bytes| bytes.len() as u64);
         result
     }
 
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
         let result = self.inner.get_range(key, range).await;
-        self.metrics.count(Operation::GetRange, &result, |bytes| bytes.len() as u64);
+        self.metrics.count(StoreOperation::GetRange, &result, |bytes| bytes.len() as u64);
         result
     }
 
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
         let result = self.inner.head(key).await;
-        self.metrics.count(Operation::Head, &result, |_| 0);
+        self.metrics.count(StoreOperation::Head, &result, |_| 0);
         result
     }
 
     async fn list(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, StoreError> {
         let result = self.inner.list(prefix, after).await;
-        self.metrics.count(Operation::List, &result, |_| 0);
+        self.metrics.count(StoreOperation::List, &result, |_| 0);
         result
     }
 
     async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
         let result = self.inner.delete(key).await;
-        self.metrics.count(Operation::Delete, &result, |()| 0);
+        self.metrics.count(StoreOperation::Delete, &result, |()| 0);
         result
     }
 
@@ -138,11 +138,11 @@ mod tests {
         store.head(&here).await.unwrap();
         store.list("", None).await.unwrap();
         store.delete(&here).await.unwrap();
-        assert_eq!(metrics.of(Operation::Put), OperationCounts { requests: 1, failures: 0, bytes: 5 });
-        assert_eq!(metrics.of(Operation::PutIfAbsent), OperationCounts { requests: 1, failures: 1, bytes: 0 });
-        assert_eq!(metrics.of(Operation::Get), OperationCounts { requests: 2, failures: 1, bytes: 5 });
-        assert_eq!(metrics.of(Operation::GetRange), OperationCounts { requests: 1, failures: 0, bytes: 2 });
-        for operation in [Operation::Head, Operation::List, Operation::Delete] {
+        assert_eq!(metrics.of(StoreOperation::Put), OperationCounts { requests: 1, failures: 0, bytes: 5 });
+        assert_eq!(metrics.of(StoreOperation::PutIfAbsent), OperationCounts { requests: 1, failures: 1, bytes: 0 });
+        assert_eq!(metrics.of(StoreOperation::Get), OperationCounts { requests: 2, failures: 1, bytes: 5 });
+        assert_eq!(metrics.of(StoreOperation::GetRange), OperationCounts { requests: 1, failures: 0, bytes: 2 });
+        for operation in [StoreOperation::Head, StoreOperation::List, StoreOperation::Delete] {
             assert_eq!(metrics.of(operation), OperationCounts { requests: 1, failures: 0, bytes: 0 }, "{operation}");
         }
     }

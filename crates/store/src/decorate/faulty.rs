@@ -1,6 +1,6 @@
 //! Fault injection for tests: a store that fails, is slow, or returns corrupt data.
 
-use crate::error::{Fault, Operation, StoreError};
+use crate::error::{StoreFault, StoreOperation, StoreError};
 use crate::key::ObjectKey;
 use crate::object_store::{ListPage, ObjectStore};
 use async_trait::async_trait;
@@ -13,20 +13,20 @@ use std::time::Duration;
 /// A fault to inject and the operations it applies to.
 #[derive(Clone, Debug)]
 pub struct FaultRule {
-    operation: Option<Operation>,
+    operation: Option<StoreOperation>,
     key_part: Option<String>,
     skip: u64,
     times: u64,
-    effect: Effect,
+    effect: FaultEffect,
 }
 
 /// The effect of an injected fault.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Effect {
+pub enum FaultEffect {
     /// The operation does nothing and fails.
-    Fail(Fault),
+    Fail(StoreFault),
     /// The operation takes effect, and is reported as failed.
-    FailAfter(Fault),
+    FailAfter(StoreFault),
     /// The operation takes this much longer.
     Delay(Duration),
     /// Flips one bit of the data read. The index counts from the first byte's lowest bit, modulo the number of bits.
@@ -38,13 +38,13 @@ pub enum Effect {
 impl FaultRule {
     /// A rule that applies the effect to every operation, unless narrowed.
     #[must_use]
-    pub const fn new(effect: Effect) -> Self {
+    pub const fn new(effect: FaultEffect) -> Self {
         Self { operation: None, key_part: None, skip: 0, times: u64::MAX, effect }
     }
 
     /// Only on this operation.
     #[must_use]
-    pub const fn on(mut self, operation: Operation) -> Self {
+    pub const fn on(mut self, operation: StoreOperation) -> Self {
         self.operation = Some(operation);
         self
     }
@@ -72,7 +72,7 @@ impl FaultRule {
     }
 
     /// Whether the rule fires for this operation. Counts the operation if it matches.
-    fn strikes(&mut self, operation: Operation, key: &str) -> bool {
+    fn strikes(&mut self, operation: StoreOperation, key: &str) -> bool {
         let matches = self.operation.is_none_or(|wanted| wanted == operation) && self.key_part.as_ref().is_none_or(|part| key.contains(part));
         if !matches || self.times == 0 {
             return false;
@@ -110,46 +110,46 @@ impl FaultyStore {
     }
 
     /// The effects of the rules that fire for this operation.
-    fn effects(&self, operation: Operation, key: &str) -> Vec<Effect> {
+    fn effects(&self, operation: StoreOperation, key: &str) -> Vec<FaultEffect> {
         let mut rules = self.rules.lock();
         rules.iter_mut().filter_map(|rule| rule.strikes(operation, key).then(|| rule.effect.clone())).collect()
     }
 
-    async fn run<T, W>(&self, operation: Operation, key: &str, work: W) -> Result<(T, Vec<Effect>), StoreError>
+    async fn run<T, W>(&self, operation: StoreOperation, key: &str, work: W) -> Result<(T, Vec<FaultEffect>), StoreError>
     where
         T: Send,
         W: Future<Output = Result<T, StoreError>> + Send,
     {
         let effects = self.effects(operation, key);
-        let error = |fault: &Fault| Err(StoreError { operation, key: key.to_owned(), fault: fault.clone() });
+        let error = |fault: &StoreFault| Err(StoreError { operation, key: key.to_owned(), fault: fault.clone() });
         for effect in &effects {
             match effect {
-                Effect::Delay(delay) => tokio::time::sleep(*delay).await,
-                Effect::Fail(fault) => return error(fault),
-                Effect::FailAfter(_) | Effect::FlipBit(_) | Effect::Cut(_) => {}
+                FaultEffect::Delay(delay) => tokio::time::sleep(*delay).await,
+                FaultEffect::Fail(fault) => return error(fault),
+                FaultEffect::FailAfter(_) | FaultEffect::FlipBit(_) | FaultEffect::Cut(_) => {}
             }
         }
         let result = work.await;
-        match effects.iter().find_map(|effect| if let Effect::FailAfter(fault) = effect { Some(fault) } else { None }) {
+        match effects.iter().find_map(|effect| if let FaultEffect::FailAfter(fault) = effect { Some(fault) } else { None }) {
             Some(fault) => error(fault),
             None => Ok((result?, effects)),
         }
     }
 
-    async fn read<W>(&self, operation: Operation, key: &ObjectKey, work: W) -> Result<Bytes, StoreError>
+    async fn read<W>(&self, operation: StoreOperation, key: &ObjectKey, work: W) -> Result<Bytes, StoreError>
     where
         W: Future<Output = Result<Bytes, StoreError>> + Send,
     {
         let (mut bytes, effects) = self.run(operation, key.as_str(), work).await?;
         for effect in effects {
             match effect {
-                Effect::FlipBit(bit) if !bytes.is_empty() => {
+                FaultEffect::FlipBit(bit) if !bytes.is_empty() => {
                     let mut damaged = bytes.to_vec();
                     let bit = bit % (8 * damaged.len() as u64);
                     damaged[(bit / 8) as usize] ^= 1 << (bit % 8);
                     bytes = damaged.into();
                 }
-                Effect::Cut(len) => bytes.truncate(len),
+                FaultEffect::Cut(len) => bytes.truncate(len),
                 _ => {}
             }
         }
@@ -160,31 +160,31 @@ impl FaultyStore {
 #[async_trait]
 impl ObjectStore for FaultyStore {
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
-        self.run(Operation::Put, key.as_str(), self.inner.put(key, bytes)).await.map(|_| ())
+        self.run(StoreOperation::Put, key.as_str(), self.inner.put(key, bytes)).await.map(|_| ())
     }
 
     async fn put_if_absent(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
-        self.run(Operation::PutIfAbsent, key.as_str(), self.inner.put_if_absent(key, bytes)).await.map(|_| ())
+        self.run(StoreOperation::PutIfAbsent, key.as_str(), self.inner.put_if_absent(key, bytes)).await.map(|_| ())
     }
 
     async fn get(&self, key: &ObjectKey) -> Result<Bytes, StoreError> {
-        self.read(Operation::Get, key, self.inner.get(key)).await
+        self.read(StoreOperation::Get, key, self.inner.get(key)).await
     }
 
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
-        self.read(Operation::GetRange, key, self.inner.get_range(key, range)).await
+        self.read(StoreOperation::GetRange, key, self.inner.get_range(key, range)).await
     }
 
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
-        self.run(Operation::Head, key.as_str(), self.inner.head(key)).await.map(|(size, _)| size)
+        self.run(StoreOperation::Head, key.as_str(), self.inner.head(key)).await.map(|(size, _)| size)
     }
 
     async fn list(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, StoreError> {
-        self.run(Operation::List, prefix, self.inner.list(prefix, after)).await.map(|(page, _)| page)
+        self.run(StoreOperation::List, prefix, self.inner.list(prefix, after)).await.map(|(page, _)| page)
     }
 
     async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
-        self.run(Operation::Delete, key.as_str(), self.inner.delete(key)).await.map(|_| ())
+        self.run(StoreOperation::Delete, key.as_str(), self.inner.delete(key)).await.map(|_| ())
     }
 
     fn place(&self) -> String {
@@ -209,8 +209,8 @@ mod tests {
     #[tokio::test]
     async fn a_rule_strikes_the_operation_and_the_time_it_names() {
         let store = FaultyStore::new(Arc::new(MemoryStore::new()));
-        let full = Fault::Full { place: "bucket".to_owned(), detail: "quota".to_owned() };
-        store.inject(FaultRule::new(Effect::Fail(full.clone())).on(Operation::Put).on_keys_with("b/").nth(2));
+        let full = StoreFault::Full { place: "bucket".to_owned(), detail: "quota".to_owned() };
+        store.inject(FaultRule::new(FaultEffect::Fail(full.clone())).on(StoreOperation::Put).on_keys_with("b/").nth(2));
         let mut failed = Vec::new();
         for name in ["a/1", "b/1", "a/2", "b/2", "b/3"] {
             if let Err(error) = store.put(&key(name), Bytes::new()).await {
@@ -226,8 +226,8 @@ mod tests {
     async fn bytes_are_damaged_as_told_and_the_object_is_not() {
         let store = FaultyStore::new(Arc::new(MemoryStore::new()));
         store.put(&key("a"), Bytes::from_static(&[0, 0, 0])).await.unwrap();
-        store.inject(FaultRule::new(Effect::FlipBit(8 + 3)).on(Operation::Get).times(1));
-        store.inject(FaultRule::new(Effect::Cut(1)).on(Operation::GetRange).times(1));
+        store.inject(FaultRule::new(FaultEffect::FlipBit(8 + 3)).on(StoreOperation::Get).times(1));
+        store.inject(FaultRule::new(FaultEffect::Cut(1)).on(StoreOperation::GetRange).times(1));
         assert_eq!(store.get(&key("a")).await.unwrap(), &[0, 8, 0][..]);
         assert_eq!(store.get_range(&key("a"), 0..3).await.unwrap(), &[0][..]);
         assert_eq!(store.get(&key("a")).await.unwrap(), &[0, 0, 0][..]);
@@ -236,8 +236,8 @@ mod tests {
     #[tokio::test]
     async fn an_operation_may_succeed_and_be_reported_as_failed() {
         let store = FaultyStore::new(Arc::new(MemoryStore::new()));
-        let timeout = Fault::Timeout { place: "bucket".to_owned(), after: Duration::from_secs(1) };
-        store.inject(FaultRule::new(Effect::FailAfter(timeout)).nth(1));
+        let timeout = StoreFault::Timeout { place: "bucket".to_owned(), after: Duration::from_secs(1) };
+        store.inject(FaultRule::new(FaultEffect::FailAfter(timeout)).nth(1));
         assert!(store.put(&key("a"), Bytes::new()).await.is_err());
         assert!(store.get(&key("a")).await.is_ok());
     }

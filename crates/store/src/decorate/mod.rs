@@ -10,6 +10,6 @@ mod retry;
 
 pub use counting::{CountingStore, OperationCounts, StoreMetrics};
 #[cfg(any(test, feature = "internals"))]
-pub use faulty::{Effect, FaultRule, FaultyStore};
+pub use faulty::{FaultEffect, FaultRule, FaultyStore};
 pub use prefix::PrefixStore;
 pub use retry::{RetryPolicy, RetryStore};

@@ -1,6 +1,6 @@
 //! A store scoped to a prefix of another store.
 
-use crate::error::{Fault, Operation, StoreError};
+use crate::error::{StoreFault, StoreOperation, StoreError};
 use crate::key::ObjectKey;
 use crate::object_store::{ListPage, ObjectMeta, ObjectStore};
 use async_trait::async_trait;
@@ -21,46 +21,46 @@ impl PrefixStore {
     /// # Errors
     /// `Invalid` if the prefix is not a valid key.
     pub fn new(inner: Arc<dyn ObjectStore>, prefix: &str) -> Result<Self, StoreError> {
-        let prefix = ObjectKey::parse(prefix).map_err(|error| Fault::Invalid { detail: error.to_string() }.at(Operation::Open, &prefix))?;
+        let prefix = ObjectKey::parse(prefix).map_err(|error| StoreFault::Invalid { detail: error.to_string() }.at(StoreOperation::Open, &prefix))?;
         Ok(Self { inner, prefix: format!("{prefix}/") })
     }
 
-    fn outer(&self, operation: Operation, key: &ObjectKey) -> Result<ObjectKey, StoreError> {
+    fn outer(&self, operation: StoreOperation, key: &ObjectKey) -> Result<ObjectKey, StoreError> {
         let whole = format!("{}{key}", self.prefix);
-        ObjectKey::parse(&whole).map_err(|error| Fault::Invalid { detail: error.to_string() }.at(operation, &whole))
+        ObjectKey::parse(&whole).map_err(|error| StoreFault::Invalid { detail: error.to_string() }.at(operation, &whole))
     }
 
     fn inner_key(&self, key: &ObjectKey) -> Result<ObjectKey, StoreError> {
-        let foreign = || Fault::Other { detail: format!("the store listed a key outside {}", self.prefix) }.at(Operation::List, key);
+        let foreign = || StoreFault::Other { detail: format!("the store listed a key outside {}", self.prefix) }.at(StoreOperation::List, key);
         let below = key.as_str().strip_prefix(&self.prefix).ok_or_else(foreign)?;
-        ObjectKey::parse(below).map_err(|error| Fault::Other { detail: error.to_string() }.at(Operation::List, key))
+        ObjectKey::parse(below).map_err(|error| StoreFault::Other { detail: error.to_string() }.at(StoreOperation::List, key))
     }
 }
 
 #[async_trait]
 impl ObjectStore for PrefixStore {
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
-        self.inner.put(&self.outer(Operation::Put, key)?, bytes).await
+        self.inner.put(&self.outer(StoreOperation::Put, key)?, bytes).await
     }
 
     async fn put_if_absent(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
-        self.inner.put_if_absent(&self.outer(Operation::PutIfAbsent, key)?, bytes).await
+        self.inner.put_if_absent(&self.outer(StoreOperation::PutIfAbsent, key)?, bytes).await
     }
 
     async fn get(&self, key: &ObjectKey) -> Result<Bytes, StoreError> {
-        self.inner.get(&self.outer(Operation::Get, key)?).await
+        self.inner.get(&self.outer(StoreOperation::Get, key)?).await
     }
 
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
-        self.inner.get_range(&self.outer(Operation::GetRange, key)?, range).await
+        self.inner.get_range(&self.outer(StoreOperation::GetRange, key)?, range).await
     }
 
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
-        self.inner.head(&self.outer(Operation::Head, key)?).await
+        self.inner.head(&self.outer(StoreOperation::Head, key)?).await
     }
 
     async fn list(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, StoreError> {
-        let after = after.map(|after| self.outer(Operation::List, after)).transpose()?;
+        let after = after.map(|after| self.outer(StoreOperation::List, after)).transpose()?;
         let page = self.inner.list(&format!("{}{prefix}", self.prefix), after.as_ref()).await?;
         let next = page.next.map(|next| self.inner_key(&next)).transpose()?;
         let objects = page.objects.into_iter().map(|object| Ok(ObjectMeta { key: self.inner_key(&object.key)?, size: object.size }));
@@ -68,7 +68,7 @@ impl ObjectStore for PrefixStore {
     }
 
     async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
-        self.inner.delete(&self.outer(Operation::Delete, key)?).await
+        self.inner.delete(&self.outer(StoreOperation::Delete, key)?).await
     }
 
     fn place(&self) -> String {

@@ -2,8 +2,8 @@
 //!
 //! Only the error's kind determines whether to retry. Puts and deletes are safe to repeat, because each key only ever has one content.
 
-use super::breaker::{Breaker, Change};
-use crate::error::{Operation, StoreError};
+use super::breaker::{AccessBreaker, BreakerTransition};
+use crate::error::{StoreOperation, StoreError};
 use crate::key::ObjectKey;
 use crate::object_store::{ListPage, ObjectStore};
 use async_trait::async_trait;
@@ -48,7 +48,7 @@ impl Default for RetryPolicy {
 pub struct RetryStore {
     inner: Arc<dyn ObjectStore>,
     policy: RetryPolicy,
-    breaker: Breaker,
+    breaker: AccessBreaker,
     /// The state of the jitter generator.
     jitter: Mutex<u64>,
 }
@@ -57,11 +57,11 @@ impl RetryStore {
     /// Wraps a store. Processes need different seeds, so that they do not all retry at the same time.
     #[must_use]
     pub fn new(inner: Arc<dyn ObjectStore>, policy: RetryPolicy, jitter_seed: u64) -> Self {
-        Self { inner, policy, breaker: Breaker::new(policy.denied_pause), jitter: Mutex::new(jitter_seed) }
+        Self { inner, policy, breaker: AccessBreaker::new(policy.denied_pause), jitter: Mutex::new(jitter_seed) }
     }
 
     /// Retries an operation until it succeeds, fails permanently or exhausts the policy, and returns the last result.
-    pub(crate) async fn run<T, F, A>(&self, operation: Operation, key: &str, mut attempt: F) -> Result<T, StoreError>
+    pub(crate) async fn run<T, F, A>(&self, operation: StoreOperation, key: &str, mut attempt: F) -> Result<T, StoreError>
     where
         T: Send,
         F: FnMut() -> A + Send,
@@ -87,12 +87,12 @@ impl RetryStore {
         }
     }
 
-    fn learn(&self, operation: Operation, error: Option<&StoreError>) {
+    fn learn(&self, operation: StoreOperation, error: Option<&StoreError>) {
         match (self.breaker.learn(operation, error.map_or(Ok(()), |error| Err(&error.fault))), error) {
-            (Some(Change::Opened), Some(error)) => {
+            (Some(BreakerTransition::Opened), Some(error)) => {
                 tracing::error!(%error, pause_ms = self.policy.denied_pause.as_millis(), "the object store denied access; pausing requests");
             }
-            (Some(Change::Closed), _) => tracing::info!(%operation, "object store access restored"),
+            (Some(BreakerTransition::Closed), _) => tracing::info!(%operation, "object store access restored"),
             _ => {}
         }
     }
@@ -118,13 +118,13 @@ fn splitmix(state: &mut u64) -> u64 {
 #[async_trait]
 impl ObjectStore for RetryStore {
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
-        self.run(Operation::Put, key.as_str(), || self.inner.put(key, bytes.clone())).await
+        self.run(StoreOperation::Put, key.as_str(), || self.inner.put(key, bytes.clone())).await
     }
 
     /// An attempt with an unknown outcome may have created the object. If a retry finds that the key exists, the stored bytes identify the writer.
     async fn put_if_absent(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
         let repeated = AtomicBool::new(false);
-        let put = self.run(Operation::PutIfAbsent, key.as_str(), || async {
+        let put = self.run(StoreOperation::PutIfAbsent, key.as_str(), || async {
             let result = self.inner.put_if_absent(key, bytes.clone()).await;
             if result.as_ref().is_err_and(|error| error.kind().is_retryable()) {
                 repeated.store(true, Ordering::Relaxed);
@@ -140,23 +140,23 @@ impl ObjectStore for RetryStore {
     }
 
     async fn get(&self, key: &ObjectKey) -> Result<Bytes, StoreError> {
-        self.run(Operation::Get, key.as_str(), || self.inner.get(key)).await
+        self.run(StoreOperation::Get, key.as_str(), || self.inner.get(key)).await
     }
 
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
-        self.run(Operation::GetRange, key.as_str(), || self.inner.get_range(key, range.clone())).await
+        self.run(StoreOperation::GetRange, key.as_str(), || self.inner.get_range(key, range.clone())).await
     }
 
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
-        self.run(Operation::Head, key.as_str(), || self.inner.head(key)).await
+        self.run(StoreOperation::Head, key.as_str(), || self.inner.head(key)).await
     }
 
     async fn list(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, StoreError> {
-        self.run(Operation::List, prefix, || self.inner.list(prefix, after)).await
+        self.run(StoreOperation::List, prefix, || self.inner.list(prefix, after)).await
     }
 
     async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
-        self.run(Operation::Delete, key.as_str(), || self.inner.delete(key)).await
+        self.run(StoreOperation::Delete, key.as_str(), || self.inner.delete(key)).await
     }
 
     fn place(&self) -> String {

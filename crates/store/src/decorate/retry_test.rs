@@ -1,6 +1,6 @@
 use super::*;
-use crate::decorate::{CountingStore, Effect, FaultRule, FaultyStore, StoreMetrics};
-use crate::{Fault, MemoryStore};
+use crate::decorate::{CountingStore, FaultEffect, FaultRule, FaultyStore, StoreMetrics};
+use crate::{StoreFault, MemoryStore};
 use siltstone_core::ErrorKind;
 
 struct Setting {
@@ -20,16 +20,16 @@ fn key() -> ObjectKey {
     ObjectKey::parse("a/b").unwrap()
 }
 
-fn unreachable() -> Fault {
-    Fault::Unreachable { place: "http://s3".to_owned(), detail: "connection refused".to_owned() }
+fn unreachable() -> StoreFault {
+    StoreFault::Unreachable { place: "http://s3".to_owned(), detail: "connection refused".to_owned() }
 }
 
-fn timeout() -> Fault {
-    Fault::Timeout { place: "http://s3".to_owned(), after: Duration::from_secs(1) }
+fn timeout() -> StoreFault {
+    StoreFault::Timeout { place: "http://s3".to_owned(), after: Duration::from_secs(1) }
 }
 
-fn denied() -> Fault {
-    Fault::AccessDenied { place: "http://s3".to_owned(), detail: "status 403".to_owned(), check: "the keys" }
+fn denied() -> StoreFault {
+    StoreFault::AccessDenied { place: "http://s3".to_owned(), detail: "status 403".to_owned(), check: "the keys" }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -39,42 +39,42 @@ async fn a_store_that_retries_conforms() {
 
 #[tokio::test(start_paused = true)]
 async fn what_passes_is_waited_for() {
-    for fault in [unreachable(), timeout(), Fault::Unavailable { detail: "status 500".to_owned() }] {
+    for fault in [unreachable(), timeout(), StoreFault::Unavailable { detail: "status 500".to_owned() }] {
         let Setting { faulty, metrics, store } = setting();
-        faulty.inject(FaultRule::new(Effect::Fail(fault)).times(3));
+        faulty.inject(FaultRule::new(FaultEffect::Fail(fault)).times(3));
         assert_eq!(store.put(&key(), Bytes::from_static(b"x")).await, Ok(()));
-        assert_eq!(metrics.of(Operation::Put).requests, 4);
+        assert_eq!(metrics.of(StoreOperation::Put).requests, 4);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn attempts_are_bounded_and_the_last_error_is_given() {
     let Setting { faulty, metrics, store } = setting();
-    faulty.inject(FaultRule::new(Effect::Fail(unreachable())));
+    faulty.inject(FaultRule::new(FaultEffect::Fail(unreachable())));
     let began = Instant::now();
     let error = store.get(&key()).await.unwrap_err();
     assert_eq!(error.fault, unreachable());
-    assert_eq!(metrics.of(Operation::Get).requests, u64::from(RetryPolicy::default().attempts_max));
+    assert_eq!(metrics.of(StoreOperation::Get).requests, u64::from(RetryPolicy::default().attempts_max));
     let waited = began.elapsed();
     assert!(waited >= Duration::from_millis(1_550) && waited <= Duration::from_millis(3_200), "{waited:?} is half to whole of 3.1 s");
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_does_not_pass_is_asked_once() {
-    let full = Fault::Full { place: "/data".to_owned(), detail: "no space".to_owned() };
-    for fault in [Fault::NotFound, full, Fault::Other { detail: "?".to_owned() }, Fault::ShortRead { want: 2, got: 1 }] {
+    let full = StoreFault::Full { place: "/data".to_owned(), detail: "no space".to_owned() };
+    for fault in [StoreFault::NotFound, full, StoreFault::Other { detail: "?".to_owned() }, StoreFault::ShortRead { want: 2, got: 1 }] {
         let Setting { faulty, metrics, store } = setting();
-        faulty.inject(FaultRule::new(Effect::Fail(fault.clone())));
+        faulty.inject(FaultRule::new(FaultEffect::Fail(fault.clone())));
         assert_eq!(store.get(&key()).await.unwrap_err().fault, fault);
-        assert_eq!(metrics.of(Operation::Get).requests, 1);
+        assert_eq!(metrics.of(StoreOperation::Get).requests, 1);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_wait_that_the_store_asks_for_is_kept() {
     let Setting { faulty, store, .. } = setting();
-    let slow_down = Fault::Throttled { detail: "SlowDown".to_owned(), retry_after: Some(Duration::from_secs(20)) };
-    faulty.inject(FaultRule::new(Effect::Fail(slow_down)).times(1));
+    let slow_down = StoreFault::Throttled { detail: "SlowDown".to_owned(), retry_after: Some(Duration::from_secs(20)) };
+    faulty.inject(FaultRule::new(FaultEffect::Fail(slow_down)).times(1));
     let began = Instant::now();
     assert_eq!(store.put(&key(), Bytes::new()).await, Ok(()));
     assert!(began.elapsed() >= Duration::from_secs(20));
@@ -83,17 +83,17 @@ async fn the_wait_that_the_store_asks_for_is_kept() {
 #[tokio::test(start_paused = true)]
 async fn a_wait_beyond_the_bound_is_not_begun() {
     let Setting { faulty, metrics, store } = setting();
-    let slow_down = Fault::Throttled { detail: "SlowDown".to_owned(), retry_after: Some(Duration::from_secs(3_600)) };
-    faulty.inject(FaultRule::new(Effect::Fail(slow_down)));
+    let slow_down = StoreFault::Throttled { detail: "SlowDown".to_owned(), retry_after: Some(Duration::from_secs(3_600)) };
+    faulty.inject(FaultRule::new(FaultEffect::Fail(slow_down)));
     let began = Instant::now();
     assert_eq!(store.put(&key(), Bytes::new()).await.unwrap_err().kind(), ErrorKind::Throttled);
-    assert_eq!((metrics.of(Operation::Put).requests, began.elapsed()), (1, Duration::ZERO));
+    assert_eq!((metrics.of(StoreOperation::Put).requests, began.elapsed()), (1, Duration::ZERO));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_denied_operation_is_held_back_until_access_is_mended() {
     let Setting { faulty, metrics, store } = setting();
-    faulty.inject(FaultRule::new(Effect::Fail(denied())).on(Operation::Put));
+    faulty.inject(FaultRule::new(FaultEffect::Fail(denied())).on(StoreOperation::Put));
     for _ in 0..1_000 {
         let error = store.put(&key(), Bytes::new()).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::PermissionDenied);
@@ -101,32 +101,32 @@ async fn a_denied_operation_is_held_back_until_access_is_mended() {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     // Three denials, then one probe every 30 s for 100 s, instead of one request per caller.
-    assert_eq!(metrics.of(Operation::Put).requests, 6);
+    assert_eq!(metrics.of(StoreOperation::Put).requests, 6);
     assert!(store.get(&key()).await.unwrap_err().is_not_found(), "other operations go on");
     faulty.heal();
     tokio::time::sleep(RetryPolicy::default().denied_pause).await;
     assert_eq!(store.put(&key(), Bytes::new()).await, Ok(()));
     assert_eq!(store.put(&key(), Bytes::new()).await, Ok(()), "all requests go through again");
-    assert_eq!(metrics.of(Operation::Put).requests, 8);
+    assert_eq!(metrics.of(StoreOperation::Put).requests, 8);
 }
 
 #[tokio::test(start_paused = true)]
 async fn one_denied_object_does_not_hold_back_the_others() {
     let Setting { faulty, metrics, store } = setting();
     store.put(&key(), Bytes::new()).await.unwrap();
-    faulty.inject(FaultRule::new(Effect::Fail(denied())).on_keys_with("closed"));
+    faulty.inject(FaultRule::new(FaultEffect::Fail(denied())).on_keys_with("closed"));
     let closed = ObjectKey::parse("closed").unwrap();
     for _ in 0..10 {
         assert_eq!(store.get(&closed).await.unwrap_err().kind(), ErrorKind::PermissionDenied);
         assert!(store.get(&key()).await.is_ok());
     }
-    assert_eq!(metrics.of(Operation::Get).requests, 20);
+    assert_eq!(metrics.of(StoreOperation::Get).requests, 20);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_conditional_put_whose_answer_was_lost_still_wins() {
     let Setting { faulty, store, .. } = setting();
-    faulty.inject(FaultRule::new(Effect::FailAfter(timeout())).on(Operation::PutIfAbsent).times(1));
+    faulty.inject(FaultRule::new(FaultEffect::FailAfter(timeout())).on(StoreOperation::PutIfAbsent).times(1));
     assert_eq!(store.put_if_absent(&key(), Bytes::from_static(b"mine")).await, Ok(()));
     assert_eq!(store.get(&key()).await.unwrap(), &b"mine"[..]);
 }
@@ -135,8 +135,8 @@ async fn a_conditional_put_whose_answer_was_lost_still_wins() {
 async fn a_conditional_put_that_lost_while_its_answer_was_lost_has_lost() {
     let Setting { faulty, store, .. } = setting();
     faulty.put(&key(), Bytes::from_static(b"theirs")).await.unwrap();
-    faulty.inject(FaultRule::new(Effect::FailAfter(timeout())).on(Operation::PutIfAbsent).times(1));
-    assert_eq!(store.put_if_absent(&key(), Bytes::from_static(b"mine")).await.unwrap_err().fault, Fault::AlreadyExists);
+    faulty.inject(FaultRule::new(FaultEffect::FailAfter(timeout())).on(StoreOperation::PutIfAbsent).times(1));
+    assert_eq!(store.put_if_absent(&key(), Bytes::from_static(b"mine")).await.unwrap_err().fault, StoreFault::AlreadyExists);
     assert_eq!(store.get(&key()).await.unwrap(), &b"theirs"[..]);
 }
 

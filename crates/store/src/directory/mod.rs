@@ -6,17 +6,17 @@
 //!
 //! Not handled here: locking, content checksums, and removing empty directories.
 
-mod places;
+mod layout;
 mod walk;
 
-use crate::error::{Fault, Operation, StoreError};
+use crate::error::{StoreFault, StoreOperation, StoreError};
 use crate::key::{ObjectKey, check_prefix};
 use crate::memory::check_range;
 use crate::object_store::{ListPage, ObjectStore};
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use places::Places;
+use layout::DirectoryLayout;
 use siltstone_disk::{Disk, DiskFile, is_out_of_descriptors};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
@@ -38,7 +38,7 @@ pub struct DirectoryStore {
 
 struct Inner {
     disk: Arc<dyn Disk>,
-    places: Places,
+    places: DirectoryLayout,
     /// The counter for temporary file names. It starts at a random value, because with equal names two processes would rename each other's data.
     temporaries: AtomicU64,
     /// The first sync error, if any. After it the on-disk state is unknown, and a later successful sync proves nothing.
@@ -52,14 +52,14 @@ impl DirectoryStore {
     /// `AccessDenied`, `Full`, or `Invalid` if the path is a file.
     pub async fn open(disk: Arc<dyn Disk>, root: &Path) -> Result<Self, StoreError> {
         let root = root.to_owned();
-        blocking(Operation::Open, root.display().to_string(), move || {
+        blocking(StoreOperation::Open, root.display().to_string(), move || {
             let place = root.display().to_string();
-            let open = || -> io::Result<Places> {
-                let places = Places::open(&*disk, root)?;
+            let open = || -> io::Result<DirectoryLayout> {
+                let places = DirectoryLayout::open(&*disk, root)?;
                 walk::remove_temporaries(&*disk, &places)?;
                 Ok(places)
             };
-            let places = open().map_err(|error| Fault::from_io(&error, &place))?;
+            let places = open().map_err(|error| StoreFault::from_io(&error, &place))?;
             // Do not use the caller's seed or the process id, which may be equal across processes.
             let temporaries = AtomicU64::new(RandomState::new().hash_one(()));
             Ok(Self { inner: Arc::new(Inner { disk, places, temporaries, stopped: Mutex::new(None) }) })
@@ -67,10 +67,10 @@ impl DirectoryStore {
         .await
     }
 
-    async fn on<T, F>(&self, operation: Operation, key: &str, work: F) -> Result<T, StoreError>
+    async fn on<T, F>(&self, operation: StoreOperation, key: &str, work: F) -> Result<T, StoreError>
     where
         T: Send + 'static,
-        F: FnOnce(&Inner) -> Result<T, Fault> + Send + 'static,
+        F: FnOnce(&Inner) -> Result<T, StoreFault> + Send + 'static,
     {
         let inner = Arc::clone(&self.inner);
         blocking(operation, key.to_owned(), move || work(&inner)).await
@@ -78,33 +78,33 @@ impl DirectoryStore {
 }
 
 /// Runs file I/O on a blocking thread.
-async fn blocking<T, F>(operation: Operation, key: String, work: F) -> Result<T, StoreError>
+async fn blocking<T, F>(operation: StoreOperation, key: String, work: F) -> Result<T, StoreError>
 where
     T: Send + 'static,
-    F: FnOnce() -> Result<T, Fault> + Send + 'static,
+    F: FnOnce() -> Result<T, StoreFault> + Send + 'static,
 {
     let fault = match tokio::task::spawn_blocking(work).await {
         Ok(Ok(done)) => return Ok(done),
         Ok(Err(fault)) => fault,
-        Err(error) => Fault::Other { detail: format!("the file I/O task failed: {error}") },
+        Err(error) => StoreFault::Other { detail: format!("the file I/O task failed: {error}") },
     };
     Err(StoreError { operation, key, fault })
 }
 
 impl Inner {
     /// Converts an I/O error, distinguishing a missing object from a missing root, which indicates an unmounted volume.
-    fn fault(&self, error: &io::Error) -> Fault {
+    fn fault(&self, error: &io::Error) -> StoreFault {
         let missing = matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory | io::ErrorKind::IsADirectory);
         if missing {
             return match self.disk.stat(self.places.root()) {
-                Ok(root) if root.is_dir => Fault::NotFound,
-                _ => Fault::Unreachable { place: self.places.name(), detail: "the directory no longer exists; is its volume mounted?".to_owned() },
+                Ok(root) if root.is_dir => StoreFault::NotFound,
+                _ => StoreFault::Unreachable { place: self.places.name(), detail: "the directory no longer exists; is its volume mounted?".to_owned() },
             };
         }
-        Fault::from_io(error, &self.places.name())
+        StoreFault::from_io(error, &self.places.name())
     }
 
-    fn write(&self, key: &ObjectKey, bytes: &[u8], replace: bool) -> Result<(), Fault> {
+    fn write(&self, key: &ObjectKey, bytes: &[u8], replace: bool) -> Result<(), StoreFault> {
         self.check_stopped()?;
         let to = self.places.file(key);
         let directory = self.places.directory(key);
@@ -114,9 +114,9 @@ impl Inner {
         }
         if let Err(error) = self.fill_and_rename(&directory, &to, bytes, replace) {
             return Err(match self.fault(&error) {
-                Fault::AlreadyExists if !replace => self.taken(&directory),
+                StoreFault::AlreadyExists if !replace => self.taken(&directory),
                 // The only thing that can be missing during a put is a directory that this process has already seen.
-                Fault::NotFound => Fault::Other { detail: format!("{}: {error}; is another process removing files from it?", directory.display()) },
+                StoreFault::NotFound => StoreFault::Other { detail: format!("{}: {error}; is another process removing files from it?", directory.display()) },
                 fault => fault,
             });
         }
@@ -140,8 +140,8 @@ impl Inner {
     }
 
     /// Reports that the key exists. Callers rely on that, so sync the directory first: the object's creator may have died before its own sync.
-    fn taken(&self, directory: &Path) -> Fault {
-        self.sync_directory(directory).err().unwrap_or(Fault::AlreadyExists)
+    fn taken(&self, directory: &Path) -> StoreFault {
+        self.sync_directory(directory).err().unwrap_or(StoreFault::AlreadyExists)
     }
 
     /// Writes and syncs a new file. After a failed sync the file is discarded, never synced again.
@@ -151,63 +151,63 @@ impl Inner {
         file.sync_data()
     }
 
-    fn ensure_directory(&self, directory: &Path) -> Result<(), Fault> {
+    fn ensure_directory(&self, directory: &Path) -> Result<(), StoreFault> {
         self.places.ensure(&*self.disk, directory).map_err(|error| match error {
-            places::EnsureError::Create(error) => self.fault(&error),
-            places::EnsureError::Sync(error) => self.stop(&error),
+            layout::EnsureError::Create(error) => self.fault(&error),
+            layout::EnsureError::Sync(error) => self.stop(&error),
         })
     }
 
-    fn sync_directory(&self, directory: &Path) -> Result<(), Fault> {
+    fn sync_directory(&self, directory: &Path) -> Result<(), StoreFault> {
         self.disk.sync_dir(directory).map_err(|error| self.stop(&error))
     }
 
     /// Disables writes, because unknown directory entries may have been lost. If the directory could not even be opened, no sync was attempted:
     /// only that put fails, and a retry syncs it.
-    fn stop(&self, error: &io::Error) -> Fault {
+    fn stop(&self, error: &io::Error) -> StoreFault {
         if was_not_opened(error) {
             return match self.fault(error) {
-                Fault::NotFound => Fault::Unreachable { place: self.places.name(), detail: "one of its directories no longer exists".to_owned() },
+                StoreFault::NotFound => StoreFault::Unreachable { place: self.places.name(), detail: "one of its directories no longer exists".to_owned() },
                 fault => fault,
             };
         }
         let detail = self.stopped.lock().get_or_insert_with(|| error.to_string()).clone();
-        Fault::Stopped { place: self.places.name(), detail }
+        StoreFault::Stopped { place: self.places.name(), detail }
     }
 
-    fn check_stopped(&self) -> Result<(), Fault> {
+    fn check_stopped(&self) -> Result<(), StoreFault> {
         match &*self.stopped.lock() {
-            Some(detail) => Err(Fault::Stopped { place: self.places.name(), detail: detail.clone() }),
+            Some(detail) => Err(StoreFault::Stopped { place: self.places.name(), detail: detail.clone() }),
             None => Ok(()),
         }
     }
 
-    fn open_file(&self, key: &ObjectKey) -> Result<(Arc<dyn DiskFile>, u64), Fault> {
+    fn open_file(&self, key: &ObjectKey) -> Result<(Arc<dyn DiskFile>, u64), StoreFault> {
         let file = self.disk.open(&self.places.file(key)).map_err(|error| self.fault(&error))?;
         let size = file.len().map_err(|error| self.fault(&error))?;
         Ok((file, size))
     }
 
     /// Reads a range of the file, or all of it if no range is given.
-    fn read(&self, key: &ObjectKey, range: Option<&Range<u64>>) -> Result<Bytes, Fault> {
+    fn read(&self, key: &ObjectKey, range: Option<&Range<u64>>) -> Result<Bytes, StoreFault> {
         let (file, size) = self.open_file(key)?;
         let wanted = check_range(range.unwrap_or(&(0..size)), size)?;
         match file.read_exact_at(wanted.start as u64, wanted.len()) {
             Ok(bytes) => Ok(Bytes::from(bytes)),
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
                 let got = file.len().unwrap_or(0).saturating_sub(wanted.start as u64).min(wanted.len() as u64);
-                Err(Fault::ShortRead { want: wanted.len() as u64, got })
+                Err(StoreFault::ShortRead { want: wanted.len() as u64, got })
             }
             Err(error) => Err(self.fault(&error)),
         }
     }
 
-    fn delete(&self, key: &ObjectKey) -> Result<(), Fault> {
+    fn delete(&self, key: &ObjectKey) -> Result<(), StoreFault> {
         self.check_stopped()?;
         match self.disk.remove_file(&self.places.file(key)) {
             Ok(()) => self.sync_directory(&self.places.directory(key)),
             Err(error) => match self.fault(&error) {
-                Fault::NotFound => Ok(()),
+                StoreFault::NotFound => Ok(()),
                 fault => Err(fault),
             },
         }
@@ -224,28 +224,28 @@ fn was_not_opened(error: &io::Error) -> bool {
 impl ObjectStore for DirectoryStore {
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
         let to = key.clone();
-        self.on(Operation::Put, key.as_str(), move |inner| inner.write(&to, &bytes, true)).await
+        self.on(StoreOperation::Put, key.as_str(), move |inner| inner.write(&to, &bytes, true)).await
     }
 
     async fn put_if_absent(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
         let to = key.clone();
-        self.on(Operation::PutIfAbsent, key.as_str(), move |inner| inner.write(&to, &bytes, false)).await
+        self.on(StoreOperation::PutIfAbsent, key.as_str(), move |inner| inner.write(&to, &bytes, false)).await
     }
 
     async fn get(&self, key: &ObjectKey) -> Result<Bytes, StoreError> {
         let from = key.clone();
-        self.on(Operation::Get, key.as_str(), move |inner| inner.read(&from, None)).await
+        self.on(StoreOperation::Get, key.as_str(), move |inner| inner.read(&from, None)).await
     }
 
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
         let from = key.clone();
-        self.on(Operation::GetRange, key.as_str(), move |inner| inner.read(&from, Some(&range))).await
+        self.on(StoreOperation::GetRange, key.as_str(), move |inner| inner.read(&from, Some(&range))).await
     }
 
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
         let from = key.clone();
-        self.on(Operation::Head, key.as_str(), move |inner| match inner.disk.stat(&inner.places.file(&from)) {
-            Ok(entry) if entry.is_dir => Err(Fault::NotFound),
+        self.on(StoreOperation::Head, key.as_str(), move |inner| match inner.disk.stat(&inner.places.file(&from)) {
+            Ok(entry) if entry.is_dir => Err(StoreFault::NotFound),
             Ok(entry) => Ok(entry.len),
             Err(error) => Err(inner.fault(&error)),
         })
@@ -254,8 +254,8 @@ impl ObjectStore for DirectoryStore {
 
     async fn list(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, StoreError> {
         let (under, after) = (prefix.to_owned(), after.cloned());
-        self.on(Operation::List, prefix, move |inner| {
-            check_prefix(&under).map_err(|error| Fault::Invalid { detail: error.to_string() })?;
+        self.on(StoreOperation::List, prefix, move |inner| {
+            check_prefix(&under).map_err(|error| StoreFault::Invalid { detail: error.to_string() })?;
             let page = walk::list(&*inner.disk, &inner.places, &under, after.as_ref(), PAGE_OBJECTS);
             page.map_err(|error| inner.fault(&error))
         })
@@ -264,7 +264,7 @@ impl ObjectStore for DirectoryStore {
 
     async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
         let gone = key.clone();
-        self.on(Operation::Delete, key.as_str(), move |inner| inner.delete(&gone)).await
+        self.on(StoreOperation::Delete, key.as_str(), move |inner| inner.delete(&gone)).await
     }
 
     fn place(&self) -> String {

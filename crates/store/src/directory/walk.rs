@@ -1,6 +1,6 @@
 //! Traverses a directory store to list objects and to remove files left by a crash.
 
-use super::places::Places;
+use super::layout::DirectoryLayout;
 use crate::key::{ObjectKey, is_part};
 use crate::object_store::{ListPage, ObjectMeta};
 use siltstone_disk::{DirEntry, Disk};
@@ -16,7 +16,7 @@ pub(super) fn temporary_name(number: u64) -> String {
 }
 
 /// Removes all temporary files. Their removal need not be durable: the next open removes them again.
-pub(super) fn remove_temporaries(disk: &dyn Disk, places: &Places) -> io::Result<()> {
+pub(super) fn remove_temporaries(disk: &dyn Disk, places: &DirectoryLayout) -> io::Result<()> {
     let mut directories = vec![places.root().to_owned()];
     while let Some(directory) = directories.pop() {
         for entry in disk.list_dir(&directory)? {
@@ -36,8 +36,8 @@ pub(super) fn remove_temporaries(disk: &dyn Disk, places: &Places) -> io::Result
 
 /// Returns one page of the keys that start with `prefix` and sort after `after`, in order. The page ends with the first directory that brings it
 /// to `page_objects`, so it may be longer.
-pub(super) fn list(disk: &dyn Disk, places: &Places, prefix: &str, after: Option<&ObjectKey>, page_objects: usize) -> io::Result<ListPage> {
-    let mut walk = Walk { disk, prefix, after: after.map_or("", ObjectKey::as_str), page_objects, found: Vec::new() };
+pub(super) fn list(disk: &dyn Disk, places: &DirectoryLayout, prefix: &str, after: Option<&ObjectKey>, page_objects: usize) -> io::Result<ListPage> {
+    let mut walk = ListWalk { disk, prefix, after: after.map_or("", ObjectKey::as_str), page_objects, found: Vec::new() };
     let directory = prefix.rsplit_once('/').map_or("", |(directory, _)| directory);
     let ended = match directory {
         "" => walk.directory(places.root(), "")?,
@@ -54,7 +54,7 @@ pub(super) fn list(disk: &dyn Disk, places: &Places, prefix: &str, after: Option
     Ok(ListPage { objects: walk.found, next })
 }
 
-struct Walk<'a> {
+struct ListWalk<'a> {
     disk: &'a dyn Disk,
     prefix: &'a str,
     after: &'a str,
@@ -62,7 +62,7 @@ struct Walk<'a> {
     found: Vec<ObjectMeta>,
 }
 
-impl Walk<'_> {
+impl ListWalk<'_> {
     /// Walks one directory, whose keys start with `below`. Returns whether it reached the end.
     fn directory(&mut self, directory: &Path, below: &str) -> io::Result<bool> {
         let mut entries = self.disk.list_dir(directory)?;

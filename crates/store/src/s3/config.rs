@@ -1,8 +1,8 @@
 //! Builds an S3 client from a bucket configuration.
 
-use super::faults::Place;
+use super::faults::BucketLocation;
 use crate::bucket::S3Config;
-use crate::error::Fault;
+use crate::error::StoreFault;
 use aws_config::BehaviorVersion;
 use aws_sdk_s3::Client;
 use aws_sdk_s3::config::retry::RetryConfig;
@@ -31,7 +31,7 @@ impl S3Config {
         }
     }
 
-    pub(super) async fn client(&self, place: &Place) -> Result<Client, Fault> {
+    pub(super) async fn client(&self, place: &BucketLocation) -> Result<Client, StoreFault> {
         let http = aws_smithy_http_client::Builder::new().pool_idle_timeout(IDLE_MAX).tls_provider(Provider::Rustls(CryptoMode::Ring)).build_https();
         let (builder, provider) = match &self.credentials {
             Some(given) => {
@@ -41,9 +41,9 @@ impl S3Config {
             }
             None => self.environment(&http, place).await?,
         };
-        let missing = |error| Fault::AccessDenied { place: place.to_string(), detail: with_causes(&error), check: "that credentials are configured" };
+        let missing = |error| StoreFault::AccessDenied { place: place.to_string(), detail: with_causes(&error), check: "that credentials are configured" };
         let found = tokio::time::timeout(self.timeouts.answer_max, provider.provide_credentials()).await;
-        found.map_err(|_| Fault::Timeout { place: "the credentials provider".to_owned(), after: self.timeouts.answer_max })?.map_err(missing)?;
+        found.map_err(|_| StoreFault::Timeout { place: "the credentials provider".to_owned(), after: self.timeouts.answer_max })?.map_err(missing)?;
         let timeouts = TimeoutConfig::builder().connect_timeout(self.timeouts.connect_max).build();
         let mut builder = builder
             .http_client(http)
@@ -65,20 +65,20 @@ impl S3Config {
         }
         let config = builder.build();
         if config.region().is_none() {
-            return Err(Fault::Invalid { detail: format!("no region is configured for bucket {}; specify one, for example region=eu-west-1", self.bucket) });
+            return Err(StoreFault::Invalid { detail: format!("no region is configured for bucket {}; specify one, for example region=eu-west-1", self.bucket) });
         }
         Ok(Client::from_conf(config))
     }
 
     /// Region and credentials from the environment of the process.
-    async fn environment(&self, http: &SharedHttpClient, place: &Place) -> Result<(Builder, SharedCredentialsProvider), Fault> {
+    async fn environment(&self, http: &SharedHttpClient, place: &BucketLocation) -> Result<(Builder, SharedCredentialsProvider), StoreFault> {
         let mut loader = aws_config::defaults(BehaviorVersion::latest()).http_client(http.clone());
         if let Some(region) = self.region.clone().or_else(|| self.endpoint.as_ref().map(|_| REGION_DEFAULT.to_owned())) {
             loader = loader.region(Region::new(region));
         }
         let shared = tokio::time::timeout(self.timeouts.answer_max, loader.load()).await;
-        let shared = shared.map_err(|_| Fault::Timeout { place: "the AWS environment".to_owned(), after: self.timeouts.answer_max })?;
-        let provider = shared.credentials_provider().ok_or_else(|| Fault::AccessDenied {
+        let shared = shared.map_err(|_| StoreFault::Timeout { place: "the AWS environment".to_owned(), after: self.timeouts.answer_max })?;
+        let provider = shared.credentials_provider().ok_or_else(|| StoreFault::AccessDenied {
             place: place.to_string(),
             detail: "no credentials found".to_owned(),
             check: "that credentials are configured",

@@ -1,6 +1,6 @@
 //! Classifies S3 errors by status and code, never by message text.
 
-use crate::error::{Fault, Operation};
+use crate::error::{StoreFault, StoreOperation};
 use aws_sdk_s3::config::http::HttpResponse;
 use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 use siltstone_core::with_causes;
@@ -9,12 +9,12 @@ use std::fmt;
 use std::time::Duration;
 
 /// A bucket's location, for messages.
-pub(super) struct Place {
+pub(super) struct BucketLocation {
     pub(super) endpoint: String,
     pub(super) bucket: String,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for BucketLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bucket {}", self.endpoint, self.bucket)
     }
@@ -22,7 +22,7 @@ impl fmt::Display for Place {
 
 /// The meaning of an S3 error response, independent of the operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Answer {
+pub(super) enum S3ErrorClass {
     NotFound,
     NoBucket,
     Taken,
@@ -39,7 +39,7 @@ pub(super) enum Answer {
     Other,
 }
 
-impl Answer {
+impl S3ErrorClass {
     fn of(status: u16, code: &str) -> Self {
         match (status, code) {
             (_, "NoSuchBucket") => Self::NoBucket,
@@ -70,57 +70,57 @@ impl Answer {
 }
 
 /// Classifies the response in an error; `Other` if there is no response.
-pub(super) fn answer<E>(error: &SdkError<E>) -> Answer
+pub(super) fn answer<E>(error: &SdkError<E>) -> S3ErrorClass
 where
     E: ProvideErrorMetadata,
 {
     match error.raw_response() {
-        Some(response) => Answer::of(response.status().as_u16(), error.code().unwrap_or_default()),
-        None => Answer::Other,
+        Some(response) => S3ErrorClass::of(response.status().as_u16(), error.code().unwrap_or_default()),
+        None => S3ErrorClass::Other,
     }
 }
 
 /// Converts a client error to a fault.
-pub(super) fn fault<E>(operation: Operation, error: &SdkError<E>, place: &Place, after: Duration) -> Fault
+pub(super) fn fault<E>(operation: StoreOperation, error: &SdkError<E>, place: &BucketLocation, after: Duration) -> StoreFault
 where
     E: ProvideErrorMetadata + Error + 'static,
 {
     match error {
-        SdkError::TimeoutError(_) => Fault::Timeout { place: place.to_string(), after },
-        SdkError::DispatchFailure(failure) if !failure.is_user() => Fault::Unreachable { place: place.to_string(), detail: with_causes(error) },
-        SdkError::DispatchFailure(_) | SdkError::ConstructionFailure(_) => Fault::Invalid { detail: with_causes(error) },
+        SdkError::TimeoutError(_) => StoreFault::Timeout { place: place.to_string(), after },
+        SdkError::DispatchFailure(failure) if !failure.is_user() => StoreFault::Unreachable { place: place.to_string(), detail: with_causes(error) },
+        SdkError::DispatchFailure(_) | SdkError::ConstructionFailure(_) => StoreFault::Invalid { detail: with_causes(error) },
         // The response was cut off or malformed.
-        SdkError::ResponseError(_) => Fault::Unavailable { detail: with_causes(error) },
+        SdkError::ResponseError(_) => StoreFault::Unavailable { detail: with_causes(error) },
         _ => match error.raw_response() {
             Some(response) => answered(operation, answer(error), said(error, response), response, place),
-            None => Fault::Other { detail: with_causes(error) },
+            None => StoreFault::Other { detail: with_causes(error) },
         },
     }
 }
 
-fn answered(operation: Operation, answer: Answer, detail: String, response: &HttpResponse, place: &Place) -> Fault {
+fn answered(operation: StoreOperation, answer: S3ErrorClass, detail: String, response: &HttpResponse, place: &BucketLocation) -> StoreFault {
     match answer {
-        Answer::NotFound => Fault::NotFound,
-        Answer::Taken if operation == Operation::PutIfAbsent => Fault::AlreadyExists,
-        Answer::AccessDenied => Fault::AccessDenied {
+        S3ErrorClass::NotFound => StoreFault::NotFound,
+        S3ErrorClass::Taken if operation == StoreOperation::PutIfAbsent => StoreFault::AlreadyExists,
+        S3ErrorClass::AccessDenied => StoreFault::AccessDenied {
             place: place.to_string(),
             detail,
             check: "the access key, the secret key, and that their owner may list, read, write and delete in the bucket",
         },
-        Answer::Expired => Fault::AccessDenied {
+        S3ErrorClass::Expired => StoreFault::AccessDenied {
             place: place.to_string(),
             detail: format!("the credentials have expired ({detail})"),
             check: "that the provider of the session credentials renews them",
         },
-        Answer::Archived => Fault::Archived { detail },
-        Answer::ClockSkewed => Fault::AccessDenied { place: place.to_string(), detail, check: "that this machine's clock is correct" },
-        Answer::NoBucket => Fault::Invalid { detail: format!("bucket {} does not exist at {}", place.bucket, place.endpoint) },
-        Answer::WrongRegion => Fault::Invalid { detail: format!("bucket {} is in another region ({detail}); specify its region", place.bucket) },
-        Answer::Throttled => Fault::Throttled { detail, retry_after: retry_after(response) },
-        Answer::Full => Fault::Full { place: place.to_string(), detail },
-        Answer::Unavailable => Fault::Unavailable { detail },
-        Answer::NotImplemented => Fault::Other { detail: format!("{} does not support this request: {detail}", place.endpoint) },
-        Answer::Taken | Answer::RangeNotSatisfiable | Answer::Other => Fault::Other { detail },
+        S3ErrorClass::Archived => StoreFault::Archived { detail },
+        S3ErrorClass::ClockSkewed => StoreFault::AccessDenied { place: place.to_string(), detail, check: "that this machine's clock is correct" },
+        S3ErrorClass::NoBucket => StoreFault::Invalid { detail: format!("bucket {} does not exist at {}", place.bucket, place.endpoint) },
+        S3ErrorClass::WrongRegion => StoreFault::Invalid { detail: format!("bucket {} is in another region ({detail}); specify its region", place.bucket) },
+        S3ErrorClass::Throttled => StoreFault::Throttled { detail, retry_after: retry_after(response) },
+        S3ErrorClass::Full => StoreFault::Full { place: place.to_string(), detail },
+        S3ErrorClass::Unavailable => StoreFault::Unavailable { detail },
+        S3ErrorClass::NotImplemented => StoreFault::Other { detail: format!("{} does not support this request: {detail}", place.endpoint) },
+        S3ErrorClass::Taken | S3ErrorClass::RangeNotSatisfiable | S3ErrorClass::Other => StoreFault::Other { detail },
     }
 }
 
@@ -145,33 +145,33 @@ mod tests {
     #[test]
     fn answers_are_read_by_status_and_code() {
         let cases = [
-            (404, "NoSuchKey", Answer::NotFound),
-            (404, "", Answer::NotFound),
-            (404, "NoSuchBucket", Answer::NoBucket),
-            (412, "PreconditionFailed", Answer::Taken),
-            (416, "InvalidRange", Answer::RangeNotSatisfiable),
-            (403, "AccessDenied", Answer::AccessDenied),
-            (403, "SignatureDoesNotMatch", Answer::AccessDenied),
-            (403, "", Answer::AccessDenied),
-            (403, "RequestTimeTooSkewed", Answer::ClockSkewed),
-            (403, "InvalidObjectState", Answer::Archived),
-            (400, "ExpiredToken", Answer::Expired),
-            (400, "InvalidToken", Answer::AccessDenied),
-            (307, "TemporaryRedirect", Answer::Unavailable),
-            (200, "InternalError", Answer::Unavailable),
-            (400, "AuthorizationHeaderMalformed", Answer::WrongRegion),
-            (301, "PermanentRedirect", Answer::WrongRegion),
-            (503, "SlowDown", Answer::Throttled),
-            (429, "", Answer::Throttled),
-            (507, "", Answer::Full),
-            (409, "ConditionalRequestConflict", Answer::Unavailable),
-            (500, "InternalError", Answer::Unavailable),
-            (400, "RequestTimeout", Answer::Unavailable),
-            (501, "NotImplemented", Answer::NotImplemented),
-            (400, "InvalidArgument", Answer::Other),
+            (404, "NoSuchKey", S3ErrorClass::NotFound),
+            (404, "", S3ErrorClass::NotFound),
+            (404, "NoSuchBucket", S3ErrorClass::NoBucket),
+            (412, "PreconditionFailed", S3ErrorClass::Taken),
+            (416, "InvalidRange", S3ErrorClass::RangeNotSatisfiable),
+            (403, "AccessDenied", S3ErrorClass::AccessDenied),
+            (403, "SignatureDoesNotMatch", S3ErrorClass::AccessDenied),
+            (403, "", S3ErrorClass::AccessDenied),
+            (403, "RequestTimeTooSkewed", S3ErrorClass::ClockSkewed),
+            (403, "InvalidObjectState", S3ErrorClass::Archived),
+            (400, "ExpiredToken", S3ErrorClass::Expired),
+            (400, "InvalidToken", S3ErrorClass::AccessDenied),
+            (307, "TemporaryRedirect", S3ErrorClass::Unavailable),
+            (200, "InternalError", S3ErrorClass::Unavailable),
+            (400, "AuthorizationHeaderMalformed", S3ErrorClass::WrongRegion),
+            (301, "PermanentRedirect", S3ErrorClass::WrongRegion),
+            (503, "SlowDown", S3ErrorClass::Throttled),
+            (429, "", S3ErrorClass::Throttled),
+            (507, "", S3ErrorClass::Full),
+            (409, "ConditionalRequestConflict", S3ErrorClass::Unavailable),
+            (500, "InternalError", S3ErrorClass::Unavailable),
+            (400, "RequestTimeout", S3ErrorClass::Unavailable),
+            (501, "NotImplemented", S3ErrorClass::NotImplemented),
+            (400, "InvalidArgument", S3ErrorClass::Other),
         ];
         for (status, code, expected) in cases {
-            assert_eq!(Answer::of(status, code), expected, "{status} {code}");
+            assert_eq!(S3ErrorClass::of(status, code), expected, "{status} {code}");
         }
     }
 }

@@ -16,7 +16,7 @@ pub use seaweed::{SeaweedError, SeaweedServer};
 use crate::bucket::{S3Config, S3Timeouts};
 use crate::config::{StoreOptions, wrap};
 use crate::decorate::PrefixStore;
-use crate::error::{Fault, Operation, StoreError};
+use crate::error::{StoreFault, StoreOperation, StoreError};
 use crate::key::{ObjectKey, check_prefix};
 use crate::memory::check_range;
 use crate::object_store::{ListPage, ObjectMeta, ObjectStore};
@@ -25,7 +25,7 @@ use aws_sdk_s3::Client;
 use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_s3::primitives::ByteStream;
 use bytes::Bytes;
-use faults::{Answer, Place};
+use faults::{S3ErrorClass, BucketLocation};
 use siltstone_core::with_causes;
 use std::ops::Range;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ pub(crate) async fn open(bucket: &S3Config, prefix: Option<&ObjectKey>, options:
     let store = wrap(inner, options);
     // In a shared bucket, list permission may be limited to the prefix.
     let prefix = prefix.map_or_else(String::new, |prefix| format!("{prefix}/"));
-    store.run(Operation::Open, &s3.place(), || s3.check(&prefix)).await?;
+    store.run(StoreOperation::Open, &s3.place(), || s3.check(&prefix)).await?;
     Ok(Arc::new(store))
 }
 
@@ -58,7 +58,7 @@ pub(crate) async fn open_foreign(bucket: &S3Config, options: &StoreOptions) -> R
 pub struct S3Store {
     client: Client,
     bucket: String,
-    place: Place,
+    place: BucketLocation,
     timeouts: S3Timeouts,
     /// Whether listings include keys that are not valid Siltstone keys.
     takes_any_key: bool,
@@ -70,8 +70,8 @@ impl S3Store {
     /// # Errors
     /// `AccessDenied` when no credentials are found.
     pub async fn open(config: &S3Config) -> Result<Self, StoreError> {
-        let place = Place { endpoint: config.endpoint_name(), bucket: config.bucket.clone() };
-        let client = config.client(&place).await.map_err(|fault| fault.at(Operation::Open, &place))?;
+        let place = BucketLocation { endpoint: config.endpoint_name(), bucket: config.bucket.clone() };
+        let client = config.client(&place).await.map_err(|fault| fault.at(StoreOperation::Open, &place))?;
         Ok(Self { client, bucket: config.bucket.clone(), place, timeouts: config.timeouts, takes_any_key: false })
     }
 
@@ -81,80 +81,80 @@ impl S3Store {
     /// `Unreachable`, `Timeout`, `AccessDenied`, or `Invalid` if the bucket does not exist or is in another region.
     pub async fn check(&self, prefix: &str) -> Result<(), StoreError> {
         let request = self.client.list_objects_v2().bucket(&self.bucket).prefix(prefix).max_keys(1).send();
-        self.bounded(Operation::Open, &self.place, async { request.await.map_err(|error| self.fault(Operation::Open, error)) }).await?;
+        self.bounded(StoreOperation::Open, &self.place, async { request.await.map_err(|error| self.fault(StoreOperation::Open, error)) }).await?;
         Ok(())
     }
 
     /// Runs an operation with its timeout, and adds the operation and key to any error.
-    async fn bounded<T, F>(&self, operation: Operation, key: &(dyn std::fmt::Display + Sync), work: F) -> Result<T, StoreError>
+    async fn bounded<T, F>(&self, operation: StoreOperation, key: &(dyn std::fmt::Display + Sync), work: F) -> Result<T, StoreError>
     where
-        F: Future<Output = Result<T, Fault>>,
+        F: Future<Output = Result<T, StoreFault>>,
     {
         self.bounded_by(self.max(operation), operation, key, work).await
     }
 
-    async fn bounded_by<T, F>(&self, after: Duration, operation: Operation, key: &(dyn std::fmt::Display + Sync), work: F) -> Result<T, StoreError>
+    async fn bounded_by<T, F>(&self, after: Duration, operation: StoreOperation, key: &(dyn std::fmt::Display + Sync), work: F) -> Result<T, StoreError>
     where
-        F: Future<Output = Result<T, Fault>>,
+        F: Future<Output = Result<T, StoreFault>>,
     {
         let key = key.to_string();
         let done = tokio::time::timeout(after, work).await;
-        let result = done.unwrap_or_else(|_| Err(Fault::Timeout { place: self.place.to_string(), after }));
+        let result = done.unwrap_or_else(|_| Err(StoreFault::Timeout { place: self.place.to_string(), after }));
         result.map_err(|fault| StoreError { operation, key, fault })
     }
 
-    const fn max(&self, operation: Operation) -> Duration {
+    const fn max(&self, operation: StoreOperation) -> Duration {
         match operation {
-            Operation::Put | Operation::PutIfAbsent | Operation::Get | Operation::GetRange => self.timeouts.transfer_max,
-            Operation::Open | Operation::Head | Operation::List | Operation::Delete => self.timeouts.answer_max,
+            StoreOperation::Put | StoreOperation::PutIfAbsent | StoreOperation::Get | StoreOperation::GetRange => self.timeouts.transfer_max,
+            StoreOperation::Open | StoreOperation::Head | StoreOperation::List | StoreOperation::Delete => self.timeouts.answer_max,
         }
     }
 
     /// The timeout scaled for a transfer of `bytes`, so that unusually large objects get more time.
-    fn max_of(&self, operation: Operation, bytes: u64) -> Duration {
+    fn max_of(&self, operation: StoreOperation, bytes: u64) -> Duration {
         let objects = bytes.div_ceil(OBJECT_BYTES).max(1);
         self.max(operation).saturating_mul(u32::try_from(objects).unwrap_or(u32::MAX))
     }
 
-    fn fault<E>(&self, operation: Operation, error: SdkError<E>) -> Fault
+    fn fault<E>(&self, operation: StoreOperation, error: SdkError<E>) -> StoreFault
     where
         E: ProvideErrorMetadata + std::error::Error + 'static,
     {
         faults::fault(operation, &error, &self.place, self.max(operation))
     }
 
-    async fn write(&self, operation: Operation, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
+    async fn write(&self, operation: StoreOperation, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
         let after = self.max_of(operation, bytes.len() as u64);
         let mut request = self.client.put_object().bucket(&self.bucket).key(key.as_str()).body(ByteStream::from(bytes));
-        if operation == Operation::PutIfAbsent {
+        if operation == StoreOperation::PutIfAbsent {
             request = request.if_none_match("*");
         }
         self.bounded_by(after, operation, key, async { request.send().await.map_err(|error| self.fault(operation, error)) }).await?;
         Ok(())
     }
 
-    async fn size(&self, operation: Operation, key: &ObjectKey) -> Result<u64, Fault> {
+    async fn size(&self, operation: StoreOperation, key: &ObjectKey) -> Result<u64, StoreFault> {
         let request = self.client.head_object().bucket(&self.bucket).key(key.as_str());
         let answer = request.send().await.map_err(|error| self.fault(operation, error))?;
-        u64::try_from(answer.content_length().unwrap_or(-1)).map_err(|_| Fault::Other { detail: "the response has no content length".to_owned() })
+        u64::try_from(answer.content_length().unwrap_or(-1)).map_err(|_| StoreFault::Other { detail: "the response has no content length".to_owned() })
     }
 
     /// Reads a response body and checks it against the announced length.
-    async fn body(&self, body: ByteStream, promised: Option<i64>) -> Result<Bytes, Fault> {
-        let bytes = body.collect().await.map_err(|error| Fault::Unavailable { detail: with_causes(&error) })?.into_bytes();
+    async fn body(&self, body: ByteStream, promised: Option<i64>) -> Result<Bytes, StoreFault> {
+        let bytes = body.collect().await.map_err(|error| StoreFault::Unavailable { detail: with_causes(&error) })?.into_bytes();
         match promised.and_then(|promised| u64::try_from(promised).ok()) {
-            Some(want) if want != bytes.len() as u64 => Err(Fault::ShortRead { want, got: bytes.len() as u64 }),
+            Some(want) if want != bytes.len() as u64 => Err(StoreFault::ShortRead { want, got: bytes.len() as u64 }),
             _ => Ok(bytes),
         }
     }
 
-    async fn read_range(&self, key: &ObjectKey, range: &Range<u64>) -> Result<Bytes, Fault> {
+    async fn read_range(&self, key: &ObjectKey, range: &Range<u64>) -> Result<Bytes, StoreFault> {
         if range.start > range.end {
-            return Err(Fault::InvalidRange { range: range.clone() });
+            return Err(StoreFault::InvalidRange { range: range.clone() });
         }
         // S3 has no empty range.
         let Some(last) = range.end.checked_sub(1).filter(|last| *last >= range.start) else {
-            let size = self.size(Operation::GetRange, key).await?;
+            let size = self.size(StoreOperation::GetRange, key).await?;
             return check_range(range, size).map(|_| Bytes::new());
         };
         let request = self.client.get_object().bucket(&self.bucket).key(key.as_str()).range(format!("bytes={}-{last}", range.start));
@@ -163,34 +163,34 @@ impl S3Store {
             Err(error) => {
                 return Err(match faults::answer(&error) {
                     // The error response need not include the size, so request it separately.
-                    Answer::RangeNotSatisfiable => Fault::RangeBeyondEnd { range: range.clone(), size: self.size(Operation::GetRange, key).await? },
-                    _ => self.fault(Operation::GetRange, error),
+                    S3ErrorClass::RangeNotSatisfiable => StoreFault::RangeBeyondEnd { range: range.clone(), size: self.size(StoreOperation::GetRange, key).await? },
+                    _ => self.fault(StoreOperation::GetRange, error),
                 });
             }
         };
         let size = answer.content_range().and_then(|text| text.rsplit_once('/')).and_then(|(_, size)| size.parse::<u64>().ok());
         if let Some(size) = size.filter(|size| *size < range.end) {
-            return Err(Fault::RangeBeyondEnd { range: range.clone(), size });
+            return Err(StoreFault::RangeBeyondEnd { range: range.clone(), size });
         }
         let bytes = self.body(answer.body, answer.content_length).await?;
         if bytes.len() as u64 == range.end - range.start {
             Ok(bytes)
         } else {
-            Err(Fault::ShortRead { want: range.end - range.start, got: bytes.len() as u64 })
+            Err(StoreFault::ShortRead { want: range.end - range.start, got: bytes.len() as u64 })
         }
     }
 
     /// Returns a page with at least one object, unless the listing ends. Keys that are not valid Siltstone keys are skipped.
-    async fn page(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, Fault> {
+    async fn page(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, StoreFault> {
         if !self.takes_any_key {
-            check_prefix(prefix).map_err(|error| Fault::Invalid { detail: error.to_string() })?;
+            check_prefix(prefix).map_err(|error| StoreFault::Invalid { detail: error.to_string() })?;
         }
         let key_of = |key: &str| if self.takes_any_key { Some(ObjectKey::foreign(key)) } else { ObjectKey::parse(key).ok() };
         let mut token = None;
         loop {
             let request = self.client.list_objects_v2().bucket(&self.bucket).prefix(prefix).set_continuation_token(token);
             let request = request.set_start_after(after.map(ToString::to_string));
-            let answer = request.send().await.map_err(|error| self.fault(Operation::List, error))?;
+            let answer = request.send().await.map_err(|error| self.fault(StoreOperation::List, error))?;
             let objects: Vec<ObjectMeta> = answer
                 .contents()
                 .iter()
@@ -205,7 +205,7 @@ impl S3Store {
                 return Ok(ListPage { objects, next });
             }
             let more = answer.next_continuation_token;
-            token = Some(more.ok_or_else(|| Fault::Other { detail: "the listing is truncated but has no continuation token".to_owned() })?);
+            token = Some(more.ok_or_else(|| StoreFault::Other { detail: "the listing is truncated but has no continuation token".to_owned() })?);
         }
     }
 }
@@ -213,44 +213,44 @@ impl S3Store {
 #[async_trait]
 impl ObjectStore for S3Store {
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
-        self.write(Operation::Put, key, bytes).await
+        self.write(StoreOperation::Put, key, bytes).await
     }
 
     async fn put_if_absent(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
-        self.write(Operation::PutIfAbsent, key, bytes).await
+        self.write(StoreOperation::PutIfAbsent, key, bytes).await
     }
 
     async fn get(&self, key: &ObjectKey) -> Result<Bytes, StoreError> {
         let request = self.client.get_object().bucket(&self.bucket).key(key.as_str()).send();
         let read = async {
-            let answer = request.await.map_err(|error| self.fault(Operation::Get, error))?;
+            let answer = request.await.map_err(|error| self.fault(StoreOperation::Get, error))?;
             self.body(answer.body, answer.content_length).await
         };
-        self.bounded(Operation::Get, key, read).await
+        self.bounded(StoreOperation::Get, key, read).await
     }
 
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
-        let after = self.max_of(Operation::GetRange, range.end.saturating_sub(range.start));
-        self.bounded_by(after, Operation::GetRange, key, self.read_range(key, &range)).await
+        let after = self.max_of(StoreOperation::GetRange, range.end.saturating_sub(range.start));
+        self.bounded_by(after, StoreOperation::GetRange, key, self.read_range(key, &range)).await
     }
 
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
-        self.bounded(Operation::Head, key, self.size(Operation::Head, key)).await
+        self.bounded(StoreOperation::Head, key, self.size(StoreOperation::Head, key)).await
     }
 
     async fn list(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, StoreError> {
-        self.bounded(Operation::List, &prefix, self.page(prefix, after)).await
+        self.bounded(StoreOperation::List, &prefix, self.page(prefix, after)).await
     }
 
     async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
         let request = self.client.delete_object().bucket(&self.bucket).key(key.as_str()).send();
         let delete = async {
-            match request.await.map_err(|error| self.fault(Operation::Delete, error)) {
-                Ok(_) | Err(Fault::NotFound) => Ok(()),
+            match request.await.map_err(|error| self.fault(StoreOperation::Delete, error)) {
+                Ok(_) | Err(StoreFault::NotFound) => Ok(()),
                 Err(fault) => Err(fault),
             }
         };
-        self.bounded(Operation::Delete, key, delete).await
+        self.bounded(StoreOperation::Delete, key, delete).await
     }
 
     fn place(&self) -> String {

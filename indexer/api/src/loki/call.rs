@@ -2,13 +2,13 @@
 
 use super::Loki;
 use super::error::LokiError;
-use super::params::{Params, is_categorized, tenants_of};
-use crate::caller::{Identified, credentials_of};
+use super::params::{LokiParams, is_categorized, tenants_of};
+use crate::caller::{AuthenticatedCaller, credentials_of};
 use crate::otlp::read_body;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, Method};
-use siltstone_access::{Asked, Right};
+use siltstone_access::{AccessTarget, Permission};
 use siltstone_core::CallerScope;
 use siltstone_logql::{LogQuery, Query, Selector, StreamForm, TextTest, parse, parse_selector};
 use std::collections::BTreeSet;
@@ -17,13 +17,13 @@ use std::collections::BTreeSet;
 pub(super) const NAMESPACE: &str = "namespace";
 
 /// A request.
-pub(super) struct Call {
+pub(super) struct LokiRequest {
     pub(super) headers: HeaderMap,
-    caller: Identified,
-    pub(super) params: Params,
+    caller: AuthenticatedCaller,
+    pub(super) params: LokiParams,
 }
 
-impl FromRequest<Loki> for Call {
+impl FromRequest<Loki> for LokiRequest {
     type Rejection = LokiError;
 
     async fn from_request(request: Request, loki: &Loki) -> Result<Self, LokiError> {
@@ -31,14 +31,14 @@ impl FromRequest<Loki> for Call {
     }
 }
 
-impl Call {
+impl LokiRequest {
     /// Authenticates a request and reads its parameters.
     pub(super) async fn new(request: Request, loki: &Loki) -> Result<Self, LokiError> {
         let (headers, uri, method) = (request.headers().clone(), request.uri().clone(), request.method().clone());
         // Authenticate before reading the body.
-        let caller = Identified::new(loki.authenticator.as_ref(), &credentials_of(&headers)).await?;
+        let caller = AuthenticatedCaller::new(loki.authenticator.as_ref(), &credentials_of(&headers)).await?;
         let form = if method == Method::POST { read_body(request).await.map_err(LokiError::Body)? } else { Bytes::new() };
-        Ok(Self { params: Params::new(uri.query().unwrap_or_default(), &form), headers, caller })
+        Ok(Self { params: LokiParams::new(uri.query().unwrap_or_default(), &form), headers, caller })
     }
 
     /// The namespaces that the request restricts itself to, if any.
@@ -75,7 +75,7 @@ impl Call {
     /// Returns the caller's read scope over the namespaces that these selectors match.
     pub(super) async fn scope(&self, loki: &Loki, selectors: &[&Selector]) -> Result<CallerScope, LokiError> {
         let names = loki.namespaces(selectors);
-        Ok(self.caller.scope(Right::Read, Asked::Namespaces(&names)).await?)
+        Ok(self.caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await?)
     }
 }
 

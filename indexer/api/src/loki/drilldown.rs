@@ -1,9 +1,9 @@
 //! The Logs Drilldown endpoints for detected labels, fields and patterns.
 
-use super::call::Call;
+use super::call::LokiRequest;
 use super::error::LokiError;
-use super::shape::{FieldShape, PatternShape, Success, success};
-use super::{Answered, Loki};
+use super::shape::{FieldShape, PatternShape, SuccessEnvelope, success};
+use super::{LokiResult, Loki};
 use axum::Json;
 use axum::extract::{Path, State};
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ const LINES_MAX: usize = 5_000;
 const FIELDS_DEFAULT: usize = 1_000;
 
 /// `detected_labels`
-pub(super) async fn labels(State(loki): State<Loki>, call: Call) -> Answered<Value> {
+pub(super) async fn labels(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<Value> {
     let (selector, (start_ns, end_ns)) = (call.selector()?, call.params.range_ns(loki.clock.now_ns())?);
     let scope = call.scope(&loki, &[&selector]).await?;
     let series = loki.logql.series(&scope, call.tenants(), std::slice::from_ref(&selector), start_ns, end_ns).await?;
@@ -31,7 +31,7 @@ pub(super) async fn labels(State(loki): State<Loki>, call: Call) -> Answered<Val
 }
 
 /// `detected_fields`
-pub(super) async fn fields(State(loki): State<Loki>, call: Call) -> Answered<Value> {
+pub(super) async fn fields(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<Value> {
     let limit = limit_of(&call)?;
     let fields = detected(&loki, &call).await?;
     let fields: Vec<FieldShape> = fields.into_iter().take(limit).map(FieldShape::from).collect();
@@ -39,7 +39,7 @@ pub(super) async fn fields(State(loki): State<Loki>, call: Call) -> Answered<Val
 }
 
 /// `detected_field/NAME/values`
-pub(super) async fn field_values(State(loki): State<Loki>, Path(name): Path<String>, call: Call) -> Answered<Value> {
+pub(super) async fn field_values(State(loki): State<Loki>, Path(name): Path<String>, call: LokiRequest) -> LokiResult<Value> {
     let limit = limit_of(&call)?;
     let field = detected(&loki, &call).await?.into_iter().find(|field| field.name == name);
     let values: Vec<String> = field.map(|field| field.values).unwrap_or_default().into_iter().take(limit).collect();
@@ -47,7 +47,7 @@ pub(super) async fn field_values(State(loki): State<Loki>, Path(name): Path<Stri
 }
 
 /// `patterns`
-pub(super) async fn patterns(State(loki): State<Loki>, call: Call) -> Answered<Success<Vec<PatternShape>>> {
+pub(super) async fn patterns(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<SuccessEnvelope<Vec<PatternShape>>> {
     let (selector, (start_ns, end_ns)) = (call.selector()?, call.params.range_ns(loki.clock.now_ns())?);
     let step_ns = call.params.step_ns((start_ns, end_ns))?;
     let scope = call.scope(&loki, &[&selector]).await?;
@@ -56,12 +56,12 @@ pub(super) async fn patterns(State(loki): State<Loki>, call: Call) -> Answered<S
 }
 
 /// Older clients call the parameter `field_limit`.
-fn limit_of(call: &Call) -> Result<usize, LokiError> {
+fn limit_of(call: &LokiRequest) -> Result<usize, LokiError> {
     let older = call.params.count("field_limit", FIELDS_DEFAULT)?;
     call.params.count("limit", older)
 }
 
-async fn detected(loki: &Loki, call: &Call) -> Result<Vec<DetectedField>, LokiError> {
+async fn detected(loki: &Loki, call: &LokiRequest) -> Result<Vec<DetectedField>, LokiError> {
     let (query, (start_ns, end_ns)) = (call.log_query()?, call.params.range_ns(loki.clock.now_ns())?);
     let lines_max = call.params.count("line_limit", LINES_DEFAULT)?.min(LINES_MAX);
     let scope = call.scope(loki, &[&query.selector]).await?;

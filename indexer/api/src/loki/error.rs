@@ -1,14 +1,14 @@
 //! Errors of the Loki API. Clients display the messages verbatim.
 
-use crate::otlp::Failure;
+use crate::otlp::RequestFailure;
 use crate::status::log_failure;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use siltstone_access::AuthError;
 use siltstone_core::ErrorKind;
-use siltstone_logql::{ParseError, Unselective};
+use siltstone_logql::{ParseError, UnselectiveSelector};
 use siltstone_runtime::roles::RoleError;
-use siltstone_search::answer::AnswerError;
+use siltstone_search::answer::SearchError;
 use siltstone_search::logql::LogQlError;
 
 /// The `Retry-After` value for retryable errors, in seconds.
@@ -42,17 +42,17 @@ pub(super) enum LokiError {
     #[error(transparent)]
     Query(#[from] ParseError),
     #[error(transparent)]
-    Unselective(#[from] Unselective),
+    Unselective(#[from] UnselectiveSelector),
     #[error(transparent)]
     LogQl(#[from] LogQlError),
     #[error(transparent)]
-    Answer(#[from] AnswerError),
+    Answer(#[from] SearchError),
     #[error(transparent)]
     Auth(#[from] AuthError),
     #[error(transparent)]
     Role(#[from] RoleError),
     #[error("{}", .0.message())]
-    Body(Failure),
+    Body(RequestFailure),
 }
 
 impl LokiError {

@@ -1,9 +1,9 @@
 //! The endpoints for labels, label values, series, statistics and volumes.
 
-use super::call::Call;
+use super::call::LokiRequest;
 use super::error::LokiError;
-use super::shape::{LabelMap, QueryData, Success, success};
-use super::{Answered, Loki};
+use super::shape::{LabelMap, QueryData, SuccessEnvelope, success};
+use super::{LokiResult, Loki};
 use axum::Json;
 use axum::extract::{Path, State};
 use serde_json::{Value, json};
@@ -16,21 +16,21 @@ use std::time::Instant;
 const VOLUMES_DEFAULT: usize = 100;
 
 /// `labels`
-pub(super) async fn names(State(loki): State<Loki>, call: Call) -> Answered<Success<BTreeSet<String>>> {
+pub(super) async fn names(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<SuccessEnvelope<BTreeSet<String>>> {
     let (selector, (start_ns, end_ns)) = (call.selector()?, call.params.range_ns(loki.clock.now_ns())?);
     let scope = call.scope(&loki, &[&selector]).await?;
     Ok(success(loki.logql.labels(&scope, call.tenants(), Some(&selector), start_ns, end_ns).await?))
 }
 
 /// `label/NAME/values`
-pub(super) async fn values(State(loki): State<Loki>, Path(name): Path<String>, call: Call) -> Answered<Success<BTreeSet<String>>> {
+pub(super) async fn values(State(loki): State<Loki>, Path(name): Path<String>, call: LokiRequest) -> LokiResult<SuccessEnvelope<BTreeSet<String>>> {
     let (selector, (start_ns, end_ns)) = (call.selector()?, call.params.range_ns(loki.clock.now_ns())?);
     let scope = call.scope(&loki, &[&selector]).await?;
     Ok(success(loki.logql.label_values(&scope, call.tenants(), &name, Some(&selector), start_ns, end_ns).await?))
 }
 
 /// `series`
-pub(super) async fn series(State(loki): State<Loki>, call: Call) -> Answered<Success<Vec<LabelMap>>> {
+pub(super) async fn series(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<SuccessEnvelope<Vec<LabelMap>>> {
     let mut selectors = call.params.all(&["match[]", "match"]).map(parse_selector).collect::<Result<Vec<Selector>, _>>()?;
     if selectors.is_empty() {
         selectors.push(Selector::default());
@@ -42,7 +42,7 @@ pub(super) async fn series(State(loki): State<Loki>, call: Call) -> Answered<Suc
 }
 
 /// `index/stats`
-pub(super) async fn stats(State(loki): State<Loki>, call: Call) -> Answered<Value> {
+pub(super) async fn stats(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<Value> {
     let (selector, (start_ns, end_ns)) = (call.selector()?, call.params.range_ns(loki.clock.now_ns())?);
     let scope = call.scope(&loki, &[&selector]).await?;
     let stats = loki.logql.stats(&scope, call.tenants(), &selector, start_ns, end_ns).await?;
@@ -50,9 +50,9 @@ pub(super) async fn stats(State(loki): State<Loki>, call: Call) -> Answered<Valu
 }
 
 /// `index/volume`
-pub(super) async fn volume(State(loki): State<Loki>, call: Call) -> Answered<Success<QueryData>> {
+pub(super) async fn volume(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<SuccessEnvelope<QueryData>> {
     let begun = Instant::now();
-    let (selector, targets) = volume_asked(&call)?;
+    let (selector, targets) = volume_params(&call)?;
     let (start_ns, end_ns) = call.params.range_ns(loki.clock.now_ns())?;
     let limit = call.params.count("limit", VOLUMES_DEFAULT)?;
     let scope = call.scope(&loki, &[&selector]).await?;
@@ -67,9 +67,9 @@ pub(super) async fn volume(State(loki): State<Loki>, call: Call) -> Answered<Suc
 }
 
 /// `index/volume_range`, executed as a metric query.
-pub(super) async fn volume_range(State(loki): State<Loki>, call: Call) -> Answered<Success<QueryData>> {
+pub(super) async fn volume_range(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<SuccessEnvelope<QueryData>> {
     let begun = Instant::now();
-    let (selector, targets) = volume_asked(&call)?;
+    let (selector, targets) = volume_params(&call)?;
     let (start_ns, end_ns) = call.params.range_ns(loki.clock.now_ns())?;
     let (step_ns, limit) = (call.params.step_ns((start_ns, end_ns))?, call.params.count("limit", VOLUMES_DEFAULT)?);
     let query = parse(&volume_query(&selector, &targets, step_ns))?;
@@ -80,7 +80,7 @@ pub(super) async fn volume_range(State(loki): State<Loki>, call: Call) -> Answer
 }
 
 /// Returns the selector and the target labels of a volume request. Without target labels, volumes are grouped by those of the selector.
-fn volume_asked(call: &Call) -> Result<(Selector, Vec<String>), LokiError> {
+fn volume_params(call: &LokiRequest) -> Result<(Selector, Vec<String>), LokiError> {
     if call.params.get("aggregateBy").is_some_and(|by| by != "series") {
         return Err(LokiError::Unsupported { name: "aggregateBy" });
     }

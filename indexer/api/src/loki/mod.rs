@@ -19,7 +19,7 @@ mod tail;
 
 pub(super) use push::tenant_of;
 
-use super::otlp::Otlp;
+use super::otlp::OtlpReceiver;
 use axum::extract::DefaultBodyLimit;
 use axum::response::IntoResponse;
 use axum::routing::{MethodFilter, any, get, on, post};
@@ -29,8 +29,8 @@ use siltstone_access::Authenticator;
 use siltstone_core::Clock;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_runtime::roles::RoleError;
-use siltstone_search::answer::Answers;
-use siltstone_search::logql::LogQlAnswers;
+use siltstone_search::answer::SearchEngine;
+use siltstone_search::logql::LogQlEngine;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -41,14 +41,14 @@ pub(super) const PUSH: &str = "/loki/api/v1/push";
 const GET_OR_POST: MethodFilter = MethodFilter::GET.or(MethodFilter::POST);
 
 /// The result of a handler.
-type Answered<T> = Result<Json<T>, LokiError>;
+type LokiResult<T> = Result<Json<T>, LokiError>;
 
 /// The state shared by the query handlers.
 #[derive(Clone)]
 pub(super) struct Loki {
-    pub(super) logql: LogQlAnswers,
+    pub(super) logql: LogQlEngine,
     /// For live tails.
-    pub(super) answers: Answers,
+    pub(super) answers: SearchEngine,
     pub(super) metadata: Arc<dyn MetadataClient>,
     pub(super) authenticator: Arc<dyn Authenticator>,
     pub(super) clock: Arc<dyn Clock>,
@@ -57,7 +57,7 @@ pub(super) struct Loki {
 }
 
 /// Returns all routes. Those of a role that the process does not have respond with an error.
-pub(super) fn routes(search: Result<Loki, RoleError>, ingest: Result<Otlp, RoleError>) -> Router {
+pub(super) fn routes(search: Result<Loki, RoleError>, ingest: Result<OtlpReceiver, RoleError>) -> Router {
     let asks = match search {
         Ok(loki) => asks(loki),
         Err(reason) => Router::new().route("/loki/api/v1/{*path}", any(move || async move { LokiError::from(reason).into_response() })),

@@ -27,9 +27,9 @@ const ENCODING_HEADER: &str = "x-loki-response-encoding-flags";
 
 /// Name-value pairs, in request order.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(super) struct Params(Vec<(String, String)>);
+pub(super) struct LokiParams(Vec<(String, String)>);
 
-impl Params {
+impl LokiParams {
     /// Parses a form body, followed by a URL query string. This never fails: invalid UTF-8 becomes replacement characters.
     pub(super) fn new(address: &str, form: &[u8]) -> Self {
         let all = form_urlencoded::parse(form).chain(form_urlencoded::parse(address.as_bytes()));
@@ -143,8 +143,8 @@ mod tests {
 
     const NOW_NS: i64 = 1_766_574_000 * NS_PER_S;
 
-    fn params(text: &str) -> Params {
-        Params::new(text, b"")
+    fn params(text: &str) -> LokiParams {
+        LokiParams::new(text, b"")
     }
 
     #[test]
@@ -196,7 +196,7 @@ mod tests {
 
     #[test]
     fn forms_and_addresses_are_read_alike() {
-        let mixed = Params::new("query=%7Ba%3D%22x+y%22%7D&match%5B%5D=b&match[]=c", b"limit=7&match=d");
+        let mixed = LokiParams::new("query=%7Ba%3D%22x+y%22%7D&match%5B%5D=b&match[]=c", b"limit=7&match=d");
         assert_eq!((mixed.get("query"), mixed.get("limit"), mixed.get("start")), (Some(r#"{a="x y"}"#), Some("7"), None));
         assert_eq!(mixed.all(&["match[]", "match"]).collect::<Vec<_>>(), ["d", "b", "c"]);
     }
@@ -215,7 +215,7 @@ mod tests {
         fn no_text_makes_it_panic(text in "\\PC{0,30}", number in "[0-9.e+-]{0,25}") {
             for text in [text, number] {
                 let _ = (time_ns(&text), duration_ns(&text));
-                let _ = Params::new(&text, text.as_bytes()).range_ns(NOW_NS);
+                let _ = LokiParams::new(&text, text.as_bytes()).range_ns(NOW_NS);
             }
         }
     }

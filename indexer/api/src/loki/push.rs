@@ -4,7 +4,7 @@
 
 use super::params::tenants_of;
 use super::streams::{Pairs, PushedLine, PushedStream, arrivals_of};
-use crate::otlp::{Failure, Otlp, header_text, read_body, reasons_of, unpacked};
+use crate::otlp::{RequestFailure, OtlpReceiver, header_text, read_body, reasons_of, unpacked};
 use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Response};
 use prost::Message;
 use serde::Deserialize;
 use siltstone_format::manifest::NAMESPACE_NAME_LEN_MAX;
-use siltstone_ingest::Refusal;
+use siltstone_ingest::RejectedEntry;
 use siltstone_logql::{TextTest, parse_selector};
 use std::collections::BTreeMap;
 
@@ -91,7 +91,7 @@ enum JsonTime {
 }
 
 /// `push`
-pub(super) async fn push(State(otlp): State<Otlp>, request: Request) -> Response {
+pub(super) async fn push(State(otlp): State<OtlpReceiver>, request: Request) -> Response {
     let headers = request.headers().clone();
     match take(&otlp, &headers, request).await {
         Ok((_, refusals)) if refusals.is_empty() => StatusCode::NO_CONTENT.into_response(),
@@ -108,7 +108,7 @@ pub(super) async fn push(State(otlp): State<Otlp>, request: Request) -> Response
 }
 
 /// Writes a push request. Returns the number of lines and the rejected ones.
-async fn take(otlp: &Otlp, headers: &HeaderMap, request: Request) -> Result<(usize, Vec<Refusal>), Failure> {
+async fn take(otlp: &OtlpReceiver, headers: &HeaderMap, request: Request) -> Result<(usize, Vec<RejectedEntry>), RequestFailure> {
     let caller = otlp.identify(headers).await?;
     let tenant = tenant_of(headers)?;
     let body = read_body(request).await?;
@@ -118,20 +118,20 @@ async fn take(otlp: &Otlp, headers: &HeaderMap, request: Request) -> Result<(usi
 }
 
 /// Returns the namespace for entries that have none, or an empty string if the request has no tenant.
-pub(crate) fn tenant_of(headers: &HeaderMap) -> Result<String, Failure> {
+pub(crate) fn tenant_of(headers: &HeaderMap) -> Result<String, RequestFailure> {
     match tenants_of(headers).unwrap_or_default().as_slice() {
         [] => Ok(String::new()),
         // Each entry gets a copy of it.
         [tenant] if tenant.len() > NAMESPACE_NAME_LEN_MAX => {
-            Err(Failure::malformed("invalid X-Scope-OrgID: too long for a namespace name".to_owned()))
+            Err(RequestFailure::malformed("invalid X-Scope-OrgID: too long for a namespace name".to_owned()))
         }
         [tenant] => Ok(tenant.clone()),
-        _ => Err(Failure::malformed("invalid X-Scope-OrgID: a push accepts only one tenant".to_owned())),
+        _ => Err(RequestFailure::malformed("invalid X-Scope-OrgID: a push accepts only one tenant".to_owned())),
     }
 }
 
 /// Decodes a body. The default content type is protobuf, which is always snappy-compressed regardless of the headers.
-fn streams_of(headers: &HeaderMap, body: Bytes, bytes_max: usize) -> Result<Vec<PushedStream>, Failure> {
+fn streams_of(headers: &HeaderMap, body: Bytes, bytes_max: usize) -> Result<Vec<PushedStream>, RequestFailure> {
     let packing = header_text(headers, header::CONTENT_ENCODING.as_str());
     let is_snappy = packing.trim().eq_ignore_ascii_case("snappy");
     let body = unpacked(if is_snappy { "" } else { packing }, body, bytes_max)?;
@@ -140,22 +140,22 @@ fn streams_of(headers: &HeaderMap, body: Bytes, bytes_max: usize) -> Result<Vec<
         "application/json" => json_streams(&if is_snappy { without_snappy(&body, bytes_max)? } else { body }),
         "" | "application/x-protobuf" | "application/protobuf" => protobuf_streams(without_snappy(&body, bytes_max)?),
         _ => {
-            Err(Failure::unknown_encoding(format!("unsupported content-type {content_type:?}: send application/x-protobuf with snappy, or application/json")))
+            Err(RequestFailure::unknown_encoding(format!("unsupported content-type {content_type:?}: send application/x-protobuf with snappy, or application/json")))
         }
     }
 }
 
-fn without_snappy(body: &Bytes, bytes_max: usize) -> Result<Bytes, Failure> {
-    let wrong = |error: snap::Error| Failure::malformed(format!("failed to decompress the snappy body: {error}"));
+fn without_snappy(body: &Bytes, bytes_max: usize) -> Result<Bytes, RequestFailure> {
+    let wrong = |error: snap::Error| RequestFailure::malformed(format!("failed to decompress the snappy body: {error}"));
     // Check the declared length before allocating.
     if snap::raw::decompress_len(body).map_err(wrong)? > bytes_max {
-        return Err(Failure::too_large(format!("failed to decompress the snappy body: it has more than {bytes_max} bytes; send smaller requests")));
+        return Err(RequestFailure::too_large(format!("failed to decompress the snappy body: it has more than {bytes_max} bytes; send smaller requests")));
     }
     if body.is_empty() { Ok(Bytes::new()) } else { snap::raw::Decoder::new().decompress_vec(body).map(Bytes::from).map_err(wrong) }
 }
 
-fn protobuf_streams(body: Bytes) -> Result<Vec<PushedStream>, Failure> {
-    let request = PushRequest::decode(body).map_err(|error| Failure::malformed(format!("failed to decode PushRequest from protobuf: {error}")))?;
+fn protobuf_streams(body: Bytes) -> Result<Vec<PushedStream>, RequestFailure> {
+    let request = PushRequest::decode(body).map_err(|error| RequestFailure::malformed(format!("failed to decode PushRequest from protobuf: {error}")))?;
     request
         .streams
         .into_iter()
@@ -170,8 +170,8 @@ fn line_of(entry: EntryMessage) -> PushedLine {
 }
 
 /// Parses a label set, which is a selector with only `=` matchers.
-fn labels_of(text: &str) -> Result<Pairs, Failure> {
-    let wrong = |reason: String| Failure::malformed(format!("invalid labels {}: {reason}", text.chars().take(200).collect::<String>()));
+fn labels_of(text: &str) -> Result<Pairs, RequestFailure> {
+    let wrong = |reason: String| RequestFailure::malformed(format!("invalid labels {}: {reason}", text.chars().take(200).collect::<String>()));
     let selector = parse_selector(text).map_err(|error| wrong(error.to_string()))?;
     let label = |matcher: siltstone_logql::Matcher| match matcher.test {
         TextTest::Is(value) => Ok((matcher.name, value)),
@@ -180,15 +180,15 @@ fn labels_of(text: &str) -> Result<Pairs, Failure> {
     selector.matchers.into_iter().map(label).collect()
 }
 
-fn json_streams(body: &[u8]) -> Result<Vec<PushedStream>, Failure> {
+fn json_streams(body: &[u8]) -> Result<Vec<PushedStream>, RequestFailure> {
     let request: JsonRequest = serde_json::from_str(&String::from_utf8_lossy(body)).map_err(|error| {
         let shape = r#"{"streams": [{"stream": {"app": "shop"}, "values": [["1766574000000000000", "line"]]}]}"#;
-        Failure::malformed(format!("failed to decode the request from JSON: {error}; the expected form is {shape}"))
+        RequestFailure::malformed(format!("failed to decode the request from JSON: {error}; the expected form is {shape}"))
     })?;
     request.streams.into_iter().map(json_stream).collect()
 }
 
-fn json_stream(JsonStream { stream, values }: JsonStream) -> Result<PushedStream, Failure> {
+fn json_stream(JsonStream { stream, values }: JsonStream) -> Result<PushedStream, RequestFailure> {
     let line = |line: JsonLine| {
         let (time, text, metadata) = match line {
             JsonLine::Plain(time, text) => (time, text, BTreeMap::new()),
@@ -197,12 +197,12 @@ fn json_stream(JsonStream { stream, values }: JsonStream) -> Result<PushedStream
         let timestamp_ns = match time {
             JsonTime::Number(ns) => ns,
             JsonTime::Text(text) => {
-                text.parse().map_err(|_| Failure::malformed(format!("invalid timestamp {text:?}: expected nanoseconds since 1970, as a string")))?
+                text.parse().map_err(|_| RequestFailure::malformed(format!("invalid timestamp {text:?}: expected nanoseconds since 1970, as a string")))?
             }
         };
         Ok(PushedLine { timestamp_ns: Some(timestamp_ns), text: text.into_bytes(), metadata: metadata.into_iter().collect() })
     };
-    let lines = values.into_iter().map(line).collect::<Result<Vec<PushedLine>, Failure>>()?;
+    let lines = values.into_iter().map(line).collect::<Result<Vec<PushedLine>, RequestFailure>>()?;
     Ok(PushedStream { labels: stream.into_iter().collect(), lines })
 }
 

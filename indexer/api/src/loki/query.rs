@@ -1,16 +1,16 @@
 //! Range and instant queries.
 
-use super::call::Call;
+use super::call::LokiRequest;
 use super::error::LokiError;
-use super::shape::{QueryData, Success, success};
-use super::{Answered, Loki};
+use super::shape::{QueryData, SuccessEnvelope, success};
+use super::{LokiResult, Loki};
 use axum::extract::State;
 use siltstone_logql::Query;
 use siltstone_search::logql::LogQlPlan;
 use std::time::Instant;
 
 /// `query_range`
-pub(super) async fn range(State(loki): State<Loki>, call: Call) -> Answered<Success<QueryData>> {
+pub(super) async fn range(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<SuccessEnvelope<QueryData>> {
     let begun = Instant::now();
     let (query, params) = (call.query()?, &call.params);
     // This parameter would skip lines, so it cannot be ignored.
@@ -25,7 +25,7 @@ pub(super) async fn range(State(loki): State<Loki>, call: Call) -> Answered<Succ
 }
 
 /// `query`
-pub(super) async fn at(State(loki): State<Loki>, call: Call) -> Answered<Success<QueryData>> {
+pub(super) async fn at(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<SuccessEnvelope<QueryData>> {
     let begun = Instant::now();
     let query = call.query()?;
     if matches!(query, Query::Log(_)) {
@@ -39,7 +39,7 @@ pub(super) async fn at(State(loki): State<Loki>, call: Call) -> Answered<Success
 }
 
 /// `explain`, which Loki does not have.
-pub(super) async fn explain(State(loki): State<Loki>, call: Call) -> Answered<Success<Vec<LogQlPlan>>> {
+pub(super) async fn explain(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<SuccessEnvelope<Vec<LogQlPlan>>> {
     let query = call.query()?;
     let scope = call.scope(&loki, &query.selectors()).await?;
     Ok(success(loki.logql.explain(&scope, call.tenants(), &query).await?))

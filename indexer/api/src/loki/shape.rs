@@ -2,8 +2,8 @@
 
 use axum::Json;
 use serde::ser::{Serialize, Serializer};
-use siltstone_logql::{Answer, Labels, StreamForm, StreamLine, streams, write_number};
-use siltstone_search::logql::{DetectedField, LogPattern, LogQlAnswer};
+use siltstone_logql::{MetricResult, Labels, StreamForm, StreamLine, streams, write_number};
+use siltstone_search::logql::{DetectedField, LogPattern, LogQlResult};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,14 +15,14 @@ const MS_PER_S: i64 = 1_000;
 
 /// The envelope of most responses.
 #[derive(serde::Serialize)]
-pub(super) struct Success<T> {
+pub(super) struct SuccessEnvelope<T> {
     status: &'static str,
     data: T,
 }
 
 /// Wraps a result in the envelope.
-pub(super) const fn success<T>(data: T) -> Json<Success<T>> {
-    Json(Success { status: "success", data })
+pub(super) const fn success<T>(data: T) -> Json<SuccessEnvelope<T>> {
+    Json(SuccessEnvelope { status: "success", data })
 }
 
 /// A query result.
@@ -32,13 +32,13 @@ pub(super) struct QueryData {
     result_type: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     encoding_flags: Option<[&'static str; 1]>,
-    result: Found,
+    result: QueryResultShape,
     stats: Stats,
 }
 
 #[derive(serde::Serialize)]
 #[serde(untagged)]
-enum Found {
+enum QueryResultShape {
     Streams(Vec<StreamShape>),
     Matrix(Vec<MatrixSeries>),
     Vector(Vec<VectorSample>),
@@ -124,21 +124,21 @@ impl Serialize for Seconds {
 
 impl QueryData {
     /// Formats a query result. `time_ns` is the timestamp of an instant result.
-    pub(super) fn new(answer: LogQlAnswer, form: StreamForm, time_ns: i64, took: Duration) -> Self {
+    pub(super) fn new(answer: LogQlResult, form: StreamForm, time_ns: i64, took: Duration) -> Self {
         let (result_type, result, lines) = match answer {
-            LogQlAnswer::Lines(lines) => {
+            LogQlResult::Lines(lines) => {
                 let count = lines.len();
-                ("streams", Found::Streams(streams(lines, form).into_iter().map(|stream| stream_shape(stream, form)).collect()), count)
+                ("streams", QueryResultShape::Streams(streams(lines, form).into_iter().map(|stream| stream_shape(stream, form)).collect()), count)
             }
-            LogQlAnswer::Metric(Answer::Number(value)) => ("scalar", Found::Number(sample(time_ns, value)), 0),
-            LogQlAnswer::Metric(Answer::Vector(samples)) => {
+            LogQlResult::Metric(MetricResult::Number(value)) => ("scalar", QueryResultShape::Number(sample(time_ns, value)), 0),
+            LogQlResult::Metric(MetricResult::Vector(samples)) => {
                 let samples = samples.into_iter().map(|found| VectorSample { metric: LabelMap(found.labels), value: sample(time_ns, found.value) });
-                ("vector", Found::Vector(samples.collect()), 0)
+                ("vector", QueryResultShape::Vector(samples.collect()), 0)
             }
-            LogQlAnswer::Metric(Answer::Matrix(series)) => {
+            LogQlResult::Metric(MetricResult::Matrix(series)) => {
                 let values = |samples: Vec<(i64, f64)>| samples.into_iter().map(|(time_ns, value)| sample(time_ns, value)).collect();
                 let series = series.into_iter().map(|series| MatrixSeries { metric: LabelMap(series.labels), values: values(series.samples) });
-                ("matrix", Found::Matrix(series.collect()), 0)
+                ("matrix", QueryResultShape::Matrix(series.collect()), 0)
             }
         };
         let encoding_flags = (form == StreamForm::Categorized && result_type == "streams").then_some([CATEGORIZE]);
@@ -151,7 +151,7 @@ impl QueryData {
         let sample =
             |(labels, bytes): (Labels, u64)| VectorSample { metric: LabelMap(Arc::new(labels)), value: Sample(Seconds(time_ns), bytes.to_string()) };
         let summary = Summary { exec_time: took.as_secs_f64(), total_entries_returned: 0 };
-        let result = Found::Vector(volumes.into_iter().map(sample).collect());
+        let result = QueryResultShape::Vector(volumes.into_iter().map(sample).collect());
         Self { result_type: "vector", encoding_flags: None, result, stats: Stats { summary } }
     }
 }
@@ -236,7 +236,7 @@ mod tests {
     use super::*;
     use siltstone_logql::{LogLine, Sample as MetricSample, Series};
 
-    fn json(answer: LogQlAnswer, form: StreamForm) -> String {
+    fn json(answer: LogQlResult, form: StreamForm) -> String {
         let data = QueryData::new(answer, form, 1_500_000_000, Duration::ZERO);
         serde_json::to_string(&success(data).0).expect("JSON")
     }
@@ -254,29 +254,29 @@ mod tests {
             parsed: Labels::new(),
             line: "no \"money\"".to_owned(),
         };
-        let merged = json(LogQlAnswer::Lines(vec![line.clone()]), StreamForm::Merged);
+        let merged = json(LogQlResult::Lines(vec![line.clone()]), StreamForm::Merged);
         let expected = r#"{"status":"success","data":{"resultType":"streams","result":[{"stream":{"app":"shop","detected_level":"error"},"values":[["1766574000000000001","no \"money\""]]}],"stats":"#;
         assert!(merged.starts_with(expected), "{merged}");
-        let apart = json(LogQlAnswer::Lines(vec![line.clone()]), StreamForm::Categorized);
+        let apart = json(LogQlResult::Lines(vec![line.clone()]), StreamForm::Categorized);
         let expected = r#"{"status":"success","data":{"resultType":"streams","encodingFlags":["categorize-labels"],"result":[{"stream":{"app":"shop"},"values":[["1766574000000000001","no \"money\"",{"structuredMetadata":{"detected_level":"error"}}]]}],"stats":"#;
         assert!(apart.starts_with(expected), "{apart}");
         let tail = serde_json::to_string(&TailShape::new(vec![line], StreamForm::Merged, 7)).expect("JSON");
         assert!(tail.ends_with(r#""dropped_entries":[{"timestamp":"1766574000000000001","labels":{"dropped":"7"}}]}"#), "{tail}");
-        assert!(json(LogQlAnswer::Lines(Vec::new()), StreamForm::Merged).contains(r#""result":[]"#));
+        assert!(json(LogQlResult::Lines(Vec::new()), StreamForm::Merged).contains(r#""result":[]"#));
     }
 
     #[test]
     fn numbers_are_text_and_their_times_seconds() {
         let result = |answer| {
-            let json = json(LogQlAnswer::Metric(answer), StreamForm::Categorized);
+            let json = json(LogQlResult::Metric(answer), StreamForm::Categorized);
             let data = json.split_once(r#""data":{"resultType":"#).expect("data").1;
             data.split_once(r#","stats""#).expect("stats").0.to_owned()
         };
-        assert_eq!(result(Answer::Number(2.0)), r#""scalar","result":[1.5,"2"]"#);
+        assert_eq!(result(MetricResult::Number(2.0)), r#""scalar","result":[1.5,"2"]"#);
         let vector = vec![MetricSample { labels: Arc::default(), value: f64::INFINITY }];
-        assert_eq!(result(Answer::Vector(vector)), r#""vector","result":[{"metric":{},"value":[1.5,"+Inf"]}]"#);
+        assert_eq!(result(MetricResult::Vector(vector)), r#""vector","result":[{"metric":{},"value":[1.5,"+Inf"]}]"#);
         let matrix = vec![Series { labels: Arc::new(labels("pod", "a")), samples: vec![(15_000_000_000, 0.5), (30_000_000_000, f64::NAN)] }];
-        assert_eq!(result(Answer::Matrix(matrix)), r#""matrix","result":[{"metric":{"pod":"a"},"values":[[15,"0.5"],[30,"NaN"]]}]"#);
+        assert_eq!(result(MetricResult::Matrix(matrix)), r#""matrix","result":[{"metric":{"pod":"a"},"values":[[15,"0.5"],[30,"NaN"]]}]"#);
     }
 
     #[test]

@@ -6,7 +6,7 @@
 //! Sources: Loki's documentation, "Ingest logs" and `discover_service_name` in "Grafana Loki configuration parameters".
 
 use siltstone_core::{Entry, Severity, Value};
-use siltstone_ingest::{Arrival, IngestError, REQUEST_BYTES_MAX};
+use siltstone_ingest::{IncomingEntry, IngestError, REQUEST_BYTES_MAX};
 
 /// The attribute that lists a stream's label names, sorted and separated by commas.
 const LABELS: &str = "loki.labels";
@@ -60,7 +60,7 @@ pub(super) struct PushedLine {
 ///
 /// # Errors
 /// [`IngestError::TooLarge`] if copying the labels to every line would use too much memory.
-pub(super) fn arrivals_of(streams: Vec<PushedStream>, tenant: &str) -> Result<Vec<Arrival>, IngestError> {
+pub(super) fn arrivals_of(streams: Vec<PushedStream>, tenant: &str) -> Result<Vec<IncomingEntry>, IngestError> {
     let mut arrivals = Vec::new();
     let mut bytes = 0_usize;
     for PushedStream { labels, lines } in streams {
@@ -70,7 +70,7 @@ pub(super) fn arrivals_of(streams: Vec<PushedStream>, tenant: &str) -> Result<Ve
         if bytes > REQUEST_BYTES_MAX {
             return Err(IngestError::TooLarge { bytes, bytes_max: REQUEST_BYTES_MAX });
         }
-        arrivals.extend(lines.into_iter().map(|line| Arrival::from(entry_of(&shared, line))));
+        arrivals.extend(lines.into_iter().map(|line| IncomingEntry::from(entry_of(&shared, line))));
     }
     Ok(arrivals)
 }

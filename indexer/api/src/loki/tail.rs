@@ -6,7 +6,7 @@
 //! Sources: RFC 6455, section 4.2.2; Loki's documentation, "Stream logs".
 
 use super::Loki;
-use super::call::{Call, may_mean};
+use super::call::{LokiRequest, may_mean};
 use super::error::LokiError;
 use super::shape::TailShape;
 use crate::otlp::header_text;
@@ -22,7 +22,7 @@ use futures::{SinkExt, Stream, StreamExt};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use siltstone_logql::{LogLine, LogQuery, Stage, StreamForm};
-use siltstone_search::answer::{Ask, TailAsk, TailFrame};
+use siltstone_search::answer::{SearchRequest, TailParams, TailFrame};
 use siltstone_search::logql::entry_of;
 use std::pin::pin;
 use std::time::Duration;
@@ -51,7 +51,7 @@ const REASON_BYTES_MAX: usize = 123;
 pub(super) async fn tail(State(loki): State<Loki>, mut request: Request) -> Result<Response, LokiError> {
     let upgrade = hyper::upgrade::on(&mut request);
     let accept = accept_of(request.headers());
-    let call = Call::new(request, &loki).await?;
+    let call = LokiRequest::new(request, &loki).await?;
     let query = call.log_query()?;
     if query.pipeline.stages.iter().any(|stage| matches!(stage, Stage::Near(_) | Stage::ShardLike(_))) {
         return Err(LokiError::NearInTail);
@@ -69,13 +69,13 @@ pub(super) async fn tail(State(loki): State<Loki>, mut request: Request) -> Resu
     let readable: Vec<String> = meant.iter().filter(|name| scope.may_read(name)).cloned().collect();
     // If no namespace is readable, pass them all, so that the error names one.
     let namespaces = if readable.is_empty() { meant.into_iter().collect() } else { readable };
-    let ask = Ask { namespaces, start_ns: Some(start_ns), ..Ask::default() };
+    let ask = SearchRequest { namespaces, start_ns: Some(start_ns), ..SearchRequest::default() };
     let service = SearchService { answers: loki.answers.clone(), authenticator: loki.authenticator.clone(), stop: loki.stop.clone() };
     let check = service.check_of(MetadataMap::from_headers(call.headers.clone()), &ask);
     let accept = accept.ok_or(LokiError::NoWebSocket)?;
-    let frames = loki.answers.tail(&scope, TailAsk { ask, backlog: BACKLOG_ENTRIES })?;
+    let frames = loki.answers.tail(&scope, TailParams { ask, backlog: BACKLOG_ENTRIES })?;
     let frames = while_allowed(frames.map(|frame| frame.map_err(status_of_answer)), check);
-    let (follow, stop) = (Follow { query, form: call.form(), lines_max: Some(lines_max) }, loki.stop.clone());
+    let (follow, stop) = (TailSession { query, form: call.form(), lines_max: Some(lines_max) }, loki.stop.clone());
     tokio::spawn(async move {
         match upgrade.await {
             Ok(upgraded) => {
@@ -97,14 +97,14 @@ fn accept_of(headers: &HeaderMap) -> Option<String> {
 }
 
 /// A running tail.
-struct Follow {
+struct TailSession {
     query: LogQuery,
     form: StreamForm,
     /// The line limit for the first frame, which holds the backlog.
     lines_max: Option<usize>,
 }
 
-impl Follow {
+impl TailSession {
     async fn run<F>(mut self, mut socket: WebSocketStream<TokioIo<Upgraded>>, frames: F, mut stop: watch::Receiver<bool>)
     where
         F: Stream<Item = Result<TailFrame, Status>>,

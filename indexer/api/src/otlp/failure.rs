@@ -27,7 +27,7 @@ pub(super) enum Encoding {
 
 /// A request of which no record was accepted.
 #[derive(Debug)]
-pub(crate) struct Failure {
+pub(crate) struct RequestFailure {
     status: StatusCode,
     code: Code,
     message: String,
@@ -69,7 +69,7 @@ struct Delay {
     seconds: i64,
 }
 
-impl Failure {
+impl RequestFailure {
     /// The request is malformed.
     pub(crate) const fn malformed(message: String) -> Self {
         Self { status: StatusCode::BAD_REQUEST, code: Code::InvalidArgument, message }
@@ -155,7 +155,7 @@ impl Failure {
     }
 }
 
-impl From<AuthError> for Failure {
+impl From<AuthError> for RequestFailure {
     fn from(error: AuthError) -> Self {
         match error {
             AuthError::Unavailable { .. } => Self::unavailable(error.to_string()),
@@ -164,7 +164,7 @@ impl From<AuthError> for Failure {
     }
 }
 
-impl From<IngestError> for Failure {
+impl From<IngestError> for RequestFailure {
     fn from(error: IngestError) -> Self {
         match error {
             IngestError::TooLarge { .. } | IngestError::TooManyNamespaces { .. } => Self::too_large(error.to_string()),
@@ -174,7 +174,7 @@ impl From<IngestError> for Failure {
 }
 
 /// Converts errors that the gRPC library raises around the handler.
-impl From<Status> for Failure {
+impl From<Status> for RequestFailure {
     fn from(status: Status) -> Self {
         let message = status.message().to_owned();
         match status.code() {
@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     /// Whether OTLP senders retry the failure, over gRPC and over HTTP.
-    fn is_repeated(failure: fn() -> Failure) -> (bool, bool) {
+    fn is_repeated(failure: fn() -> RequestFailure) -> (bool, bool) {
         let status = failure().into_status();
         let details = RpcStatus::decode(status.details()).expect("a status").details;
         let by_code = match status.code() {
@@ -210,21 +210,21 @@ mod tests {
 
     #[test]
     fn senders_keep_what_is_not_their_fault_and_drop_what_can_never_be_taken() {
-        let ours: [fn() -> Failure; 6] = [
-            || Failure::of_kind(ErrorKind::Exhausted, "no space left".to_owned()),
-            || Failure::of_kind(ErrorKind::PermissionDenied, "access denied by the store".to_owned()),
-            || Failure::of_kind(ErrorKind::Internal, "a bug".to_owned()),
+        let ours: [fn() -> RequestFailure; 6] = [
+            || RequestFailure::of_kind(ErrorKind::Exhausted, "no space left".to_owned()),
+            || RequestFailure::of_kind(ErrorKind::PermissionDenied, "access denied by the store".to_owned()),
+            || RequestFailure::of_kind(ErrorKind::Internal, "a bug".to_owned()),
             || IngestError::Slow.into(),
             || AuthError::Unavailable { reason: "the API server is away".to_owned() }.into(),
             || Status::unavailable("no room").into(),
         ];
         assert!(ours.into_iter().all(|failure| is_repeated(failure) == (true, true)));
-        let theirs: [fn() -> Failure; 5] = [
+        let theirs: [fn() -> RequestFailure; 5] = [
             || IngestError::TooLarge { bytes: 2, bytes_max: 1 }.into(),
             || Status::out_of_range("decoded message length too large").into(),
             || Status::internal("no protobuf").into(),
             || AuthError::UnknownToken.into(),
-            || Failure::unknown_encoding("br".to_owned()),
+            || RequestFailure::unknown_encoding("br".to_owned()),
         ];
         assert!(theirs.into_iter().all(|failure| is_repeated(failure) == (false, false)));
     }

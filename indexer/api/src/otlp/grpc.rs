@@ -3,8 +3,8 @@
 //! The generated server is not used, because it decodes a request before authentication, rejects it for a single invalid byte, and returns gRPC's
 //! codes where senders expect OTLP's.
 
-use super::failure::Failure;
-use super::{Otlp, protobuf};
+use super::failure::RequestFailure;
+use super::{OtlpReceiver, protobuf};
 use axum::http::{HeaderMap, Request, Response};
 use bytes::{Buf, BufMut, Bytes};
 use futures::future::BoxFuture;
@@ -23,7 +23,7 @@ const EXPORT: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export"
 
 /// The service.
 #[derive(Clone)]
-pub(crate) struct OtlpService(pub(crate) Otlp);
+pub(crate) struct OtlpService(pub(crate) OtlpReceiver);
 
 impl NamedService for OtlpService {
     const NAME: &'static str = SERVICE_NAME;
@@ -44,24 +44,24 @@ impl Service<Request<Body>> for OtlpService {
     }
 }
 
-async fn answer(otlp: Otlp, request: Request<Body>) -> Response<Body> {
+async fn answer(otlp: OtlpReceiver, request: Request<Body>) -> Response<Body> {
     if request.uri().path() != EXPORT {
         return Status::unimplemented(format!("{SERVICE_NAME} only has the method Export")).into_http();
     }
     let headers = request.headers().clone();
     let mut encodings = EnabledCompressionEncodings::default();
     encodings.enable(CompressionEncoding::Gzip);
-    let grpc = Grpc::new(Raw).apply_compression_config(encodings, EnabledCompressionEncodings::default());
+    let grpc = Grpc::new(RawCodec).apply_compression_config(encodings, EnabledCompressionEncodings::default());
     let response = grpc.apply_max_message_size_config(Some(otlp.bytes_max), None).unary(Export(otlp.clone(), headers.clone()), request).await;
     // On success, the status is in the trailers.
     let Some(status) = Status::from_header_map(response.headers()) else { return response };
-    let failure = Failure::from(status);
+    let failure = RequestFailure::from(status);
     otlp.note(&headers, &failure).await;
     failure.into_status().into_http()
 }
 
 /// A call, with its headers.
-struct Export(Otlp, HeaderMap);
+struct Export(OtlpReceiver, HeaderMap);
 
 impl UnaryService<Bytes> for Export {
     type Response = Bytes;
@@ -73,18 +73,18 @@ impl UnaryService<Bytes> for Export {
         let taken = async move {
             let caller = otlp.identify(&headers).await?;
             let request = protobuf::request_of(request.into_inner());
-            let request = request.map_err(|error| Failure::malformed(format!("failed to decode ExportLogsServiceRequest from protobuf: {error}")))?;
+            let request = request.map_err(|error| RequestFailure::malformed(format!("failed to decode ExportLogsServiceRequest from protobuf: {error}")))?;
             otlp.take(&caller, &headers, "", request).await
         };
-        Box::pin(async { taken.await.map(|answer| tonic::Response::new(answer.encode_to_vec().into())).map_err(Failure::into_status) })
+        Box::pin(async { taken.await.map(|answer| tonic::Response::new(answer.encode_to_vec().into())).map_err(RequestFailure::into_status) })
     }
 }
 
 /// A codec that passes messages through as bytes.
 #[derive(Clone, Copy)]
-struct Raw;
+struct RawCodec;
 
-impl Codec for Raw {
+impl Codec for RawCodec {
     type Encode = Bytes;
     type Decode = Bytes;
     type Encoder = Self;
@@ -99,7 +99,7 @@ impl Codec for Raw {
     }
 }
 
-impl Encoder for Raw {
+impl Encoder for RawCodec {
     type Item = Bytes;
     type Error = Status;
 
@@ -109,7 +109,7 @@ impl Encoder for Raw {
     }
 }
 
-impl Decoder for Raw {
+impl Decoder for RawCodec {
     type Item = Bytes;
     type Error = Status;
 

@@ -1,11 +1,11 @@
 //! OTLP over HTTP: `POST /v1/logs` with protobuf or JSON, optionally compressed. Responses use the encoding of the request, and errors are a
 //! `google.rpc.Status`. The same endpoint is served under `/otlp` for senders configured for Loki.
 
-use super::failure::{Encoding, Failure};
-use super::unpack::unpacked;
-use super::{Otlp, json, protobuf};
+use super::failure::{Encoding, RequestFailure};
+use super::decompress::unpacked;
+use super::{OtlpReceiver, json, protobuf};
 use crate::loki::tenant_of;
-use crate::meter::{NO_ROOM, is_no_room};
+use crate::meter::{OUT_OF_REQUEST_MEMORY, is_out_of_request_memory};
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, FromRequest, Request, State};
@@ -25,7 +25,7 @@ const BODY_WAIT: Duration = Duration::from_secs(60);
 const LOKI_PATH: &str = "/otlp/v1/logs";
 
 /// The routes for ingestion and the readiness probe.
-pub(crate) fn routes(otlp: Otlp) -> Router {
+pub(crate) fn routes(otlp: OtlpReceiver) -> Router {
     let takes = Router::new().route("/v1/logs", post(export)).route(LOKI_PATH, post(export));
     let routes = takes.route("/ready", get(ready)).fallback(elsewhere);
     routes.layer(DefaultBodyLimit::max(otlp.bytes_max)).with_state(otlp)
@@ -44,7 +44,7 @@ async fn elsewhere(path: Uri) -> (StatusCode, String) {
 }
 
 /// The readiness probe: whether this node currently accepts entries.
-async fn ready(State(otlp): State<Otlp>) -> Response {
+async fn ready(State(otlp): State<OtlpReceiver>) -> Response {
     otlp.ingest.trouble().map_or_else(|| "ready\n".into_response(), |trouble| not_ready(&trouble.cause))
 }
 
@@ -55,10 +55,10 @@ pub(crate) fn not_ready(reason: &str) -> Response {
 
 /// Rejects a request after reading only its headers.
 pub(crate) fn refusal(headers: &HeaderMap, kind: ErrorKind, reason: String) -> Response {
-    Failure::of_kind(kind, reason).into_response(encoding_of(headers).unwrap_or(Encoding::Json))
+    RequestFailure::of_kind(kind, reason).into_response(encoding_of(headers).unwrap_or(Encoding::Json))
 }
 
-async fn export(State(otlp): State<Otlp>, request: Request) -> Response {
+async fn export(State(otlp): State<OtlpReceiver>, request: Request) -> Response {
     let headers = request.headers().clone();
     let encoding = encoding_of(&headers);
     let told = encoding.as_ref().copied().unwrap_or(Encoding::Json);
@@ -75,7 +75,7 @@ async fn export(State(otlp): State<Otlp>, request: Request) -> Response {
     }
 }
 
-async fn take(otlp: &Otlp, headers: &HeaderMap, encoding: Encoding, request: Request) -> Result<Response, Failure> {
+async fn take(otlp: &OtlpReceiver, headers: &HeaderMap, encoding: Encoding, request: Request) -> Result<Response, RequestFailure> {
     let caller = otlp.identify(headers).await?;
     let tenant = if request.uri().path() == LOKI_PATH { tenant_of(headers)? } else { String::new() };
     let body = unpacked(text(headers, header::CONTENT_ENCODING.as_str()), read(request).await?, otlp.bytes_max)?;
@@ -87,15 +87,15 @@ async fn take(otlp: &Otlp, headers: &HeaderMap, encoding: Encoding, request: Req
 }
 
 /// Reads the whole body of an authenticated request.
-pub(crate) async fn read(request: Request) -> Result<Bytes, Failure> {
+pub(crate) async fn read(request: Request) -> Result<Bytes, RequestFailure> {
     match tokio::time::timeout(BODY_WAIT, Bytes::from_request(request, &())).await {
         Ok(Ok(body)) => Ok(body),
-        Ok(Err(rejection)) if is_no_room(&rejection) => Err(Failure::unavailable(NO_ROOM.to_owned())),
-        Ok(Err(rejection)) if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE => Err(Failure::too_large(rejection.body_text())),
+        Ok(Err(rejection)) if is_out_of_request_memory(&rejection) => Err(RequestFailure::unavailable(OUT_OF_REQUEST_MEMORY.to_owned())),
+        Ok(Err(rejection)) if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE => Err(RequestFailure::too_large(rejection.body_text())),
         // The body was cut off.
-        Ok(Err(rejection)) => Err(Failure::unavailable(rejection.body_text())),
+        Ok(Err(rejection)) => Err(RequestFailure::unavailable(rejection.body_text())),
         // The server may have slowed the read, so the error is retryable.
-        Err(_) => Err(Failure::unavailable(format!("failed to read the body: timed out after {} s; retry the request", BODY_WAIT.as_secs()))),
+        Err(_) => Err(RequestFailure::unavailable(format!("failed to read the body: timed out after {} s; retry the request", BODY_WAIT.as_secs()))),
     }
 }
 
@@ -104,19 +104,19 @@ pub(crate) fn text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
     headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
-fn encoding_of(headers: &HeaderMap) -> Result<Encoding, Failure> {
+fn encoding_of(headers: &HeaderMap) -> Result<Encoding, RequestFailure> {
     let content_type = text(headers, header::CONTENT_TYPE.as_str());
     match content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase().as_str() {
         "application/x-protobuf" | "application/protobuf" => Ok(Encoding::Protobuf),
         "application/json" => Ok(Encoding::Json),
-        _ => Err(Failure::unknown_encoding(format!("unsupported content-type {content_type:?}: send application/x-protobuf or application/json"))),
+        _ => Err(RequestFailure::unknown_encoding(format!("unsupported content-type {content_type:?}: send application/x-protobuf or application/json"))),
     }
 }
 
-fn decoded(encoding: Encoding, body: Bytes) -> Result<ExportLogsServiceRequest, Failure> {
+fn decoded(encoding: Encoding, body: Bytes) -> Result<ExportLogsServiceRequest, RequestFailure> {
     let (name, decoded) = match encoding {
         Encoding::Protobuf => ("protobuf", protobuf::request_of(body).map_err(|error| error.to_string())),
         Encoding::Json => ("JSON", json::request_of(&body).map_err(|error| error.to_string())),
     };
-    decoded.map_err(|error| Failure::malformed(format!("failed to decode ExportLogsServiceRequest from {name}: {error}")))
+    decoded.map_err(|error| RequestFailure::malformed(format!("failed to decode ExportLogsServiceRequest from {name}: {error}")))
 }

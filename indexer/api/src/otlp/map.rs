@@ -13,7 +13,7 @@ use super::value::{body_of, hex, journald_severity, typed};
 use opentelemetry_proto::tonic::common::v1::{InstrumentationScope, KeyValue};
 use opentelemetry_proto::tonic::logs::v1::{LogRecord, ResourceLogs};
 use siltstone_core::{Entry, Severity, Value};
-use siltstone_ingest::{Arrival, IngestError, REQUEST_BYTES_MAX};
+use siltstone_ingest::{IncomingEntry, IngestError, REQUEST_BYTES_MAX};
 
 /// How resources become tags.
 #[derive(Clone, Copy, Debug, Default)]
@@ -48,11 +48,11 @@ const SERVICE: &str = "service.name";
 ///
 /// # Errors
 /// [`IngestError::TooLarge`] if copying the shared attributes to every record would use too much memory.
-pub(super) fn arrivals_of(resources: Vec<ResourceLogs>, mapping: OtlpMapping) -> Result<Vec<Arrival>, IngestError> {
+pub(super) fn arrivals_of(resources: Vec<ResourceLogs>, mapping: OtlpMapping) -> Result<Vec<IncomingEntry>, IngestError> {
     let mut arrivals = Vec::new();
     let mut bytes = 0_usize;
     for ResourceLogs { resource, scope_logs, .. } in resources {
-        let mut of_resource = Tags::default();
+        let mut of_resource = RecordTags::default();
         of_resource.add(resource.map(|resource| resource.attributes).unwrap_or_default());
         of_resource.name_object();
         for scope in scope_logs {
@@ -80,7 +80,7 @@ fn scope_attributes(scope: InstrumentationScope) -> Vec<(String, Value)> {
 
 /// The tags and attributes collected from a resource and then from one of its records.
 #[derive(Clone, Debug, Default)]
-struct Tags {
+struct RecordTags {
     namespace: String,
     pod: String,
     container: String,
@@ -90,7 +90,7 @@ struct Tags {
     attributes: Vec<(String, Value)>,
 }
 
-impl Tags {
+impl RecordTags {
     /// Adds the attributes of one level. Tags set by an outer level are not overwritten.
     fn add(&mut self, attributes: Vec<KeyValue>) {
         let is_open = [&self.namespace, &self.pod, &self.container].map(String::is_empty);
@@ -146,7 +146,7 @@ impl Tags {
     }
 }
 
-fn arrival(record: LogRecord, mut tags: Tags, mapping: OtlpMapping) -> Arrival {
+fn arrival(record: LogRecord, mut tags: RecordTags, mapping: OtlpMapping) -> IncomingEntry {
     tags.add(record.attributes);
     let mut add = |name: &str, value: Value| tags.attributes.push((name.to_owned(), value));
     for (name, id) in [("trace_id", &record.trace_id), ("span_id", &record.span_id)] {
@@ -167,7 +167,7 @@ fn arrival(record: LogRecord, mut tags: Tags, mapping: OtlpMapping) -> Arrival {
     }
     let severity = severity_of(record.severity_number, &record.severity_text);
     let severity = if severity == Severity::UNSPECIFIED { journald_severity(record.body.as_ref()) } else { severity };
-    if says_more(&record.severity_text, severity) {
+    if adds_information(&record.severity_text, severity) {
         add("severity_text", Value::Str(record.severity_text));
     }
     let timestamp_ns = time(record.time_unix_nano);
@@ -190,7 +190,7 @@ fn arrival(record: LogRecord, mut tags: Tags, mapping: OtlpMapping) -> Arrival {
         attributes: tags.attributes,
         vectors: Vec::new(),
     };
-    Arrival { entry, observed_ns: time(record.observed_time_unix_nano) }
+    IncomingEntry { entry, observed_ns: time(record.observed_time_unix_nano) }
 }
 
 /// Returns the severity from the number, falling back to the text.
@@ -202,7 +202,7 @@ fn severity_of(number: i32, text: &str) -> Severity {
 }
 
 /// Whether the severity text adds information to the number. `NOTICE` does; `Warning` for a warning and `INFO2` for 10 do not.
-fn says_more(text: &str, severity: Severity) -> bool {
+fn adds_information(text: &str, severity: Severity) -> bool {
     let word = text.trim().to_ascii_lowercase();
     let name = severity.name();
     let is_usual = match word.as_str() {

@@ -21,7 +21,7 @@ fn request(attributes: Vec<KeyValue>, records: Vec<LogRecord>) -> Vec<ResourceLo
     }]
 }
 
-fn all(resources: Vec<ResourceLogs>) -> Vec<Arrival> {
+fn all(resources: Vec<ResourceLogs>) -> Vec<IncomingEntry> {
     arrivals_of(resources, OtlpMapping::default()).expect("they are few")
 }
 

@@ -8,22 +8,22 @@ mod http;
 mod json;
 mod map;
 mod protobuf;
-mod unpack;
+mod decompress;
 mod value;
 
-pub(super) use failure::Failure;
+pub(super) use failure::RequestFailure;
 pub(super) use grpc::OtlpService;
 pub(super) use http::{not_ready, read as read_body, refusal, routes, routes_without_ingest, text as header_text};
 pub use map::OtlpMapping;
-pub(super) use unpack::unpacked;
+pub(super) use decompress::unpacked;
 
-use super::caller::{Identified, credentials_of};
-use super::refused::{Refused, agent_of};
+use super::caller::{AuthenticatedCaller, credentials_of};
+use super::rejection_log::{RejectionLog, agent_of};
 use axum::http::HeaderMap;
 use map::arrivals_of;
 use opentelemetry_proto::tonic::collector::logs::v1::{ExportLogsPartialSuccess, ExportLogsServiceRequest, ExportLogsServiceResponse};
-use siltstone_access::{Asked, AuthError, Authenticator, Right};
-use siltstone_ingest::{Arrival, Ingest, Refusal};
+use siltstone_access::{AccessTarget, AuthError, Authenticator, Permission};
+use siltstone_ingest::{IncomingEntry, Ingest, RejectedEntry};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -32,50 +32,50 @@ const REASONS_MAX: usize = 5;
 
 /// The state shared by the OTLP and Loki push handlers.
 #[derive(Clone)]
-pub(super) struct Otlp {
+pub(super) struct OtlpReceiver {
     pub(super) ingest: Ingest,
     pub(super) authenticator: Arc<dyn Authenticator>,
     pub(super) mapping: OtlpMapping,
-    pub(super) refused: Refused,
+    pub(super) refused: RejectionLog,
     /// The maximum size of a request, both compressed and decompressed.
     pub(super) bytes_max: usize,
 }
 
-impl Otlp {
-    pub(super) async fn identify(&self, headers: &HeaderMap) -> Result<Identified, AuthError> {
-        Identified::new(self.authenticator.as_ref(), &credentials_of(headers)).await
+impl OtlpReceiver {
+    pub(super) async fn identify(&self, headers: &HeaderMap) -> Result<AuthenticatedCaller, AuthError> {
+        AuthenticatedCaller::new(self.authenticator.as_ref(), &credentials_of(headers)).await
     }
 
     /// Writes the records of a request that `caller` may write. `tenant` is the namespace of records that have none.
     async fn take(
         &self,
-        caller: &Identified,
+        caller: &AuthenticatedCaller,
         headers: &HeaderMap,
         tenant: &str,
         request: ExportLogsServiceRequest,
-    ) -> Result<ExportLogsServiceResponse, Failure> {
+    ) -> Result<ExportLogsServiceResponse, RequestFailure> {
         let mut arrivals = arrivals_of(request.resource_logs, self.mapping)?;
         arrivals.iter_mut().filter(|arrival| arrival.entry.namespace.is_empty()).for_each(|arrival| arrival.entry.namespace.push_str(tenant));
         Ok(response_of(&self.write(caller, headers, arrivals).await?))
     }
 
     /// Writes entries and returns the rejected ones.
-    pub(super) async fn write(&self, caller: &Identified, headers: &HeaderMap, arrivals: Vec<Arrival>) -> Result<Vec<Refusal>, Failure> {
+    pub(super) async fn write(&self, caller: &AuthenticatedCaller, headers: &HeaderMap, arrivals: Vec<IncomingEntry>) -> Result<Vec<RejectedEntry>, RequestFailure> {
         // Entries without a namespace need no permission check, because they are rejected.
         let names = arrivals.iter().map(|arrival| arrival.entry.namespace.as_str()).filter(|name| !name.is_empty()).collect::<BTreeSet<_>>();
         let names = names.into_iter().map(str::to_owned).collect();
-        let scope = caller.scope(Right::Write, Asked::Namespaces(&names)).await?;
+        let scope = caller.scope(Permission::Write, AccessTarget::Namespaces(&names)).await?;
         let receipt = self.ingest.write(&scope, None, arrivals).await?;
         self.refused.note(scope.principal(), agent_of(headers), &receipt.refusals);
         Ok(receipt.refusals)
     }
 
     /// Records a failed request that its sender will not retry.
-    pub(super) async fn note(&self, headers: &HeaderMap, failure: &Failure) {
+    pub(super) async fn note(&self, headers: &HeaderMap, failure: &RequestFailure) {
         let Some(reason) = failure.reason() else { return };
         // An unauthenticated caller has no principal.
         let scope = match self.identify(headers).await {
-            Ok(caller) => caller.scope(Right::Write, Asked::Namespaces(&BTreeSet::new())).await.ok(),
+            Ok(caller) => caller.scope(Permission::Write, AccessTarget::Namespaces(&BTreeSet::new())).await.ok(),
             Err(_) => None,
         };
         self.refused.note_request(scope.as_ref().map(|scope| scope.principal()), agent_of(headers), reason, failure.message());
@@ -83,7 +83,7 @@ impl Otlp {
 }
 
 /// Builds the OTLP response: success, or the number of rejected records and the reasons.
-fn response_of(refusals: &[Refusal]) -> ExportLogsServiceResponse {
+fn response_of(refusals: &[RejectedEntry]) -> ExportLogsServiceResponse {
     if refusals.is_empty() {
         return ExportLogsServiceResponse::default();
     }
@@ -96,7 +96,7 @@ fn response_of(refusals: &[Refusal]) -> ExportLogsServiceResponse {
 }
 
 /// Summarizes the most frequent rejection reasons, with an example each.
-pub(super) fn reasons_of(refusals: &[Refusal]) -> String {
+pub(super) fn reasons_of(refusals: &[RejectedEntry]) -> String {
     let mut reasons: BTreeMap<&str, (usize, String)> = BTreeMap::new();
     for refusal in refusals {
         reasons.entry(refusal.reason.code()).or_insert_with(|| (0, refusal.reason.to_string())).0 += 1;

@@ -25,14 +25,14 @@ const BYTES_TAG: u8 = 7 << 3 | 2;
 pub(super) fn request_of(body: Bytes) -> Result<ExportLogsServiceRequest, DecodeError> {
     ExportLogsServiceRequest::decode(body.clone()).or_else(|error| {
         let mut mended = body.to_vec();
-        mend(Part::Request, &mut mended, 0).ok_or(error)?;
+        mend(MessageKind::Request, &mut mended, 0).ok_or(error)?;
         ExportLogsServiceRequest::decode(mended.as_slice())
     })
 }
 
 /// The type of a message or string within a request.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Part {
+enum MessageKind {
     Request,
     ResourceLogs,
     Resource,
@@ -47,7 +47,7 @@ enum Part {
     Text,
 }
 
-impl Part {
+impl MessageKind {
     /// Returns the type of a field of this message, or `None` if the field cannot contain strings.
     const fn field(self, number: u64) -> Option<Self> {
         Some(match (self, number) {
@@ -71,7 +71,7 @@ impl Part {
 }
 
 /// Repairs the strings of a message without changing its length. Returns `None` if the message is malformed.
-fn mend(part: Part, bytes: &mut [u8], depth: usize) -> Option<()> {
+fn mend(part: MessageKind, bytes: &mut [u8], depth: usize) -> Option<()> {
     let mut at = 0;
     while at < bytes.len() {
         let begin = at;
@@ -85,9 +85,9 @@ fn mend(part: Part, bytes: &mut [u8], depth: usize) -> Option<()> {
         };
         let end = at.checked_add(len).filter(|end| *end <= bytes.len())?;
         match part.field(tag >> 3).filter(|_| tag & 7 == 2) {
-            Some(Part::Text) if std::str::from_utf8(&bytes[at..end]).is_ok() => {}
-            Some(Part::Text) if part == Part::Body && bytes[begin] == TEXT_TAG => bytes[begin] = BYTES_TAG,
-            Some(Part::Text) => mark_wrong_bytes(&mut bytes[at..end]),
+            Some(MessageKind::Text) if std::str::from_utf8(&bytes[at..end]).is_ok() => {}
+            Some(MessageKind::Text) if part == MessageKind::Body && bytes[begin] == TEXT_TAG => bytes[begin] = BYTES_TAG,
+            Some(MessageKind::Text) => replace_invalid_utf8(&mut bytes[at..end]),
             Some(inner) if depth < DEPTH_MAX => mend(inner, &mut bytes[at..end], depth + 1)?,
             _ => {}
         }
@@ -109,7 +109,7 @@ fn varint(bytes: &[u8], at: &mut usize) -> Option<u64> {
     None
 }
 
-fn mark_wrong_bytes(text: &mut [u8]) {
+fn replace_invalid_utf8(text: &mut [u8]) {
     let mut at = 0;
     while let Err(error) = std::str::from_utf8(&text[at..]) {
         let begin = at + error.valid_up_to();

@@ -1,7 +1,7 @@
 //! Sends one request, with failover across servers.
 
 use super::send;
-use super::servers::{Chosen, Servers};
+use super::servers::{ChosenServer, Servers};
 use crate::client::{ANSWER_BYTES_MAX, CONNECT_TIMEOUT};
 use crate::error::innermost;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited, StreamBody};
@@ -26,7 +26,7 @@ const DRAIN: Duration = Duration::from_secs(1);
 
 /// When a request may be retried.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Repeat {
+enum Retryability {
     /// Always, because it is idempotent.
     Always,
     /// Until its response stream has started.
@@ -35,7 +35,7 @@ enum Repeat {
     IfNotSent,
 }
 
-impl Repeat {
+impl Retryability {
     fn of(path: &str, body: &[u8]) -> Self {
         match path.strip_prefix("/siltstone.v1.").and_then(|name| name.split_once('/')) {
             Some(("Search", "Tail" | "SearchStream")) => Self::BeforeStream,
@@ -55,7 +55,7 @@ impl Repeat {
 pub(super) async fn call(servers: Arc<Servers>, request: Request<Body>) -> Result<Response<Body>, StdError> {
     let (head, body) = request.into_parts();
     let body = body.collect().await?.to_bytes();
-    let repeat = Repeat::of(head.uri.path(), &body);
+    let repeat = Retryability::of(head.uri.path(), &body);
     let mut first_failure: Option<Instant> = None;
     loop {
         timeout(CONNECT_TIMEOUT, servers.ready()).await.map_err(|_| Status::unavailable("none of the servers is responding"))?;
@@ -67,13 +67,13 @@ pub(super) async fn call(servers: Arc<Servers>, request: Request<Body>) -> Resul
             match attempt(server, request, repeat).await {
                 Ok(response) => match response.headers().get(Status::GRPC_STATUS).map(|code| Code::from_bytes(code.as_bytes())) {
                     Some(Code::Unimplemented) => without_role = Some(response),
-                    Some(Code::Unavailable) if repeat != Repeat::IfNotSent && !is_over(&mut first_failure) => failure = Some(Ok(response)),
+                    Some(Code::Unavailable) if repeat != Retryability::IfNotSent && !is_over(&mut first_failure) => failure = Some(Ok(response)),
                     _ => return Ok(response),
                 },
                 Err(error) if error.is::<LengthLimitError>() => return Err(Status::out_of_range("the response is too large").into()),
                 Err(error) => {
                     let status = Status::unavailable(format!("request to {address} failed: {}", innermost(error.as_ref())));
-                    if repeat == Repeat::IfNotSent && was_sent(error.as_ref()) {
+                    if repeat == Retryability::IfNotSent && was_sent(error.as_ref()) {
                         return Err(status.into());
                     }
                     failure = Some(Err(status.into()));
@@ -93,7 +93,7 @@ pub(super) async fn call(servers: Arc<Servers>, request: Request<Body>) -> Resul
 pub(super) async fn call_single(channel: Channel, request: Request<Body>) -> Result<Response<Body>, StdError> {
     let (head, body) = request.into_parts();
     let body = body.collect().await?.to_bytes();
-    let may_repeat = Repeat::of(head.uri.path(), &body) != Repeat::IfNotSent;
+    let may_repeat = Retryability::of(head.uri.path(), &body) != Retryability::IfNotSent;
     let first = Request::from_parts(head.clone(), Body::new(Full::new(body.clone())));
     match send(channel.clone(), first).await {
         Err(error) if may_repeat && was_cancelled(error.as_ref()) => send(channel, Request::from_parts(head, Body::new(Full::new(body)))).await,
@@ -115,10 +115,10 @@ fn was_sent(error: &(dyn Error + 'static)) -> bool {
 }
 
 /// A unary response is read completely here, because a server may crash partway through it.
-async fn attempt(server: Chosen, request: Request<Body>, repeat: Repeat) -> Result<Response<Body>, StdError> {
+async fn attempt(server: ChosenServer, request: Request<Body>, repeat: Retryability) -> Result<Response<Body>, StdError> {
     let answered = async {
         let response = send(server.channel(), request).await?;
-        if repeat == Repeat::BeforeStream {
+        if repeat == Retryability::BeforeStream {
             return Ok::<_, StdError>(response);
         }
         let (head, body) = response.into_parts();
@@ -126,7 +126,7 @@ async fn attempt(server: Chosen, request: Request<Body>, repeat: Repeat) -> Resu
     };
     let lost = async {
         server.lost().await;
-        if repeat == Repeat::IfNotSent {
+        if repeat == Retryability::IfNotSent {
             sleep(DRAIN).await;
             server.lost().await;
         }
@@ -136,11 +136,11 @@ async fn attempt(server: Chosen, request: Request<Body>, repeat: Repeat) -> Resu
         response = answered => response?,
         () = lost => return Err("the server stopped responding".into()),
     };
-    Ok(if repeat == Repeat::BeforeStream { response.map(|body| until_lost(body, server)) } else { response })
+    Ok(if repeat == Retryability::BeforeStream { response.map(|body| until_lost(body, server)) } else { response })
 }
 
 /// Wraps a stream so that it fails instead of hanging when its server stops responding.
-fn until_lost(body: Body, server: Chosen) -> Body {
+fn until_lost(body: Body, server: ChosenServer) -> Body {
     Body::new(StreamBody::new(futures::stream::try_unfold((body, server), |(mut body, server)| async move {
         let frame = tokio::select! {
             biased;

@@ -83,7 +83,7 @@ pub(crate) struct Servers {
 }
 
 /// A server chosen for a request. The request counts as in flight until this is dropped.
-pub(super) struct Chosen {
+pub(super) struct ChosenServer {
     servers: Arc<Servers>,
     connection: Arc<Connection>,
 }
@@ -114,18 +114,18 @@ impl Servers {
     }
 
     /// Chooses the responsive, untried server with the fewest requests in flight. Ties are broken round-robin.
-    pub(super) fn choose(self: &Arc<Self>, tried: &[SocketAddr]) -> Option<Chosen> {
+    pub(super) fn choose(self: &Arc<Self>, tried: &[SocketAddr]) -> Option<ChosenServer> {
         let health = self.health.borrow();
         let first = self.turn.fetch_add(1, Ordering::Relaxed).checked_rem(health.answering.len())?;
         let (before, after) = health.answering.split_at(first);
         let untried = after.iter().chain(before).filter(|connection| !tried.contains(&connection.address));
         let connection = untried.min_by_key(|one| (!one.is_listed.load(Ordering::Relaxed), one.calls.load(Ordering::Relaxed)))?.clone();
         connection.calls.fetch_add(1, Ordering::Relaxed);
-        Some(Chosen { servers: self.clone(), connection })
+        Some(ChosenServer { servers: self.clone(), connection })
     }
 }
 
-impl Chosen {
+impl ChosenServer {
     pub(super) fn address(&self) -> SocketAddr {
         self.connection.address
     }
@@ -140,7 +140,7 @@ impl Chosen {
     }
 }
 
-impl Drop for Chosen {
+impl Drop for ChosenServer {
     fn drop(&mut self) {
         self.connection.calls.fetch_sub(1, Ordering::Relaxed);
     }

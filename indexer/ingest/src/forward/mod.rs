@@ -10,11 +10,11 @@
 mod outcome;
 mod wire;
 
-use super::admit::reason_against_vectors;
+use super::admit::vector_rejection_reason;
 use super::append::ClientBatch;
-use super::inbox::{Delivery, Inbox};
+use super::inbox::{AdmittedRequest, WriterInbox};
 use super::placement::writer_of;
-use super::writer::{Tracking, Written};
+use super::writer::{ForwardTracking, WriteOutcome};
 use bytes::Bytes;
 use outcome::{has_committed_between, is_committed};
 use parking_lot::Mutex;
@@ -22,8 +22,8 @@ use rustc_hash::FxHashMap;
 use siltstone_core::{BatchId, Epoch, ErrorKind};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
-use siltstone_runtime::cluster::{self, Cluster, Member, Method, PeerError};
-use siltstone_runtime::patience::Patience;
+use siltstone_runtime::cluster::{self, Cluster, Member, PeerMethod, PeerError};
+use siltstone_runtime::retry_policy::RetryPolicy;
 use siltstone_runtime::peer_handler::{refused, serve_with};
 use siltstone_runtime::roles::Role;
 use std::sync::Arc;
@@ -65,7 +65,7 @@ impl ForwardError {
 pub(super) struct Forwarder {
     pub(super) cluster: Cluster,
     pub(super) metadata: Arc<dyn MetadataClient>,
-    pub(super) patience: Patience,
+    pub(super) patience: RetryPolicy,
     /// How long the manifest retains a batch after its rows are sealed.
     pub(super) retired_kept: Duration,
     /// The last batch that each writer reported. Entries sent later cannot be in an earlier batch.
@@ -73,7 +73,7 @@ pub(super) struct Forwarder {
 }
 
 impl Forwarder {
-    pub(super) async fn forward(&self, to: &Member, delivery: &Delivery) -> Result<Written, ForwardError> {
+    pub(super) async fn forward(&self, to: &Member, delivery: &AdmittedRequest) -> Result<WriteOutcome, ForwardError> {
         if delivery.has_key() {
             return self.forward_keyed(to, delivery).await;
         }
@@ -81,19 +81,19 @@ impl Forwarder {
         outcome.unwrap_or_else(|_| Err(ForwardError::unknown("timed out waiting for the metadata group to report their outcome")))
     }
 
-    async fn call(&self, to: &Member, delivery: &Delivery, epoch: Option<Epoch>) -> Result<Bytes, PeerError> {
-        self.cluster.call(to, Method::Forward, wire::encode(delivery, epoch)?).await
+    async fn call(&self, to: &Member, delivery: &AdmittedRequest, epoch: Option<Epoch>) -> Result<Bytes, PeerError> {
+        self.cluster.call(to, PeerMethod::Forward, wire::encode(delivery, epoch)?).await
     }
 
-    async fn forward_keyed(&self, to: &Member, delivery: &Delivery) -> Result<Written, ForwardError> {
-        let written: Written = self.call(to, delivery, None).await.and_then(|answer| cluster::decode(&answer)).map_err(ForwardError::resend)?;
+    async fn forward_keyed(&self, to: &Member, delivery: &AdmittedRequest) -> Result<WriteOutcome, ForwardError> {
+        let written: WriteOutcome = self.call(to, delivery, None).await.and_then(|answer| cluster::decode(&answer)).map_err(ForwardError::resend)?;
         // Wait for the commit to be visible here, for the same read-your-writes guarantee as with the local writer.
         let known = timeout(self.patience.waited_out(), self.metadata.wait_for_commit(written.token)).await;
         known.map_err(ForwardError::resend)?.map_err(ForwardError::resend)?;
         Ok(written)
     }
 
-    async fn forward_unkeyed(&self, to: &Member, delivery: &Delivery) -> Result<Written, ForwardError> {
+    async fn forward_unkeyed(&self, to: &Member, delivery: &AdmittedRequest) -> Result<WriteOutcome, ForwardError> {
         let (before, sent_at) = (self.metadata.manifest(), Instant::now());
         let epoch = before.writers.get(&writer_of(to.id)).copied();
         let earliest = epoch.and_then(|epoch| self.named_batches.lock().get(&epoch).copied()).unwrap_or(BatchId(0));
@@ -151,8 +151,8 @@ impl Forwarder {
     }
 }
 
-fn written(delivery: &Delivery, manifest: &Manifest) -> Written {
-    let mut written = Written::nothing(manifest.token());
+fn written(delivery: &AdmittedRequest, manifest: &Manifest) -> WriteOutcome {
+    let mut written = WriteOutcome::nothing(manifest.token());
     for batch in &delivery.batches {
         if manifest.namespace(batch.namespace).is_some() {
             written.accepted += batch.entries.len() as u64;
@@ -165,8 +165,8 @@ fn written(delivery: &Delivery, manifest: &Manifest) -> Written {
 }
 
 /// Serves forwarded entries. They are always written locally, regardless of placement, so they cannot loop.
-pub(super) fn serve(cluster: &Cluster, inbox: Arc<Inbox>, metadata: Arc<dyn MetadataClient>) {
-    serve_with(cluster, Method::Forward, &(inbox, metadata), |(inbox, metadata), request| receive(inbox, metadata.manifest(), request));
+pub(super) fn serve(cluster: &Cluster, inbox: Arc<WriterInbox>, metadata: Arc<dyn MetadataClient>) {
+    serve_with(cluster, PeerMethod::Forward, &(inbox, metadata), |(inbox, metadata), request| receive(inbox, metadata.manifest(), request));
 }
 
 /// Checks the writer's preconditions: the batch is not empty, and its vectors have the dimension of their field.
@@ -175,11 +175,11 @@ fn is_appendable(batch: &ClientBatch, manifest: &Manifest) -> bool {
     let mut vectors = batch.entries.iter().map(|admitted| &admitted.entry.vectors);
     !batch.entries.is_empty()
         && vectors.all(|vectors| {
-            reason_against_vectors(vectors).is_none() && vectors.iter().all(|vector| dimension(&vector.field) == Some(vector.values.len()))
+            vector_rejection_reason(vectors).is_none() && vectors.iter().all(|vector| dimension(&vector.field) == Some(vector.values.len()))
         })
 }
 
-async fn receive(inbox: Arc<Inbox>, manifest: Manifest, request: Bytes) -> Result<Bytes, PeerError> {
+async fn receive(inbox: Arc<WriterInbox>, manifest: Manifest, request: Bytes) -> Result<Bytes, PeerError> {
     // The entries count against the sender's memory limit and not yet against ours, so they must not queue here.
     if inbox.memory.available_permits() < (DECODED_GROWTH * request.len()).min(inbox.memory_bytes_max) {
         return Err(refused(ErrorKind::Throttled, &"rejected forwarded entries: the writer is at its memory limit"));
@@ -195,7 +195,7 @@ async fn receive(inbox: Arc<Inbox>, manifest: Manifest, request: Bytes) -> Resul
     }
     let (appended, batch) = oneshot::channel();
     // The task continues after the response, so that the wait for the commit counts toward the writer's latency.
-    let write = tokio::spawn(async move { inbox.write(delivery, Some(Tracking { epoch, appended })).await });
+    let write = tokio::spawn(async move { inbox.write(delivery, Some(ForwardTracking { epoch, appended })).await });
     match batch.await {
         Ok(batch) => cluster::encode(&batch),
         Err(_) => Err(match write.await {

@@ -1,10 +1,10 @@
 //! Determines the outcome of forwarded entries without a key from the manifest. Pure functions.
 
 use siltstone_core::{BatchId, Epoch};
-use siltstone_format::manifest::{Fate, Manifest};
+use siltstone_format::manifest::{GcStatus, Manifest};
 
 pub(super) fn is_committed(manifest: &Manifest, epoch: Epoch, batch: BatchId) -> bool {
-    matches!(manifest.batch_fate(epoch, batch), Fate::Named | Fate::Retired { .. })
+    matches!(manifest.batch_fate(epoch, batch), GcStatus::Named | GcStatus::Retired { .. })
 }
 
 /// Whether a writer committed `first` or a later batch between two manifests. Such a batch has an id that the writer still held, or one allocated

@@ -1,8 +1,8 @@
 //! The wire format of forwarded entries, which the forwarding member has already admitted.
 
-use crate::admit::Admitted;
+use crate::admit::AdmittedEntry;
 use crate::append::ClientBatch;
-use crate::inbox::Delivery;
+use crate::inbox::AdmittedRequest;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use siltstone_core::{Entry, EntryFlags, EntryVector, Epoch, NamespaceId, Severity, Value};
@@ -36,7 +36,7 @@ struct WireEntry<'a> {
 }
 
 impl<'a> WireEntry<'a> {
-    fn of(Admitted { entry, timestamp_ns, flags }: &'a Admitted) -> Self {
+    fn of(AdmittedEntry { entry, timestamp_ns, flags }: &'a AdmittedEntry) -> Self {
         Self {
             tags: [&entry.deployment, &entry.pod, &entry.container].map(Cow::from),
             timestamp_ns: *timestamp_ns,
@@ -48,18 +48,18 @@ impl<'a> WireEntry<'a> {
         }
     }
 
-    fn into_admitted(self) -> Admitted {
+    fn into_admitted(self) -> AdmittedEntry {
         let Self { tags, timestamp_ns, flags, severity, body, attributes, vectors } = self;
         let [deployment, pod, container] = tags.map(Cow::into_owned);
         let (body, attributes) = (body.into_owned().into_vec(), attributes.into_owned());
         let vectors = vectors.into_iter().map(|(field, values)| EntryVector { field: field.into_owned(), values: values.into_owned() }).collect();
         let entry = Entry { deployment, pod, container, severity, body, attributes, vectors, ..Entry::default() };
-        Admitted { entry, timestamp_ns, flags }
+        AdmittedEntry { entry, timestamp_ns, flags }
     }
 }
 
 /// Encodes a request. `epoch` is the target writer's epoch as known to the sender.
-pub(super) fn encode(delivery: &Delivery, epoch: Option<Epoch>) -> Result<Bytes, PeerError> {
+pub(super) fn encode(delivery: &AdmittedRequest, epoch: Option<Epoch>) -> Result<Bytes, PeerError> {
     cluster::encode(&ForwardRequest {
         epoch,
         key: delivery.batches.iter().find_map(|batch| batch.key.clone()),
@@ -69,14 +69,14 @@ pub(super) fn encode(delivery: &Delivery, epoch: Option<Epoch>) -> Result<Bytes,
     })
 }
 
-pub(super) fn decode(bytes: &[u8]) -> Result<(Delivery, Option<Epoch>), PeerError> {
+pub(super) fn decode(bytes: &[u8]) -> Result<(AdmittedRequest, Option<Epoch>), PeerError> {
     let ForwardRequest { epoch, key, is_urgent, time_left_ms, batches } = cluster::decode(bytes)?;
     let batches = batches.into_iter().map(|(namespace, entries)| {
         let entries = entries.into_iter().map(WireEntry::into_admitted).collect();
         Arc::new(ClientBatch { namespace, key: key.clone(), entries })
     });
     let until = time_left_ms.map(|ms| Instant::now() + Duration::from_millis(u64::from(ms)));
-    Ok((Delivery { batches: batches.collect(), is_urgent, until }, epoch))
+    Ok((AdmittedRequest { batches: batches.collect(), is_urgent, until }, epoch))
 }
 
 #[cfg(test)]
@@ -84,14 +84,14 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn delivery(body: Vec<u8>) -> Delivery {
+    fn delivery(body: Vec<u8>) -> AdmittedRequest {
         let [deployment, pod, container] = ["web", "web-1", "nginx"].map(str::to_owned);
         let attributes = vec![("status".to_owned(), Value::Int(503))];
         let vectors = vec![EntryVector { field: "text".to_owned(), values: vec![0.5, -1.0] }];
         let entry = Entry { deployment, pod, container, severity: Severity::TRACE, body, attributes, vectors, ..Entry::default() };
-        let entries = vec![Admitted { entry, timestamp_ns: -7, flags: EntryFlags(EntryFlags::TIMESTAMP_OBSERVED) }];
+        let entries = vec![AdmittedEntry { entry, timestamp_ns: -7, flags: EntryFlags(EntryFlags::TIMESTAMP_OBSERVED) }];
         let key = Some(ClientKey { principal: "ann".to_owned(), producer: "till".to_owned(), sequence: 9 });
-        Delivery { batches: vec![Arc::new(ClientBatch { namespace: NamespaceId(4), key, entries })], is_urgent: true, until: None }
+        AdmittedRequest { batches: vec![Arc::new(ClientBatch { namespace: NamespaceId(4), key, entries })], is_urgent: true, until: None }
     }
 
     #[test]

@@ -3,31 +3,31 @@
 //! The new epoch fences the old one, so nothing from it can be committed later (EP-1). Most requests are already known to have failed. A request
 //! whose commit was in progress waits for the fence and then gets its actual outcome.
 
-use super::{Message, OnItsWay, Waiting, Writer, written};
+use super::{WriterMessage, InFlightFlush, AppendedRequest, Writer, written};
 use crate::append::Appender;
 use crate::error::IngestError;
-use crate::flush::{Flushed, Progress};
+use crate::flush::{FlushResult, FlushProgress};
 use siltstone_core::{BatchId, ErrorKind};
-use siltstone_format::manifest::{EpochOwner, Fate};
+use siltstone_format::manifest::{EpochOwner, GcStatus};
 use siltstone_metadata_client::MetadataClientExt;
 use tokio::time::Instant;
 
 /// Requests whose batch may have been committed.
-pub(super) struct Doubted {
+pub(super) struct InDoubtBatch {
     pub(super) batch: BatchId,
-    pub(super) waiting: Vec<Waiting>,
+    pub(super) waiting: Vec<AppendedRequest>,
 }
 
 impl Writer {
     /// Starts a new epoch. Uncommitted entries are discarded, and their senders get an error.
-    pub(super) async fn restart(&mut self, cause: &IngestError, mut doubted: Vec<Doubted>) {
+    pub(super) async fn restart(&mut self, cause: &IngestError, mut doubted: Vec<InDoubtBatch>) {
         let former = self.held.epoch();
-        if let Some(times) = self.restarts.worth_a_line(&cause.to_string()) {
+        if let Some(times) = self.restarts.should_log(&cause.to_string()) {
             tracing::error!(error = %cause, epoch = former.0, times, "restarting the writer in a new epoch");
         }
         self.rivals.look(&self.flusher.metadata.manifest(), &EpochOwner::Writer(self.config.writer), former);
         self.newest = None;
-        for OnItsWay { batch, task, progress, waiting, closers } in std::mem::take(&mut self.on_its_way) {
+        for InFlightFlush { batch, task, progress, waiting, closers } in std::mem::take(&mut self.on_its_way) {
             task.abort();
             // The task can start committing until it has stopped, and may have finished before the abort.
             if let Ok(Ok(flushed)) = task.await {
@@ -35,8 +35,8 @@ impl Writer {
                 continue;
             }
             match *progress.borrow() {
-                Progress::Preparing => self.waiting.extend(waiting),
-                Progress::Committing | Progress::Committed => doubted.push(Doubted { batch, waiting }),
+                FlushProgress::Preparing => self.waiting.extend(waiting),
+                FlushProgress::Committing | FlushProgress::Committed => doubted.push(InDoubtBatch { batch, waiting }),
             }
             self.closers.extend(closers);
         }
@@ -67,19 +67,19 @@ impl Writer {
                     if begun.elapsed() >= self.config.patience.unknown_outcome_max() {
                         refuse(std::mem::take(&mut doubted), &unknown);
                     }
-                    self.refuse_inbox();
+                    self.reject_queued();
                     tokio::time::sleep(self.config.patience.retry()).await;
                 }
             }
         }
         // This manifest includes the registration, and therefore everything that the previous epoch committed.
         let manifest = self.flusher.metadata.manifest();
-        for Doubted { batch, waiting } in doubted {
-            let exists = matches!(manifest.batch_fate(former, batch), Fate::Named | Fate::Retired { .. });
-            for Waiting { counts, key, reply, .. } in waiting {
+        for InDoubtBatch { batch, waiting } in doubted {
+            let exists = matches!(manifest.batch_fate(former, batch), GcStatus::Named | GcStatus::Retired { .. });
+            for AppendedRequest { counts, key, reply, .. } in waiting {
                 // A request with a key gets an error, and its retry reports which entries are new and which are duplicates.
                 let answer = match exists && key.is_none() {
-                    true => Ok(written(&counts, None, &Flushed { token: manifest.token(), duplicates: Vec::new(), dropped: Vec::new() })),
+                    true => Ok(written(&counts, None, &FlushResult { token: manifest.token(), duplicates: Vec::new(), dropped: Vec::new() })),
                     false => Err(error.clone()),
                 };
                 let _ = reply.send(answer);
@@ -88,12 +88,12 @@ impl Writer {
     }
 
     /// While the group is unavailable, rejects the requests queued before the outage was detected. None of them has started.
-    fn refuse_inbox(&mut self) {
+    fn reject_queued(&mut self) {
         while let Some(error) = self.flusher.group.trouble() {
             match self.inbox.try_recv() {
-                Ok(Message::Write(job)) => drop(job.reply.send(Err(error.into()))),
-                Ok(Message::CloseAll(reply)) => drop(reply.send(Err(error.into()))),
-                Ok(Message::Flush) => {}
+                Ok(WriterMessage::Write(job)) => drop(job.reply.send(Err(error.into()))),
+                Ok(WriterMessage::CloseAll(reply)) => drop(reply.send(Err(error.into()))),
+                Ok(WriterMessage::Flush) => {}
                 Err(_) => return,
             }
         }
@@ -107,6 +107,6 @@ impl Writer {
     }
 }
 
-fn refuse(doubted: Vec<Doubted>, error: &IngestError) {
+fn refuse(doubted: Vec<InDoubtBatch>, error: &IngestError) {
     doubted.into_iter().flat_map(|doubted| doubted.waiting).for_each(|waiting| drop(waiting.reply.send(Err(error.clone()))));
 }

@@ -12,14 +12,14 @@ mod part;
 
 pub(crate) use part::ObjectPart;
 
-use crate::job::JobLife;
+use crate::job::JobSession;
 use siltstone_core::{Epoch, ErrorKind, NamespaceId, ObjectId};
 use siltstone_format::command::Rejection;
 use siltstone_format::container::{ObjectKind, ObjectWriter, SectionKind};
 use siltstone_format::manifest::{CheckedRange, Manifest, ObjectRecord};
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
 use siltstone_runtime::keys;
-use siltstone_runtime::patience::Patience;
+use siltstone_runtime::retry_policy::RetryPolicy;
 use siltstone_store::{ObjectStore, StoreError};
 use std::sync::Arc;
 
@@ -75,12 +75,12 @@ fn next_of(ids: &mut std::vec::IntoIter<u64>) -> u64 {
 
 /// Builds and commits objects for one job.
 pub(crate) struct Committer {
-    job: Arc<JobLife>,
+    job: Arc<JobSession>,
     store: Arc<dyn ObjectStore>,
 }
 
 impl Committer {
-    pub(crate) const fn new(job: Arc<JobLife>, store: Arc<dyn ObjectStore>) -> Self {
+    pub(crate) const fn new(job: Arc<JobSession>, store: Arc<dyn ObjectStore>) -> Self {
         Self { job, store }
     }
 
@@ -132,7 +132,7 @@ impl Committer {
 }
 
 /// Retries the same command while its outcome is unknown, up to the timeout. Returns the outcome of the last attempt.
-async fn repeated<T, F, Fut>(patience: &Patience, mut propose: F) -> Result<T, ClientError>
+async fn repeated<T, F, Fut>(patience: &RetryPolicy, mut propose: F) -> Result<T, ClientError>
 where
     F: FnMut() -> Fut,
     Fut: Future<Output = Result<T, ClientError>>,
@@ -140,7 +140,7 @@ where
     let started = tokio::time::Instant::now();
     loop {
         match propose().await {
-            Err(error) if patience.tries_again(&error, started) => tokio::time::sleep(patience.retry()).await,
+            Err(error) if patience.should_retry(&error, started) => tokio::time::sleep(patience.retry()).await,
             outcome => return outcome,
         }
     }

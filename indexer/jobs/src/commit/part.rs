@@ -1,7 +1,7 @@
 //! The common shape of commands that commit an object: one part per namespace.
 
 use siltstone_core::{Epoch, NamespaceId};
-use siltstone_format::command::{CommandBody, CommitIndexes, CommitMerge, CommitSeal, CommitVectors, IndexPart, MergePart, SealPart, VectorPart};
+use siltstone_format::command::{CommandBody, CommitIndexes, CommitMerge, CommitSeal, CommitVectors, NamespaceIndexChange, NamespaceMerge, NamespaceSeal, NamespaceVectorChange};
 use siltstone_format::manifest::ObjectRecord;
 
 /// The changes that an object makes to one namespace.
@@ -28,8 +28,8 @@ macro_rules! parts {
 }
 
 parts! {
-    SealPart of CommitSeal,
-    MergePart of CommitMerge,
-    IndexPart of CommitIndexes,
-    VectorPart of CommitVectors,
+    NamespaceSeal of CommitSeal,
+    NamespaceMerge of CommitMerge,
+    NamespaceIndexChange of CommitIndexes,
+    NamespaceVectorChange of CommitVectors,
 }

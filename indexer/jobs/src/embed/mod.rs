@@ -4,26 +4,26 @@
 //! state is derived from the manifest's vector sets, so after a crash it resumes from the last commit. Not handled here: the models
 //! (`siltstone-embedder`) and similarity search (`query`).
 
-mod known;
+mod state;
 mod progress;
 
 pub use progress::EmbedProgress;
 
 use crate::commit::{CommitError, Committer};
-use crate::job::JobLife;
+use crate::job::JobSession;
 use crate::metrics::JobMetrics;
-use known::{Known, Wanted};
+use state::{EmbedState, PendingPattern};
 use siltstone_core::{ErrorKind, ModelId, NamespaceId, ObjectId, VectorSetId};
 use siltstone_embedder::{Embedder, pattern_text};
-use siltstone_format::command::VectorPart;
+use siltstone_format::command::NamespaceVectorChange;
 use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{CheckedRange, Manifest, ModelRecord, ModelState, NamespaceManifest, VectorSetRecord};
 use siltstone_format::vectors::{PatternVectors, PatternVectorsError};
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
 use siltstone_runtime::Runtime;
 use siltstone_runtime::assignment::Assignment;
-use siltstone_runtime::models::{ModelError, Models};
-use siltstone_runtime::problems::Problems;
+use siltstone_runtime::models::{ModelError, ModelCache};
+use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{Readers, ViewError};
 use siltstone_runtime::roles::Role;
 use siltstone_runtime::usage::{self, WorkKind};
@@ -90,11 +90,11 @@ impl EmbedJobError {
 /// The background job that embeds new patterns.
 pub struct EmbedJob {
     config: EmbedConfig,
-    job: Arc<JobLife>,
+    job: Arc<JobSession>,
     committer: Committer,
     sources: Readers,
-    models: Arc<Models>,
-    known: Mutex<BTreeMap<(NamespaceId, ModelId), Known>>,
+    models: Arc<ModelCache>,
+    known: Mutex<BTreeMap<(NamespaceId, ModelId), EmbedState>>,
     /// The number of patterns without a vector, for each namespace and model scanned so far.
     waiting: parking_lot::Mutex<BTreeMap<(NamespaceId, ModelId), u64>>,
 }
@@ -111,11 +111,11 @@ impl EmbedJob {
     pub async fn start(
         config: EmbedConfig,
         runtime: &Runtime,
-        models: Arc<Models>,
+        models: Arc<ModelCache>,
         metrics: &JobMetrics,
         tasks: &mut JoinSet<()>,
     ) -> Result<Arc<Self>, ClientError> {
-        let job = JobLife::begin(runtime, metrics, Role::Embed, "embed").await?;
+        let job = JobSession::begin(runtime, metrics, Role::Embed, "embed").await?;
         let (committer, sources) = (Committer::new(job.clone(), runtime.store.clone()), runtime.readers.clone());
         let embedder = Arc::new(Self { config, job, committer, sources, models, known: Mutex::default(), waiting: parking_lot::Mutex::default() });
         tasks.spawn(runtime.usage.background(WorkKind::Embed).scope(embedder.clone().run(runtime.problems.clone())));
@@ -124,7 +124,7 @@ impl EmbedJob {
     }
 
     /// Embeds patterns as they arrive, until the metadata client shuts down.
-    pub async fn run(self: Arc<Self>, problems: Problems) {
+    pub async fn run(self: Arc<Self>, problems: BackgroundErrors) {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
             manifests.borrow_and_update();
@@ -172,7 +172,7 @@ impl EmbedJob {
         if serves {
             return Ok(());
         }
-        let model = usage::spawn_blocking(|| (Models::built_in().id().clone(), Models::built_in().dimension()));
+        let model = usage::spawn_blocking(|| (ModelCache::built_in().id().clone(), ModelCache::built_in().dimension()));
         let (id, dimension) = model.await.map_err(ViewError::from)?;
         metadata.add_model(&id, u16::try_from(dimension).unwrap_or(u16::MAX), "").await?;
         metadata.use_model(&id).await?;
@@ -230,7 +230,7 @@ impl EmbedJob {
         manifest: &Manifest,
         namespace: &Arc<NamespaceManifest>,
         model: &Arc<ModelRecord>,
-        known: &mut Known,
+        known: &mut EmbedState,
         (started, room): (Instant, &mut usize),
         new: &mut Vec<NewSet>,
     ) -> Result<bool, EmbedJobError> {
@@ -278,11 +278,11 @@ impl EmbedJob {
 
     async fn commit(&self, manifest: &Manifest, new: Vec<NewSet>) -> Result<(), EmbedJobError> {
         let mut object = self.committer.begin(new.len()).await?;
-        let mut parts = BTreeMap::<NamespaceId, VectorPart>::new();
+        let mut parts = BTreeMap::<NamespaceId, NamespaceVectorChange>::new();
         for set in new {
             let range = object.add(SectionKind::Vectors, &set.vectors.encode()?);
             let part = parts.entry(set.namespace);
-            let part = part.or_insert_with(|| VectorPart { namespace: set.namespace, sets_in: Vec::new(), sets_out: Vec::new() });
+            let part = part.or_insert_with(|| NamespaceVectorChange { namespace: set.namespace, sets_in: Vec::new(), sets_out: Vec::new() });
             part.sets_in.extend(set.replaces);
             part.sets_out.push(record_of(&set.vectors, VectorSetId(object.next_id()), object.id(), range));
         }
@@ -306,7 +306,7 @@ fn record_of(vectors: &PatternVectors, id: VectorSetId, object: ObjectId, range:
 }
 
 /// Embeds a batch on a blocking thread.
-async fn embed(embedder: Arc<dyn Embedder>, batch: &[Wanted]) -> Result<Vec<(siltstone_core::pattern::PatternHash, Vec<f32>)>, EmbedJobError> {
+async fn embed(embedder: Arc<dyn Embedder>, batch: &[PendingPattern]) -> Result<Vec<(siltstone_core::pattern::PatternHash, Vec<f32>)>, EmbedJobError> {
     let texts: Vec<String> = batch.iter().map(|(_, bytes)| pattern_text(bytes)).collect();
     let dimension = embedder.dimension();
     let work = usage::spawn_blocking(move || embedder.embed(&texts.iter().map(String::as_str).collect::<Vec<_>>()));

@@ -5,7 +5,7 @@ use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use siltstone_core::{ModelId, NamespaceId};
 use siltstone_runtime::assignment::by_owner;
-use siltstone_runtime::cluster::{self, Cluster, Member, Method, PeerError};
+use siltstone_runtime::cluster::{self, Cluster, Member, PeerMethod, PeerError};
 use siltstone_runtime::peer_handler::serve_with;
 use siltstone_runtime::roles::Role;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ struct ProgressRequest {
 impl EmbedProgress {
     /// Serves the job's progress to other members.
     pub fn serve(cluster: &Cluster, job: &Arc<EmbedJob>) {
-        serve_with(cluster, Method::EmbedProgress, job, |job, request| async move {
+        serve_with(cluster, PeerMethod::EmbedProgress, job, |job, request| async move {
             let ProgressRequest { model, namespaces } = cluster::decode(&request)?;
             cluster::encode(&job.progress(&model, &namespaces))
         });
@@ -54,5 +54,5 @@ impl EmbedProgress {
 }
 
 async fn ask(cluster: &Cluster, owner: &Member, request: &ProgressRequest) -> Result<EmbedProgress, PeerError> {
-    cluster::decode(&cluster.call(owner, Method::EmbedProgress, cluster::encode(request)?).await?)
+    cluster::decode(&cluster.call(owner, PeerMethod::EmbedProgress, cluster::encode(request)?).await?)
 }

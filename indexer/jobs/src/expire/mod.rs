@@ -11,20 +11,20 @@ mod split;
 pub use plan::{Cutoff, ExpiryStep};
 
 use crate::commit::{CommitError, Committer};
-use crate::job::JobLife;
+use crate::job::JobSession;
 use crate::merge::Merger;
 use crate::seal::SealError;
 use siltstone_core::{Clock, CommitIndex, Epoch, ErrorKind, NamespaceId};
-use siltstone_format::command::{CommandBody, CommitExpiry, ExpiryPart};
+use siltstone_format::command::{CommandBody, CommitExpiry, NamespaceExpiry};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::MetadataClientExt;
 use siltstone_runtime::assignment::Assignment;
-use siltstone_runtime::problems::Problems;
+use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::Readers;
-use siltstone_runtime::read::VectorIndexes;
+use siltstone_runtime::read::VectorIndexCache;
 use siltstone_runtime::usage;
 use siltstone_store::ObjectStore;
-use split::Splitter;
+use split::ExpirySplitter;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -46,9 +46,9 @@ impl Default for ExpireConfig {
 /// The background job that removes expired entries.
 pub struct Expirer {
     config: ExpireConfig,
-    job: Arc<JobLife>,
-    splitter: Splitter,
-    indexes: Arc<VectorIndexes>,
+    job: Arc<JobSession>,
+    splitter: ExpirySplitter,
+    indexes: Arc<VectorIndexCache>,
     merger: Arc<Merger>,
     clock: Arc<dyn Clock>,
 }
@@ -58,19 +58,19 @@ impl Expirer {
     #[must_use]
     pub fn new(
         config: ExpireConfig,
-        job: Arc<JobLife>,
+        job: Arc<JobSession>,
         store: Arc<dyn ObjectStore>,
         readers: &Readers,
         merger: Arc<Merger>,
         clock: Arc<dyn Clock>,
     ) -> Self {
         let committer = Committer::new(job.clone(), store);
-        let splitter = Splitter { config, committer, packs: readers.packs.clone(), segments: readers.segments.clone() };
+        let splitter = ExpirySplitter { config, committer, packs: readers.packs.clone(), segments: readers.segments.clone() };
         Self { config, job, splitter, indexes: readers.indexes.clone(), merger, clock }
     }
 
     /// Removes entries as they expire, until the metadata client shuts down. Idle while no retention is set.
-    pub async fn run(self: Arc<Self>, problems: Problems) {
+    pub async fn run(self: Arc<Self>, problems: BackgroundErrors) {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
             let retentions = changes_of(&manifests.borrow_and_update());
@@ -137,7 +137,7 @@ impl Expirer {
         }
     }
 
-    async fn remove(&self, manifest: &Manifest, part: ExpiryPart) -> Result<bool, CommitError> {
+    async fn remove(&self, manifest: &Manifest, part: NamespaceExpiry) -> Result<bool, CommitError> {
         let outcome = self.job.metadata().apply(removal(self.job.epoch().await?, vec![part.clone()])).await;
         self.job.renew_if_fenced(&outcome).await?;
         match outcome {
@@ -157,7 +157,7 @@ impl Expirer {
     }
 }
 
-fn removal(epoch: Epoch, parts: Vec<ExpiryPart>) -> CommandBody {
+fn removal(epoch: Epoch, parts: Vec<NamespaceExpiry>) -> CommandBody {
     CommandBody::CommitExpiry(CommitExpiry { epoch, parts })
 }
 

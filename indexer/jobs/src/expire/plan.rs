@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashSet;
 use siltstone_core::{ChunkId, CommitIndex};
-use siltstone_format::command::ExpiryPart;
+use siltstone_format::command::NamespaceExpiry;
 use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, RetentionSetting, SegmentRecord};
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ pub enum ExpiryStep {
     /// Splits a segment that has both expired and unexpired chunks.
     SplitSegment(Arc<SegmentRecord>),
     /// Removes the expired data, which is now in packs and segments of its own.
-    Remove(ExpiryPart),
+    Remove(NamespaceExpiry),
 }
 
 impl ExpiryStep {
@@ -73,7 +73,7 @@ impl ExpiryStep {
             }
         }
         let indexes = namespace.vector_indexes.values().filter(|index| index.chunks.iter().any(|chunk| old.contains(&chunk)));
-        Some(Self::Remove(ExpiryPart {
+        Some(Self::Remove(NamespaceExpiry {
             namespace: namespace.id,
             before_ns: cutoff.before_ns,
             own_retention: cutoff.own_retention,

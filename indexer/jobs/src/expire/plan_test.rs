@@ -87,7 +87,7 @@ fn what_is_partly_too_old_is_split_before_anything_goes() {
     assert_eq!(next(&packed), packed.segments.get(&SegmentId(201)).cloned().map(ExpiryStep::SplitSegment));
 
     let whole = namespace(&[&[(1, 5)], &[(2, 50)], &[(3, 150)]], &[&[1, 2], &[3]], &[&[2, 3], &[3]]);
-    let part = ExpiryPart {
+    let part = NamespaceExpiry {
         namespace: NamespaceId(1),
         before_ns: 100 * HOUR_NS,
         own_retention: CommitIndex(0),

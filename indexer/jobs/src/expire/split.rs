@@ -5,21 +5,21 @@ use crate::commit::Committer;
 use crate::merge::{PlacedChunk, chunks_of, write_pack, write_segment};
 use crate::seal::SealError;
 use siltstone_core::{NamespaceId, PackId};
-use siltstone_format::command::MergePart;
+use siltstone_format::command::NamespaceMerge;
 use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, SegmentRecord};
-use siltstone_runtime::read::{Packs, Segments};
+use siltstone_runtime::read::{PackCache, SegmentCache};
 use std::sync::Arc;
 
 /// Splits packs and segments that span a cutoff.
-pub(super) struct Splitter {
+pub(super) struct ExpirySplitter {
     pub(super) config: ExpireConfig,
     pub(super) committer: Committer,
-    pub(super) packs: Arc<Packs>,
-    pub(super) segments: Arc<Segments>,
+    pub(super) packs: Arc<PackCache>,
+    pub(super) segments: Arc<SegmentCache>,
 }
 
-impl Splitter {
+impl ExpirySplitter {
     /// Returns false if the pack no longer exists at commit time.
     pub(super) async fn split_pack(
         &self,
@@ -68,8 +68,8 @@ impl Splitter {
     }
 }
 
-fn part_of(namespace: NamespaceId) -> MergePart {
-    MergePart { namespace, segments_in: Vec::new(), segments_out: Vec::new(), packs_in: Vec::new(), packs_out: Vec::new() }
+fn part_of(namespace: NamespaceId) -> NamespaceMerge {
+    NamespaceMerge { namespace, segments_in: Vec::new(), segments_out: Vec::new(), packs_in: Vec::new(), packs_out: Vec::new() }
 }
 
 /// Returns the expired and the unexpired chunks, each sorted by id.

@@ -5,15 +5,15 @@
 //!
 //! Not handled here: retiring objects (the metadata group).
 
-use crate::job::JobLife;
+use crate::job::JobSession;
 use siltstone_core::{BatchId, Clock, ErrorKind, Incarnation, ObjectId};
 use siltstone_format::command::CommandBody;
-use siltstone_format::manifest::{Fate, Manifest};
+use siltstone_format::manifest::{GcStatus, Manifest};
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
 use siltstone_metadata_publish::{OwnerError, check_owner};
 use siltstone_runtime::assignment::CLUSTER_WIDE;
 use siltstone_runtime::keys;
-use siltstone_runtime::problems::Problems;
+use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_store::paths::{ObjectPath, PathKind, kind_prefix};
 use siltstone_store::{ObjectKey, ObjectStore, StoreError};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use std::time::Duration;
 
 /// The maximum number of records that one command removes after their objects are deleted. This fits the log's 4 MB command limit, and saves the
 /// progress of an interrupted round.
-const FORGOTTEN_AT_ONCE: usize = 10_000;
+const FORGET_BATCH_SIZE: usize = 10_000;
 
 /// Garbage collection configuration.
 #[derive(Clone, Copy, Debug)]
@@ -69,7 +69,7 @@ impl GcError {
 
 /// The number of objects that a round deleted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Collected {
+pub struct GcStats {
     /// Retired batches and objects whose grace period had ended.
     pub retired: u64,
     /// Unreferenced objects of fenced epochs.
@@ -79,7 +79,7 @@ pub struct Collected {
 /// Collects garbage.
 pub struct GarbageCollector {
     config: GcConfig,
-    job: Arc<JobLife>,
+    job: Arc<JobSession>,
     store: Arc<dyn ObjectStore>,
     clock: Arc<dyn Clock>,
 }
@@ -87,13 +87,13 @@ pub struct GarbageCollector {
 impl GarbageCollector {
     /// Creates a collector.
     #[must_use]
-    pub fn new(config: GcConfig, job: Arc<JobLife>, store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>) -> Self {
+    pub fn new(config: GcConfig, job: Arc<JobSession>, store: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>) -> Self {
         Self { config, job, store, clock }
     }
 
     /// Collects periodically while this member owns cluster-wide work. Two concurrent collectors only repeat each other's deletes. Runs until
     /// dropped.
-    pub async fn run(self: Arc<Self>, problems: Problems) {
+    pub async fn run(self: Arc<Self>, problems: BackgroundErrors) {
         let mut reassignments = self.job.assignment().changes();
         for round in 0_u32.. {
             while !self.job.assignment().contains(CLUSTER_WIDE) {
@@ -101,7 +101,7 @@ impl GarbageCollector {
             }
             let with_list = round.is_multiple_of(self.config.rounds_per_list.max(1));
             match self.collect(with_list).await {
-                Ok(collected) if collected != Collected::default() => tracing::info!(?collected, "garbage collected"),
+                Ok(collected) if collected != GcStats::default() => tracing::info!(?collected, "garbage collected"),
                 Ok(_) => {}
                 Err(error) => problems.note(&error),
             }
@@ -113,7 +113,7 @@ impl GarbageCollector {
     ///
     /// # Errors
     /// [`GcError`]. Completed deletes remain in effect, and the next round continues from there.
-    pub async fn collect(&self, with_list: bool) -> Result<Collected, GcError> {
+    pub async fn collect(&self, with_list: bool) -> Result<GcStats, GcError> {
         let mut manifest = self.job.metadata().linearizable_manifest().await?;
         match check_owner(self.store.as_ref(), manifest.incarnation).await {
             // A group without its own object store does not claim one.
@@ -132,7 +132,7 @@ impl GarbageCollector {
                 orphans += self.collect_orphans(kind, manifest.incarnation).await?;
             }
         }
-        Ok(Collected { retired, orphans })
+        Ok(GcStats { retired, orphans })
     }
 
     /// Whether any retired object can be deleted at `now_ms`.
@@ -147,14 +147,14 @@ impl GarbageCollector {
         let before_ms = manifest.state_time_ms - self.config.keep_ms;
         let batches: Vec<_> = manifest.batches_retired_before(before_ms).collect();
         let objects: Vec<_> = manifest.objects_retired_before(before_ms).copied().collect();
-        for batches in batches.chunks(FORGOTTEN_AT_ONCE) {
-            for batch in batches.iter().filter(|batch| !manifest.is_of_former_life(batch.epoch)) {
+        for batches in batches.chunks(FORGET_BATCH_SIZE) {
+            for batch in batches.iter().filter(|batch| !manifest.is_from_former_incarnation(batch.epoch)) {
                 self.store.delete(&keys::of_batch(manifest, batch.epoch, batch.id)).await?;
             }
             self.forget(batches.iter().map(|batch| batch.id).collect(), Vec::new()).await?;
         }
-        for objects in objects.chunks(FORGOTTEN_AT_ONCE) {
-            for object in objects.iter().filter(|object| !manifest.is_of_former_life(object.epoch)) {
+        for objects in objects.chunks(FORGET_BATCH_SIZE) {
+            for object in objects.iter().filter(|object| !manifest.is_from_former_incarnation(object.epoch)) {
                 self.store.delete(&keys::of_object(manifest, object.epoch, object.id)).await?;
             }
             self.forget(Vec::new(), objects.iter().map(|object| object.id).collect()).await?;
@@ -198,5 +198,5 @@ fn is_garbage(manifest: &Manifest, key: &ObjectKey) -> bool {
         // Not a batch or object of this incarnation.
         _ => return false,
     };
-    fate == Fate::Garbage
+    fate == GcStatus::Garbage
 }

@@ -14,15 +14,15 @@ pub use rebuild::Rebuilder;
 pub(crate) use segment::{chunks_of, write_segment};
 
 use crate::commit::Committer;
-use crate::job::JobLife;
+use crate::job::JobSession;
 use crate::seal::{DEFAULT_DEFINITION_VERSION, SealError};
 use siltstone_core::{ObjectId, PackId, SegmentId};
-use siltstone_format::command::MergePart;
+use siltstone_format::command::NamespaceMerge;
 use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{ByteRange, CheckedRange, ChunkList, Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_runtime::assignment::Assignment;
-use siltstone_runtime::problems::Problems;
-use siltstone_runtime::read::{Packs, Segments, ViewError};
+use siltstone_runtime::problems::BackgroundErrors;
+use siltstone_runtime::read::{PackCache, SegmentCache, ViewError};
 use siltstone_runtime::usage;
 use siltstone_segment::SegmentReader;
 use siltstone_store::ObjectStore;
@@ -32,23 +32,23 @@ use tokio::sync::{Mutex, MutexGuard};
 /// The background job that merges, one namespace at a time.
 pub struct Merger {
     config: MergeConfig,
-    job: Arc<JobLife>,
+    job: Arc<JobSession>,
     committer: Committer,
-    packs: Arc<Packs>,
-    segments: Arc<Segments>,
+    packs: Arc<PackCache>,
+    segments: Arc<SegmentCache>,
     round: Mutex<()>,
 }
 
 impl Merger {
     /// Creates a merger.
     #[must_use]
-    pub fn new(config: MergeConfig, job: Arc<JobLife>, store: Arc<dyn ObjectStore>, packs: Arc<Packs>, segments: Arc<Segments>) -> Self {
+    pub fn new(config: MergeConfig, job: Arc<JobSession>, store: Arc<dyn ObjectStore>, packs: Arc<PackCache>, segments: Arc<SegmentCache>) -> Self {
         let committer = Committer::new(job.clone(), store);
         Self { config, job, committer, packs, segments, round: Mutex::new(()) }
     }
 
     /// Merges segments as they arrive, until the metadata client shuts down.
-    pub async fn run(self: Arc<Self>, problems: Problems) {
+    pub async fn run(self: Arc<Self>, problems: BackgroundErrors) {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
             manifests.mark_unchanged();
@@ -93,7 +93,7 @@ impl Merger {
     async fn merge(&self, manifest: &Manifest, namespace: &NamespaceManifest, plan: MergePlan) -> Result<(), SealError> {
         let mut object = self.committer.begin(2).await?;
         let (id, pack, segment) = (object.id(), PackId(object.next_id()), SegmentId(object.next_id()));
-        let mut part = MergePart {
+        let mut part = NamespaceMerge {
             namespace: namespace.id,
             segments_in: plan.segments.iter().map(|segment| segment.id).collect(),
             segments_out: Vec::new(),

@@ -4,7 +4,7 @@ use crate::seal::{SealError, UnplacedPack};
 use siltstone_core::{NamespaceId, ObjectId, PackId};
 use siltstone_format::manifest::{ByteRange, Manifest, PackChunk, PackChunks, PackRecord};
 use siltstone_format::pack::PackWriter;
-use siltstone_runtime::read::{PackedChunk, Packs, ViewError};
+use siltstone_runtime::read::{PackedChunk, PackCache, ViewError};
 use siltstone_runtime::usage;
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ pub(crate) type PlacedChunk = (PackChunk, Arc<PackRecord>);
 
 /// Writes chunks of one namespace, in any order, as one pack.
 pub(crate) async fn write_pack(
-    packs: &Packs,
+    packs: &PackCache,
     manifest: &Manifest,
     namespace: NamespaceId,
     mut chunks: Vec<PlacedChunk>,

@@ -5,16 +5,16 @@
 
 use super::segment::{chunks_of, write_segment};
 use crate::commit::Committer;
-use crate::job::JobLife;
+use crate::job::JobSession;
 use crate::seal::{DEFAULT_DEFINITION_VERSION, SealError};
 use parking_lot::Mutex as SyncMutex;
 use rustc_hash::FxHashSet;
 use siltstone_core::SegmentId;
-use siltstone_format::command::MergePart;
+use siltstone_format::command::NamespaceMerge;
 use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_runtime::assignment::Assignment;
-use siltstone_runtime::problems::Problems;
-use siltstone_runtime::read::{Packs, Segments};
+use siltstone_runtime::problems::BackgroundErrors;
+use siltstone_runtime::read::{PackCache, SegmentCache};
 use siltstone_runtime::usage;
 use siltstone_store::ObjectStore;
 use std::cmp::Reverse;
@@ -60,10 +60,10 @@ fn old_segments(namespace: &NamespaceManifest) -> impl Iterator<Item = &Arc<Segm
 pub struct Rebuilder {
     /// The maximum number of chunks per segment. 0 disables rebuilding.
     chunks_max: usize,
-    job: Arc<JobLife>,
+    job: Arc<JobSession>,
     committer: Committer,
-    packs: Arc<Packs>,
-    segments: Arc<Segments>,
+    packs: Arc<PackCache>,
+    segments: Arc<SegmentCache>,
     /// Unreadable segments, which are skipped so that they do not block others. They are retried after a restart.
     given_up: SyncMutex<FxHashSet<SegmentId>>,
     round: Mutex<()>,
@@ -72,13 +72,13 @@ pub struct Rebuilder {
 impl Rebuilder {
     /// Creates a rebuilder that shares the epoch of the merge job. Both replace only segments that still exist.
     #[must_use]
-    pub fn new(chunks_max: usize, job: Arc<JobLife>, store: Arc<dyn ObjectStore>, packs: Arc<Packs>, segments: Arc<Segments>) -> Self {
+    pub fn new(chunks_max: usize, job: Arc<JobSession>, store: Arc<dyn ObjectStore>, packs: Arc<PackCache>, segments: Arc<SegmentCache>) -> Self {
         let committer = Committer::new(job.clone(), store);
         Self { chunks_max, job, committer, packs, segments, given_up: SyncMutex::default(), round: Mutex::new(()) }
     }
 
     /// Rebuilds outdated segments, including any that appear later, until the metadata client shuts down.
-    pub async fn run(self: Arc<Self>, problems: Problems) {
+    pub async fn run(self: Arc<Self>, problems: BackgroundErrors) {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
             manifests.mark_unchanged();
@@ -131,7 +131,7 @@ impl Rebuilder {
         let mut object = self.committer.begin(units.len()).await?;
         let segments_in: Vec<SegmentId> = segments.iter().map(|segment| segment.id).collect();
         let (segments_out, packs_in, packs_out) = (Vec::with_capacity(units.len()), Vec::new(), Vec::new());
-        let mut part = MergePart { namespace: namespace.id, segments_in: segments_in.clone(), segments_out, packs_in, packs_out };
+        let mut part = NamespaceMerge { namespace: namespace.id, segments_in: segments_in.clone(), segments_out, packs_in, packs_out };
         for chunks in units {
             part.segments_out.push(write_segment(&self.packs, manifest, namespace.id, chunks, &mut object).await?);
         }

@@ -7,7 +7,7 @@ use rustc_hash::FxHashSet;
 use siltstone_core::{ChunkId, NamespaceId, SegmentId};
 use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{ChunkList, Manifest, NamespaceManifest, SegmentRecord};
-use siltstone_runtime::read::{PackedChunk, Packs, ViewError};
+use siltstone_runtime::read::{PackedChunk, PackCache, ViewError};
 use siltstone_runtime::usage;
 use siltstone_segment::SegmentBuilder;
 
@@ -22,7 +22,7 @@ pub(crate) fn chunks_of<'a>(namespace: &NamespaceManifest, segments: impl IntoIt
 
 /// Builds a segment over chunks of one namespace, which must be sorted by id, and adds it to an object.
 pub(crate) async fn write_segment(
-    packs: &Packs,
+    packs: &PackCache,
     manifest: &Manifest,
     namespace: NamespaceId,
     chunks: &[PlacedChunk],

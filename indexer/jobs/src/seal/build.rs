@@ -19,7 +19,7 @@ const _: () = assert!(ANALYZER_VERSION == 2, "a new analyzer version needs a new
 pub(super) type ChunkSlices = (ChunkId, Arc<ChunkRecord>, Vec<(u16, Arc<Rows>)>);
 
 /// The pack and segment of a unit. Their ranges become relative to the object when the sections are added to it.
-pub(super) struct Built {
+pub(super) struct BuiltUnit {
     pub(super) pack: UnplacedPack,
     pub(super) pack_bytes: Vec<u8>,
     pub(super) segment: SegmentRecord,
@@ -43,7 +43,7 @@ pub(super) fn build_unit(
     object: ObjectId,
     pack: PackId,
     segment: SegmentId,
-) -> Result<Built, SealError> {
+) -> Result<BuiltUnit, SealError> {
     let mut writer = PackWriter::new(namespace);
     let mut index = SegmentBuilder::new(namespace);
     let mut sealed = Vec::with_capacity(chunks.len());
@@ -89,5 +89,5 @@ pub(super) fn build_unit(
         rows: rows_total,
         chunks: ChunkList::new(&ids).map_err(|error| SealError::Record(error.to_string()))?,
     };
-    Ok(Built { pack: UnplacedPack(pack), pack_bytes: finished.bytes, segment, segment_bytes: index.finish()? })
+    Ok(BuiltUnit { pack: UnplacedPack(pack), pack_bytes: finished.bytes, segment, segment_bytes: index.finish()? })
 }

@@ -8,17 +8,17 @@ mod plan;
 pub use plan::{SealConfig, SealPlan, SealUnit};
 
 use crate::commit::{CommitError, Committer, NewObject};
-use crate::job::JobLife;
-use build::{Built, build_unit};
+use crate::job::JobSession;
+use build::{BuiltUnit, build_unit};
 pub(crate) use build::{DEFAULT_DEFINITION_VERSION, UnplacedPack};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_core::{ErrorKind, ObjectId, PackId, SegmentId};
-use siltstone_format::command::{ChunkEnd, SealPart};
+use siltstone_format::command::{ChunkEnd, NamespaceSeal};
 use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{Manifest, SliceRef};
 use siltstone_runtime::assignment::Assignment;
-use siltstone_runtime::problems::Problems;
-use siltstone_runtime::read::{LiveRows, Packs, ViewError};
+use siltstone_runtime::problems::BackgroundErrors;
+use siltstone_runtime::read::{LiveRows, PackCache, ViewError};
 use siltstone_runtime::usage;
 use siltstone_segment::SegmentError;
 use siltstone_store::ObjectStore;
@@ -70,9 +70,9 @@ impl SealError {
 /// The background job that seals closed chunks.
 pub struct Sealer {
     config: SealConfig,
-    job: Arc<JobLife>,
+    job: Arc<JobSession>,
     committer: Committer,
-    packs: Arc<Packs>,
+    packs: Arc<PackCache>,
     live: Arc<LiveRows>,
     threads: usize,
     round: Mutex<()>,
@@ -81,14 +81,14 @@ pub struct Sealer {
 impl Sealer {
     /// Creates a sealer.
     #[must_use]
-    pub fn new(config: SealConfig, job: Arc<JobLife>, store: Arc<dyn ObjectStore>, packs: Arc<Packs>, live: Arc<LiveRows>) -> Self {
+    pub fn new(config: SealConfig, job: Arc<JobSession>, store: Arc<dyn ObjectStore>, packs: Arc<PackCache>, live: Arc<LiveRows>) -> Self {
         let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let committer = Committer::new(job.clone(), store);
         Self { config, job, committer, packs, live, threads, round: Mutex::new(()) }
     }
 
     /// Seals chunks as they are closed, until the metadata client shuts down.
-    pub async fn run(self: Arc<Self>, problems: Problems) {
+    pub async fn run(self: Arc<Self>, problems: BackgroundErrors) {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         let mut waiting_since: Option<Instant> = None;
         loop {
@@ -139,7 +139,7 @@ impl Sealer {
         let units: Vec<_> = plan.units.iter().map(|unit| (unit, PackId(object.next_id()), SegmentId(object.next_id()))).collect();
         let build = |(unit, pack, segment)| async move { self.build(manifest, unit, id, pack, segment).await };
         let builds: Vec<_> = units.into_iter().map(build).collect();
-        let built: Vec<Built> = stream::iter(builds).buffered(self.threads).try_collect().await?;
+        let built: Vec<BuiltUnit> = stream::iter(builds).buffered(self.threads).try_collect().await?;
         let parts = place(&mut object, &plan, built);
         if self.committer.commit(manifest, object, parts).await? {
             self.forget_live(&plan);
@@ -147,7 +147,7 @@ impl Sealer {
         Ok(())
     }
 
-    async fn build(&self, manifest: &Manifest, unit: &SealUnit, object: ObjectId, pack: PackId, segment: SegmentId) -> Result<Built, SealError> {
+    async fn build(&self, manifest: &Manifest, unit: &SealUnit, object: ObjectId, pack: PackId, segment: SegmentId) -> Result<BuiltUnit, SealError> {
         let mut chunks = Vec::with_capacity(unit.chunks.len());
         for (id, record) in &unit.chunks {
             let read = |slice: SliceRef| async move {
@@ -169,9 +169,9 @@ impl Sealer {
 }
 
 /// Adds the built units to the object and returns the changes to each namespace.
-fn place(object: &mut NewObject, plan: &SealPlan, built: Vec<Built>) -> Vec<SealPart> {
-    let mut parts: BTreeMap<_, SealPart> = BTreeMap::new();
-    let part_of = |namespace| SealPart { namespace, inputs: Vec::new(), packs: Vec::new(), segments: Vec::new() };
+fn place(object: &mut NewObject, plan: &SealPlan, built: Vec<BuiltUnit>) -> Vec<NamespaceSeal> {
+    let mut parts: BTreeMap<_, NamespaceSeal> = BTreeMap::new();
+    let part_of = |namespace| NamespaceSeal { namespace, inputs: Vec::new(), packs: Vec::new(), segments: Vec::new() };
     for (unit, mut built) in plan.units.iter().zip(built) {
         let part = parts.entry(unit.namespace).or_insert_with(|| part_of(unit.namespace));
         part.inputs.extend(unit.chunks.iter().map(|(chunk, record)| ChunkEnd { chunk: *chunk, end_offset: record.next_offset }));

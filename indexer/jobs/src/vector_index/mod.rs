@@ -9,17 +9,17 @@ mod plan;
 pub use plan::{IndexConfig, IndexPlan};
 
 use crate::commit::{CommitError, Committer};
-use crate::job::JobLife;
+use crate::job::JobSession;
 use parking_lot::Mutex as SyncMutex;
 use rustc_hash::FxHashSet;
 use siltstone_core::{ChunkId, ErrorKind, NamespaceId, RowAddress, VectorIndexId};
 use siltstone_format::addresses::encode_addresses;
-use siltstone_format::command::IndexPart;
+use siltstone_format::command::NamespaceIndexChange;
 use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{ChunkList, Manifest, NamespaceManifest, VectorIndexRecord};
 use siltstone_runtime::assignment::Assignment;
-use siltstone_runtime::problems::Problems;
-use siltstone_runtime::read::{PackedChunk, Packs, VectorIndexes, ViewError};
+use siltstone_runtime::problems::BackgroundErrors;
+use siltstone_runtime::read::{PackedChunk, PackCache, VectorIndexCache, ViewError};
 use siltstone_runtime::usage;
 use siltstone_store::ObjectStore;
 use siltstone_vector::{BuildOptions, Metric, VectorError, VectorSpace, Vectors};
@@ -59,10 +59,10 @@ impl IndexError {
 /// The background job that builds vector indexes, one field at a time.
 pub struct VectorIndexer {
     config: IndexConfig,
-    job: Arc<JobLife>,
+    job: Arc<JobSession>,
     committer: Committer,
-    packs: Arc<Packs>,
-    indexes: Arc<VectorIndexes>,
+    packs: Arc<PackCache>,
+    indexes: Arc<VectorIndexCache>,
     threads: usize,
     /// Chunks known to have no vectors for a field, so that they are read only once.
     barren: SyncMutex<FxHashSet<(NamespaceId, String, ChunkId)>>,
@@ -72,14 +72,14 @@ pub struct VectorIndexer {
 impl VectorIndexer {
     /// Creates a vector indexer.
     #[must_use]
-    pub fn new(config: IndexConfig, job: Arc<JobLife>, store: Arc<dyn ObjectStore>, packs: Arc<Packs>, indexes: Arc<VectorIndexes>) -> Self {
+    pub fn new(config: IndexConfig, job: Arc<JobSession>, store: Arc<dyn ObjectStore>, packs: Arc<PackCache>, indexes: Arc<VectorIndexCache>) -> Self {
         let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let committer = Committer::new(job.clone(), store);
         Self { config, job, committer, packs, indexes, threads, barren: SyncMutex::default(), round: Mutex::new(()) }
     }
 
     /// Indexes chunks as they are sealed, until the metadata client shuts down.
-    pub async fn run(self: Arc<Self>, problems: Problems) {
+    pub async fn run(self: Arc<Self>, problems: BackgroundErrors) {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
             manifests.mark_unchanged();
@@ -116,7 +116,7 @@ impl VectorIndexer {
         let _round = self.round.lock().await;
         let manifest = self.job.metadata().manifest();
         let damaged = self.indexes.damaged();
-        damaged.keep_named(&manifest);
+        damaged.retain_existing(&manifest);
         let mut failed = Ok(false);
         for namespace in manifest.namespaces.values() {
             for field in namespace.vector_fields.values() {
@@ -164,7 +164,7 @@ impl VectorIndexer {
             chunks: ChunkList::new(&chunks).map_err(|error| IndexError::Record(error.to_string()))?,
         };
         let replaced: Vec<VectorIndexId> = plan.replaced.iter().map(|index| index.id).collect();
-        let part = IndexPart { namespace: namespace.id, indexes_in: replaced.clone(), indexes_out: vec![index] };
+        let part = NamespaceIndexChange { namespace: namespace.id, indexes_in: replaced.clone(), indexes_out: vec![index] };
         if self.committer.commit(manifest, object, vec![part]).await? {
             self.indexes.forget(&replaced);
         }

@@ -27,7 +27,7 @@ pub(super) fn job_name(roles: Roles, address: &str) -> String {
     format!("{JOB_PREFIX}{roles} {address}")
 }
 
-pub(super) fn job_name_again(member: &Member) -> String {
+pub(super) fn rejoin_job_name(member: &Member) -> String {
     format!("{} {}", job_name(member.roles, &member.address), member.id.0)
 }
 
@@ -76,7 +76,7 @@ mod tests {
         for name in [&job_name(Roles::ALL, "10.0.0.0:7073"), "seal", "member search", "member flying 10.0.0.1:7073"] {
             manifest.jobs.insert_mut(name.into(), Epoch(0));
         }
-        manifest.jobs.insert_mut(job_name_again(&members(2)[1]).into(), Epoch(9));
+        manifest.jobs.insert_mut(rejoin_job_name(&members(2)[1]).into(), Epoch(9));
         assert_eq!(members_of(&manifest).collect::<Vec<_>>(), members(2));
     }
 }

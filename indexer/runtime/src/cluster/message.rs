@@ -13,7 +13,7 @@ pub(super) const MESSAGE_BYTES_MAX: usize = 128 << 20;
 
 /// A method of the peer service.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Method {
+pub enum PeerMethod {
     /// Checks that the peer is alive.
     Ping,
     /// Writes entries.
@@ -36,7 +36,7 @@ pub enum Method {
     Scan,
 }
 
-impl Method {
+impl PeerMethod {
     pub(super) const fn as_str(self) -> &'static str {
         match self {
             Self::Ping => "ping",

@@ -10,9 +10,9 @@ mod roster;
 mod server;
 
 pub use member::Member;
-pub use message::{Method, PeerError, decode, encode};
+pub use message::{PeerMethod, PeerError, decode, encode};
 
-use crate::patience::Patience;
+use crate::retry_policy::RetryPolicy;
 use crate::roles::{Role, Roles};
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -51,11 +51,11 @@ type Handler = Arc<dyn Fn(Bytes) -> BoxFuture<'static, Result<Bytes, PeerError>>
 /// One process's view of the cluster. Cheap to clone. The default value represents a standalone process.
 #[derive(Clone, Default)]
 pub struct Cluster {
-    joined: Option<Arc<Joined>>,
+    joined: Option<Arc<ClusterMembership>>,
     changes: watch::Sender<()>,
 }
 
-struct Joined {
+struct ClusterMembership {
     metadata: Arc<dyn MetadataClient>,
     incarnation: Incarnation,
     me: Member,
@@ -74,13 +74,13 @@ impl Cluster {
         roles: Roles,
         metadata: Arc<dyn MetadataClient>,
         keeper: Arc<EpochKeeper>,
-        patience: Patience,
+        patience: RetryPolicy,
         tasks: &mut JoinSet<()>,
     ) -> Result<Self, ClientError> {
         let name = member::job_name(roles, &port.address);
         let held = keeper.hold(patience.repeat(|| metadata.register_job(&name)).await?);
         let changes = watch::Sender::default();
-        let joined = Arc::new(Joined {
+        let joined = Arc::new(ClusterMembership {
             incarnation: metadata.incarnation(),
             metadata,
             me: Member { id: held.epoch(), address: port.address.clone(), roles },
@@ -91,7 +91,7 @@ impl Cluster {
             changes: changes.clone(),
         });
         joined.update(&joined.metadata.manifest());
-        tasks.spawn(server::Serving(joined.clone()).run(port));
+        tasks.spawn(server::PeerListener(joined.clone()).run(port));
         tasks.spawn(joined.clone().follow(keeper, held));
         Ok(Self { joined: Some(joined), changes })
     }
@@ -99,7 +99,7 @@ impl Cluster {
     /// Stops accepting peer calls, waits for those in progress, and releases the membership.
     pub async fn leave(&self) {
         let Some(joined) = &self.joined else { return };
-        let lease = joined.metadata.manifest().jobs.get(member::job_name_again(&joined.me).as_str()).copied().unwrap_or(joined.me.id);
+        let lease = joined.metadata.manifest().jobs.get(member::rejoin_job_name(&joined.me).as_str()).copied().unwrap_or(joined.me.id);
         let closing = joined.clone();
         // Spawned, so that new calls stay blocked even if an old one outlasts the timeout.
         let closed = tokio::spawn(async move { *closing.takes_calls.write().await = false });
@@ -166,14 +166,14 @@ impl Cluster {
     }
 
     /// Calls another member. Dropping the future cancels the call remotely. The call fails if the member stops responding to pings.
-    pub async fn call(&self, to: &Member, method: Method, request: Bytes) -> Result<Bytes, PeerError> {
+    pub async fn call(&self, to: &Member, method: PeerMethod, request: Bytes) -> Result<Bytes, PeerError> {
         let peer = self.joined.as_ref().and_then(|joined| joined.peers.read().get(&to.id).cloned());
         let gone = || PeerError::NotSent { address: to.address.to_string(), reason: "it has left the cluster".to_owned() };
         peer.ok_or_else(gone)?.call(method, request).await
     }
 
     /// Registers the handler for a peer method.
-    pub fn serve<F>(&self, method: Method, handler: F)
+    pub fn serve<F>(&self, method: PeerMethod, handler: F)
     where
         F: Fn(Bytes) -> BoxFuture<'static, Result<Bytes, PeerError>> + Send + Sync + 'static,
     {

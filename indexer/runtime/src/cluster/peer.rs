@@ -1,7 +1,7 @@
 //! The client for another member. Pings detect its failure long before its lease expires.
 
 use super::message::{MESSAGE_BYTES_MAX, VERSION, kind_named};
-use super::{Member, Method, PeerError};
+use super::{Member, PeerMethod, PeerError};
 use bytes::Bytes;
 use siltstone_core::{Incarnation, text_with_causes};
 use siltstone_proto::peer::peer_client::PeerClient;
@@ -46,7 +46,7 @@ impl Peer {
         self.trouble.borrow().clone()
     }
 
-    pub(super) async fn call(&self, method: Method, body: Bytes) -> Result<Bytes, PeerError> {
+    pub(super) async fn call(&self, method: PeerMethod, body: Bytes) -> Result<Bytes, PeerError> {
         let address = || self.member.address.to_string();
         if let Some(reason) = self.trouble() {
             return Err(PeerError::NotSent { address: address(), reason });
@@ -59,7 +59,7 @@ impl Peer {
         }
     }
 
-    async fn send(&self, channel: &Channel, method: Method, body: Bytes) -> Result<Bytes, PeerError> {
+    async fn send(&self, channel: &Channel, method: PeerMethod, body: Bytes) -> Result<Bytes, PeerError> {
         let (incarnation, member) = (self.incarnation.0, self.member.id.0);
         let request = CallRequest { incarnation, member, version: VERSION, method: method.as_str().to_owned(), body };
         let answer = PeerClient::new(channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX).call(request).await;
@@ -79,7 +79,7 @@ impl Peer {
     /// Pings while any other reference to the peer exists, so that calls in progress fail if it dies after leaving the cluster.
     pub(super) async fn ping(self: Arc<Self>, changes: watch::Sender<()>) {
         while Arc::strong_count(&self) > 1 {
-            let trouble = match timeout(PING_WAIT, self.send(&self.pings, Method::Ping, Bytes::new())).await {
+            let trouble = match timeout(PING_WAIT, self.send(&self.pings, PeerMethod::Ping, Bytes::new())).await {
                 Ok(answer) => answer.err().map(|error| error.to_string()),
                 Err(_) => Some(format!("ping timed out after {} ms", PING_WAIT.as_millis())),
             };

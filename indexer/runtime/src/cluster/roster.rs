@@ -1,7 +1,7 @@
 //! Tracks membership and keeps this process registered.
 
-use super::Joined;
-use super::member::{job_name_again, members_of};
+use super::ClusterMembership;
+use super::member::{rejoin_job_name, members_of};
 use super::peer::Peer;
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::{EpochKeeper, HeldEpoch, MetadataClientExt};
@@ -14,7 +14,7 @@ const LOOK_PAUSE: Duration = Duration::from_millis(50);
 /// The delay after a registration attempt, which fails while the group is unavailable.
 const REGISTER_PAUSE: Duration = Duration::from_millis(500);
 
-impl Joined {
+impl ClusterMembership {
     pub(super) async fn follow(self: Arc<Self>, keeper: Arc<EpochKeeper>, mut held: HeldEpoch) {
         let mut manifests = self.metadata.watch();
         loop {
@@ -22,7 +22,7 @@ impl Joined {
             self.update(&manifest);
             if !manifest.epochs.contains_key(&held.epoch()) && *self.takes_calls.read().await {
                 // The lease expired while this process was paused or partitioned.
-                if let Ok(epoch) = self.metadata.register_job(&job_name_again(&self.me)).await {
+                if let Ok(epoch) = self.metadata.register_job(&rejoin_job_name(&self.me)).await {
                     held = keeper.hold(epoch);
                 }
                 tokio::time::sleep(REGISTER_PAUSE).await;

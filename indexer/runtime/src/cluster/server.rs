@@ -2,7 +2,7 @@
 
 use super::message::{MESSAGE_BYTES_MAX, VERSION};
 use super::peer::KEEPALIVE;
-use super::{Joined, Method, PeerPort};
+use super::{ClusterMembership, PeerMethod, PeerPort};
 use async_trait::async_trait;
 use siltstone_proto::peer::peer_server::{self, PeerServer};
 use siltstone_proto::peer::{CallRequest, CallResponse};
@@ -17,21 +17,21 @@ use tonic::{Request, Response, Status};
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Drops the handlers with the serving task. They reference the cluster, and the cycle would otherwise keep the indexer alive.
-pub(super) struct Serving(pub(super) Arc<Joined>);
+pub(super) struct PeerListener(pub(super) Arc<ClusterMembership>);
 
-impl Drop for Serving {
+impl Drop for PeerListener {
     fn drop(&mut self) {
         drop(std::mem::take(&mut *self.0.handlers.write()));
     }
 }
 
-impl Serving {
+impl PeerListener {
     pub(super) async fn run(self, port: PeerPort) {
         let incoming = futures::stream::unfold(port, |port| async {
             let stream = accept(&port).await;
             Some((Ok::<_, Infallible>(stream), port))
         });
-        let service = PeerServer::new(Service(Arc::downgrade(&self.0))).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        let service = PeerServer::new(PeerService(Arc::downgrade(&self.0))).max_decoding_message_size(MESSAGE_BYTES_MAX);
         // Hedged calls that lose the race are cancelled. By default, HTTP/2 treats more than twenty cancellations as an attack.
         let server = Server::builder().http2_keepalive_interval(Some(KEEPALIVE)).http2_max_pending_accept_reset_streams(Some(10_000));
         if let Err(error) = server.serve_with_incoming(service, incoming).await {
@@ -50,19 +50,19 @@ async fn accept(port: &PeerPort) -> ServerStream {
     }
 }
 
-struct Service(Weak<Joined>);
+struct PeerService(Weak<ClusterMembership>);
 
 #[async_trait]
-impl peer_server::Peer for Service {
+impl peer_server::Peer for PeerService {
     async fn call(&self, request: Request<CallRequest>) -> Result<Response<CallResponse>, Status> {
         let CallRequest { incarnation, member, version, method, body } = request.into_inner();
         let stopping = || Status::unimplemented("it is shutting down");
         let joined = self.0.upgrade().ok_or_else(stopping)?;
-        let is_of_member = method != Method::CostSummary.as_str();
+        let is_of_member = method != PeerMethod::CostSummary.as_str();
         if is_of_member && (incarnation != joined.incarnation.0 || member != joined.me.id.0) {
             return Err(Status::unimplemented("another process has its address now"));
         }
-        if method == Method::Ping.as_str() {
+        if method == PeerMethod::Ping.as_str() {
             return Ok(Response::new(CallResponse::default()));
         }
         if is_of_member && version != VERSION {

@@ -14,7 +14,7 @@ const PREFIX: &str = "usage/";
 /// The start of the day and the process id.
 pub(super) type FileId = (i64, String);
 
-pub(super) struct Writer {
+pub(super) struct UsageArchiveWriter {
     pub(super) process: String,
     revisions: Mutex<Revisions>,
 }
@@ -26,7 +26,7 @@ pub(super) struct Revisions {
     keys: BTreeMap<i64, Vec<ObjectKey>>,
 }
 
-impl Writer {
+impl UsageArchiveWriter {
     pub(super) fn new(started_ns: i64, member: Option<Epoch>) -> Self {
         let process = format!("{started_ns:016x}{:016x}", member.map_or(0, |id| id.0));
         Self { process: process.clone(), revisions: Mutex::new(Revisions { process, last: 0, keys: BTreeMap::new() }) }

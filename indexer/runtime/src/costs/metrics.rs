@@ -1,6 +1,6 @@
 //! Cost metrics, exported as rates and unit prices. Multiplying them by the `usage` counters gives dollars, so a scrape never reads the object store.
 
-use super::{Costs, older_members, settings, stored_bytes};
+use super::{CostTracker, older_members, settings, stored_bytes};
 use crate::metrics::PREFIX;
 use prometheus::core::Collector;
 use prometheus::{GaugeVec, Opts};
@@ -11,7 +11,7 @@ fn gauges(name: &str, help: &str, labels: &[&str]) -> GaugeVec {
     GaugeVec::new(Opts::new(format!("{PREFIX}_cost_{name}"), help), labels).expect("its name and labels are constants")
 }
 
-impl Costs {
+impl CostTracker {
     pub fn metrics(&self) -> Vec<MetricFamily> {
         let (manifest, process) = (self.0.metadata.manifest(), &self.0.process);
         let (prices, declared, teams) = (settings::prices(&manifest), settings::pods(&manifest), settings::teams(&manifest));

@@ -12,14 +12,14 @@ pub mod settings;
 pub use estimate::CostEstimate;
 
 use crate::cluster::Cluster;
-use crate::problems::Problems;
+use crate::problems::BackgroundErrors;
 use crate::runtime::Runtime;
-use crate::usage::{Resource, Usage, WorkKind};
-use archive::Writer;
+use crate::usage::{Resource, UsageTracker, WorkKind};
+use archive::UsageArchiveWriter;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use siltstone_core::{Clock, Epoch, ErrorKind};
-use siltstone_cost::{DayFile, Kind, Meter, PodGroup, Terms, Used};
+use siltstone_cost::{DayFile, Kind, Meter, PodGroup, MeterSettings, WorkUsage};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_store::{ObjectStore, StoreError};
@@ -87,7 +87,7 @@ impl CostError {
 
 /// Meters this process and builds cluster-wide cost reports. Cheap to clone.
 #[derive(Clone)]
-pub struct Costs(Arc<Inner>);
+pub struct CostTracker(Arc<Inner>);
 
 struct Inner {
     config: CostConfig,
@@ -95,17 +95,17 @@ struct Inner {
     store: Arc<dyn ObjectStore>,
     metadata: Arc<dyn MetadataClient>,
     cluster: Cluster,
-    usage: Usage,
-    problems: Problems,
+    usage: UsageTracker,
+    problems: BackgroundErrors,
     clock: Arc<dyn Clock>,
     meter: Mutex<Meter>,
     has_unsaved_work: AtomicBool,
-    writer: Writer,
+    writer: UsageArchiveWriter,
     /// Serializes reports, because each holds a day's files in memory.
     reporting: tokio::sync::Mutex<()>,
 }
 
-impl Costs {
+impl CostTracker {
     /// Starts metering and serving peers. Nothing is saved until [`run`](Self::run) or [`save`](Self::save) is called.
     pub fn start(config: CostConfig, runtime: &Runtime) -> Self {
         let Runtime { store, metadata, cluster, usage, problems, clock, .. } = runtime;
@@ -113,7 +113,7 @@ impl Costs {
         let process = PodGroup { pool: usage.pool().to_owned(), count: 1, cpu_millis, memory_bytes, ..PodGroup::default() };
         let costs = Self(Arc::new(Inner {
             meter: Mutex::new(Meter::new(process.clone(), terms(&metadata.manifest(), cluster), clock.now_ms())),
-            writer: Writer::new(clock.now_ns(), cluster.id()),
+            writer: UsageArchiveWriter::new(clock.now_ns(), cluster.id()),
             config,
             process,
             store: store.clone(),
@@ -165,9 +165,9 @@ impl Costs {
 
     /// Saves when a recorder is lost, because this process may then hold the only copy of the usage since the last save.
     async fn save_after_losses(&self) {
-        let (mut members, mut before) = (self.0.cluster.changes(), reached_members(&self.0.cluster));
+        let (mut members, mut before) = (self.0.cluster.changes(), reachable_members(&self.0.cluster));
         while members.changed().await.is_ok() {
-            let now = reached_members(&self.0.cluster);
+            let now = reachable_members(&self.0.cluster);
             if before.iter().take(RECORDERS).any(|recorder| !now.contains(recorder)) {
                 self.note(self.save().await.inspect_err(|_| self.0.has_unsaved_work.store(true, Ordering::Relaxed)));
             }
@@ -210,8 +210,8 @@ impl Costs {
             let mut meter = inner.meter.lock();
             for (namespace, kind, cost) in inner.usage.take_unbilled() {
                 inner.has_unsaved_work.fetch_or(!namespace.is_empty(), Ordering::Relaxed);
-                let used = Used { busy_ns: cost[Resource::CpuNs], gets: cost[Resource::GetRequests], puts: cost[Resource::PutRequests] };
-                meter.add(namespace.clone(), Kind::Gpu, Used { busy_ns: cost[Resource::GpuNs], ..Used::default() });
+                let used = WorkUsage { busy_ns: cost[Resource::CpuNs], gets: cost[Resource::GetRequests], puts: cost[Resource::PutRequests] };
+                meter.add(namespace.clone(), Kind::Gpu, WorkUsage { busy_ns: cost[Resource::GpuNs], ..WorkUsage::default() });
                 meter.add(namespace, kind_of(kind), used);
             }
             let manifest = inner.metadata.manifest();
@@ -243,17 +243,17 @@ const fn kind_of(work: WorkKind) -> Kind {
     }
 }
 
-fn terms(manifest: &Manifest, cluster: &Cluster) -> Terms {
-    Terms { prices: settings::prices(manifest), pods: settings::pods(manifest), records_cluster: older_members(cluster) < RECORDERS }
+fn terms(manifest: &Manifest, cluster: &Cluster) -> MeterSettings {
+    MeterSettings { prices: settings::prices(manifest), pods: settings::pods(manifest), records_cluster: older_members(cluster) < RECORDERS }
 }
 
 /// Returns the number of reachable members that joined before this process.
 fn older_members(cluster: &Cluster) -> usize {
-    reached_members(cluster).into_iter().filter(|id| Some(*id) < cluster.id()).count()
+    reachable_members(cluster).into_iter().filter(|id| Some(*id) < cluster.id()).count()
 }
 
 /// Returns the ids of the reachable members, oldest first.
-fn reached_members(cluster: &Cluster) -> BTreeSet<Epoch> {
+fn reachable_members(cluster: &Cluster) -> BTreeSet<Epoch> {
     cluster.roster().iter().filter(|(_, trouble)| trouble.is_none()).map(|(member, _)| member.id).collect()
 }
 

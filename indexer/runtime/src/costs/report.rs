@@ -1,8 +1,8 @@
 //! Gathers the usage of running and terminated processes for a report.
 
 use super::archive::{self, FileId};
-use super::{CostError, Costs, settings};
-use crate::cluster::{Method, PeerError, decode, encode};
+use super::{CostError, CostTracker, settings};
+use crate::cluster::{PeerMethod, PeerError, decode, encode};
 use crate::peer_handler::{refused, serve_with};
 use bytes::Bytes;
 use futures::future::join_all;
@@ -16,7 +16,7 @@ const READS_AT_ONCE: usize = 16;
 
 type Files = BTreeMap<FileId, DayFile>;
 
-impl Costs {
+impl CostTracker {
     /// Returns the costs of a period up to now.
     ///
     /// # Errors
@@ -62,7 +62,7 @@ impl Costs {
         let (cluster, period) = (&self.0.cluster, report.period);
         let mut files = self.own_files(period).await?;
         let asked = cluster.roster().into_iter().filter(|(member, _)| !cluster.is_me(member)).map(|(member, _)| async move {
-            let answer = async { decode::<Files>(&cluster.call(&member, Method::Usage, encode(&period)?).await?) };
+            let answer = async { decode::<Files>(&cluster.call(&member, PeerMethod::Usage, encode(&period)?).await?) };
             answer.await.map_err(|_| format!("indexer {} is not responding: its unsaved usage is not included", member.id.0))
         });
         for answer in join_all(asked).await {
@@ -80,8 +80,8 @@ impl Costs {
     }
 
     pub(super) fn serve_peers(&self) {
-        serve_with(&self.0.cluster, Method::Usage, self, Self::answer_usage);
-        serve_with(&self.0.cluster, Method::CostSummary, self, Self::answer_summary);
+        serve_with(&self.0.cluster, PeerMethod::Usage, self, Self::answer_usage);
+        serve_with(&self.0.cluster, PeerMethod::CostSummary, self, Self::answer_summary);
     }
 
     async fn answer_usage(self, request: Bytes) -> Result<Bytes, PeerError> {

@@ -62,7 +62,7 @@ impl DamagedIndexes {
     }
 
     /// Removes indexes that no longer exist. A query on an old view may report one after it was replaced.
-    pub fn keep_named(&self, manifest: &Manifest) {
+    pub fn retain_existing(&self, manifest: &Manifest) {
         let is_named = |index: &VectorIndexId| manifest.namespaces.values().any(|namespace| namespace.vector_indexes.contains_key(index));
         self.found.lock().retain(|index, _| is_named(index));
     }

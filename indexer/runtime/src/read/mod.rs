@@ -12,10 +12,10 @@ mod vector_indexes;
 pub use damage::DamagedIndexes;
 pub use error::ViewError;
 pub use live::LiveRows;
-pub use packs::{ChunkVectors, PackedChunk, Packs};
-pub use pattern_vectors::{VectorSet, VectorSets};
-pub use segments::Segments;
-pub use vector_indexes::{OpenedIndex, VectorIndexes};
+pub use packs::{ChunkVectors, PackedChunk, PackCache};
+pub use pattern_vectors::{VectorSet, VectorSetCache};
+pub use segments::SegmentCache;
+pub use vector_indexes::{OpenedIndex, VectorIndexCache};
 
 use std::sync::Arc;
 
@@ -23,10 +23,10 @@ use std::sync::Arc;
 #[derive(Clone)]
 pub struct Readers {
     pub live: Arc<LiveRows>,
-    pub packs: Arc<Packs>,
-    pub segments: Arc<Segments>,
-    pub vector_sets: Arc<VectorSets>,
-    pub indexes: Arc<VectorIndexes>,
+    pub packs: Arc<PackCache>,
+    pub segments: Arc<SegmentCache>,
+    pub vector_sets: Arc<VectorSetCache>,
+    pub indexes: Arc<VectorIndexCache>,
 }
 
 /// The current and maximum memory use of a cache.

@@ -10,7 +10,7 @@ use quick_cache::{Weighter, sync::Cache};
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId, PackId};
 use siltstone_format::batch::decode_slice;
 use siltstone_format::manifest::{ByteRange, CheckedRange, Manifest, NamespaceManifest, PackRecord, SliceRef};
-use siltstone_format::pack::{ChunkEntry, Column, PackPatterns, PackReader};
+use siltstone_format::pack::{ChunkEntry, PackColumn, PackPatterns, PackReader};
 use siltstone_format::{DecodeError, Rows, VectorColumn};
 use siltstone_segment::{ChunkField, ChunkRows, FieldColumn};
 use siltstone_store::{ObjectKey, ObjectStore};
@@ -73,7 +73,7 @@ impl Weighter<FieldPlace, Arc<FieldColumn>> for Weights {
     }
 }
 
-/// The vectors of a chunk, by field. Rows are numbered as in the pack, and [`Packs::chunk_offsets`] maps them to offsets.
+/// The vectors of a chunk, by field. Rows are numbered as in the pack, and [`PackCache::chunk_offsets`] maps them to offsets.
 pub type ChunkVectors = Arc<[VectorColumn]>;
 
 impl Weighter<ChunkPlace, ChunkVectors> for Weights {
@@ -83,7 +83,7 @@ impl Weighter<ChunkPlace, ChunkVectors> for Weights {
 }
 
 /// Reads packs and batches.
-pub struct Packs {
+pub struct PackCache {
     store: Arc<dyn ObjectStore>,
     disk_cache: Option<DiskCache>,
     read_ahead: ReadAhead,
@@ -106,7 +106,7 @@ const TIMES_SHARE: u64 = 4;
 /// Cached body fields may use 1/N of the chunk memory. They take about 20 KB per field and chunk.
 const FIELDS_SHARE: u64 = 4;
 
-impl Packs {
+impl PackCache {
     pub fn new(store: Arc<dyn ObjectStore>, disk_cache: Option<DiskCache>, bytes_max: u64) -> Self {
         Self {
             store,
@@ -242,7 +242,7 @@ impl Packs {
             let opened = self.open(manifest, at).await?;
             let entry = entry_of(&opened, at.chunk)?;
             let what = || format!("timestamps of chunk {}", at.chunk);
-            let range = entry.range(Column::Meta);
+            let range = entry.range(PackColumn::Meta);
             let bytes = self.read(&opened.key, at.pack.range, what, bytes_of(range)).await?;
             let times = opened.reader.decode_timestamps(entry, &bytes).map_err(self.corrupt(&opened.key, what))?;
             Ok(times.into())
@@ -256,7 +256,7 @@ impl Packs {
             let opened = self.open(manifest, at).await?;
             let entry = entry_of(&opened, at.chunk)?;
             let what = || format!("bodies of chunk {}", at.chunk);
-            let range = entry.range(Column::Body);
+            let range = entry.range(PackColumn::Body);
             let bytes = self.read(&opened.key, at.pack.range, what, bytes_of(range)).await?;
             let variables = opened.reader.decode_slots(entry, &opened.patterns, &bytes, &field.slots()).map_err(self.corrupt(&opened.key, what))?;
             Ok(Arc::new(field.column(&variables)))

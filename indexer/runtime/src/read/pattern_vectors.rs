@@ -30,7 +30,7 @@ impl Weighter<VectorSetId, Arc<PatternVectors>> for SetWeight {
 }
 
 /// Opens and caches vector sets.
-pub struct VectorSets {
+pub struct VectorSetCache {
     store: Arc<dyn ObjectStore>,
     cache: Cache<VectorSetId, Arc<PatternVectors>, SetWeight>,
 }
@@ -38,7 +38,7 @@ pub struct VectorSets {
 /// The expected number of sets, for sizing the cache's tables.
 const SETS_EXPECTED: usize = 1_024;
 
-impl VectorSets {
+impl VectorSetCache {
     pub fn new(store: Arc<dyn ObjectStore>, bytes_max: u64) -> Self {
         Self { store, cache: Cache::with_weighter(SETS_EXPECTED, bytes_max, SetWeight) }
     }

@@ -23,7 +23,7 @@ const PACKS_MAX: usize = 64;
 const NAMESPACES_MAX: usize = 8_192;
 
 /// The read-ahead state of a namespace.
-struct Done {
+struct ReadAheadState {
     since: Instant,
     packs: Vec<PackId>,
     /// The number and total size of its packs if read-ahead is complete, which lets most queries return early.
@@ -32,7 +32,7 @@ struct Done {
 
 /// Tracks which packs have been read ahead.
 pub(crate) struct ReadAhead {
-    done: Cache<NamespaceId, Arc<Done>>,
+    done: Cache<NamespaceId, Arc<ReadAheadState>>,
 }
 
 impl ReadAhead {
@@ -47,7 +47,7 @@ impl ReadAhead {
         if before.as_ref().is_some_and(|done| done.totals == totals) {
             return;
         }
-        let mut done = Done { since: before.as_ref().map_or_else(Instant::now, |done| done.since), packs: Vec::new(), totals };
+        let mut done = ReadAheadState { since: before.as_ref().map_or_else(Instant::now, |done| done.since), packs: Vec::new(), totals };
         let mut packs: Vec<_> = namespace.packs.values().collect();
         packs.sort_by_cached_key(|pack| Reverse(pack.chunks.iter().next().map(|chunk| chunk.timestamp_max_ns)));
         let mut room_bytes = cache.read_ahead_bytes_max();

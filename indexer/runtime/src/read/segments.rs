@@ -11,7 +11,7 @@ use siltstone_store::ObjectStore;
 use std::sync::Arc;
 
 #[derive(Clone)]
-struct Opened {
+struct OpenedSegment {
     reader: Arc<SegmentReader>,
     bytes: u64,
 }
@@ -19,16 +19,16 @@ struct Opened {
 #[derive(Clone)]
 struct OpenedWeight;
 
-impl Weighter<SegmentId, Opened> for OpenedWeight {
-    fn weight(&self, _: &SegmentId, opened: &Opened) -> u64 {
+impl Weighter<SegmentId, OpenedSegment> for OpenedWeight {
+    fn weight(&self, _: &SegmentId, opened: &OpenedSegment) -> u64 {
         opened.bytes
     }
 }
 
 /// Opens and caches segments.
-pub struct Segments {
+pub struct SegmentCache {
     store: Arc<dyn ObjectStore>,
-    cache: Cache<SegmentId, Opened, OpenedWeight>,
+    cache: Cache<SegmentId, OpenedSegment, OpenedWeight>,
 }
 
 /// The expected number of segments, for sizing the cache's tables.
@@ -37,7 +37,7 @@ const SEGMENTS_EXPECTED: usize = 1_024;
 /// A reader holds the segment's bytes, plus about as much again in decoded patterns and indexes.
 const MEMORY_FACTOR: u64 = 2;
 
-impl Segments {
+impl SegmentCache {
     pub fn new(store: Arc<dyn ObjectStore>, bytes_max: u64) -> Self {
         Self { store, cache: Cache::with_weighter(SEGMENTS_EXPECTED, bytes_max, OpenedWeight) }
     }
@@ -77,7 +77,7 @@ impl Segments {
         self.cache.retain(|segment, _| !replaced.contains(segment));
     }
 
-    async fn read(&self, manifest: &Manifest, record: &SegmentRecord) -> Result<Opened, ViewError> {
+    async fn read(&self, manifest: &Manifest, record: &SegmentRecord) -> Result<OpenedSegment, ViewError> {
         let key = keys::of_named_object(manifest, record.object);
         let what = || format!("segment {}", record.id);
         let range = record.range.offset..record.range.end();
@@ -85,7 +85,7 @@ impl Segments {
         let len = bytes.len() as u64;
         let opened = crate::usage::spawn_blocking(move || SegmentReader::open(bytes)).await.map_err(ViewError::from)?;
         let reader = opened.map_err(|source| ViewError::Segment { segment: record.id, key: key.to_string(), source })?;
-        Ok(Opened { reader: Arc::new(reader), bytes: len * MEMORY_FACTOR })
+        Ok(OpenedSegment { reader: Arc::new(reader), bytes: len * MEMORY_FACTOR })
     }
 }
 

@@ -12,7 +12,7 @@ use siltstone_core::{RowAddress, VectorIndexId};
 use siltstone_format::addresses::decode_addresses;
 use siltstone_format::manifest::{Manifest, VectorIndexRecord};
 use siltstone_store::{ObjectKey, ObjectStore};
-use siltstone_vector::{ByteRange, Open, OpenStep, Residence, VectorIndex};
+use siltstone_vector::{ByteRange, IndexOpener, OpenStep, Residency, VectorIndex};
 use std::sync::Arc;
 
 /// An index whose header has been read.
@@ -34,7 +34,7 @@ impl Weighter<VectorIndexId, Arc<OpenedIndex>> for IndexWeight {
 }
 
 /// Opens and caches vector indexes.
-pub struct VectorIndexes {
+pub struct VectorIndexCache {
     store: Arc<dyn ObjectStore>,
     cache: Cache<VectorIndexId, Arc<OpenedIndex>, IndexWeight>,
     bytes_max: u64,
@@ -47,7 +47,7 @@ const INDEXES_EXPECTED: usize = 256;
 /// An index is loaded entirely if it takes at most 1/N of the index memory.
 const WHOLE_PART: u64 = 4;
 
-impl VectorIndexes {
+impl VectorIndexCache {
     pub fn new(store: Arc<dyn ObjectStore>, bytes_max: u64) -> Self {
         Self { store, cache: Cache::with_weighter(INDEXES_EXPECTED, bytes_max, IndexWeight), bytes_max, damaged: DamagedIndexes::default() }
     }
@@ -62,13 +62,13 @@ impl VectorIndexes {
         if let Some(text) = self.damaged.text_of(record.id) {
             return Err(ViewError::DamagedIndex { text });
         }
-        let residence = if u64::from(record.range.len) <= self.bytes_max / WHOLE_PART { Residence::ALL } else { Residence::CODES };
+        let residence = if u64::from(record.range.len) <= self.bytes_max / WHOLE_PART { Residency::ALL } else { Residency::CODES };
         self.cache.get_or_insert_async(&record.id, self.read(manifest, record, residence)).await
     }
 
     /// Opens an index without loading its full vectors.
     pub async fn open_codes(&self, manifest: &Manifest, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ViewError> {
-        self.cache.get_or_insert_async(&record.id, self.read(manifest, record, Residence::CODES)).await
+        self.cache.get_or_insert_async(&record.id, self.read(manifest, record, Residency::CODES)).await
     }
 
     /// Evicts replaced indexes. Running queries retain their references.
@@ -99,7 +99,7 @@ impl VectorIndexes {
         self.store.get_range(key, start..end).await.map_err(|source| ViewError::Store { what: format!("vector index {}", record.id), source })
     }
 
-    async fn read(&self, manifest: &Manifest, record: &VectorIndexRecord, residence: Residence) -> Result<Arc<OpenedIndex>, ViewError> {
+    async fn read(&self, manifest: &Manifest, record: &VectorIndexRecord, residence: Residency) -> Result<Arc<OpenedIndex>, ViewError> {
         let epoch = manifest.objects.get(&record.object).map_or_else(Default::default, |object| object.record.epoch);
         let key = keys::of_object(manifest, epoch, record.object);
         let what = format!("the addresses of vector index {}", record.id);
@@ -110,7 +110,7 @@ impl VectorIndexes {
             key: key.to_string(),
             source,
         })?;
-        let mut open = Open::new(u64::from(record.range.len), residence);
+        let mut open = IndexOpener::new(u64::from(record.range.len), residence);
         let damaged = |source| ViewError::VectorIndex { index: record.id, key: key.to_string(), source };
         let mut fetched = Vec::new();
         let index = loop {

@@ -1,7 +1,7 @@
 use super::*;
 use siltstone_core::{BatchId, Epoch, Incarnation};
 use siltstone_store::paths::ObjectPath;
-use siltstone_store::{CountingStore, Effect, FaultRule, FaultyStore, MemoryStore, Operation, StoreMetrics};
+use siltstone_store::{CountingStore, FaultEffect, FaultRule, FaultyStore, MemoryStore, StoreOperation, StoreMetrics};
 
 struct Bed {
     health: StorageHealth,
@@ -14,7 +14,7 @@ impl Bed {
     fn new() -> Self {
         let metrics = Arc::new(StoreMetrics::default());
         let store = Arc::new(FaultyStore::new(Arc::new(CountingStore::new(Arc::new(MemoryStore::new()), metrics.clone()))));
-        let questions = Questions {
+        let questions = StoreProber {
             store: store.clone(),
             put: Some(ObjectPath::Batch { incarnation: Incarnation(7), epoch: Epoch(1), batch: BatchId(1) }.key()),
             head: ObjectPath::Owner { incarnation: Incarnation(7) }.key(),
@@ -26,7 +26,7 @@ impl Bed {
     }
 
     fn requests(&self) -> (u64, u64) {
-        (self.metrics.of(Operation::Head).requests, self.metrics.of(Operation::Put).requests)
+        (self.metrics.of(StoreOperation::Head).requests, self.metrics.of(StoreOperation::Put).requests)
     }
 }
 
@@ -35,7 +35,7 @@ async fn a_store_that_falls_silent_is_away_within_two_seconds_and_one_that_answe
     let Bed { health, store, .. } = Bed::new();
     tokio::time::sleep(Duration::from_secs(60)).await;
     assert_eq!((health.trouble(), health.check().is_ok()), (None, true), "nobody has written, and all is well");
-    store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(3_600))));
+    store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_secs(3_600))));
     tokio::time::timeout(Duration::from_secs(2), health.gone()).await.expect("it shows, though nobody writes");
     tokio::time::sleep(Duration::from_secs(30)).await;
     let trouble = health.trouble().expect("it is away still");
@@ -48,7 +48,7 @@ async fn a_store_that_falls_silent_is_away_within_two_seconds_and_one_that_answe
 #[tokio::test(start_paused = true)]
 async fn a_store_that_answers_reads_and_hangs_on_writes_is_away_once_there_are_some() {
     let Bed { health, store, .. } = Bed::new();
-    store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(3_600))).on(Operation::Put));
+    store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_secs(3_600))).on(StoreOperation::Put));
     tokio::time::sleep(Duration::from_secs(10)).await;
     assert_eq!(health.trouble(), None);
     health.put_begins();
@@ -72,11 +72,11 @@ async fn a_store_that_writes_show_to_be_well_is_asked_nothing_and_an_idle_one_no
 #[tokio::test(start_paused = true)]
 async fn a_store_that_asks_to_slow_down_is_there() {
     let health = StorageHealth::new(StorageConfig::default());
-    let learn = |fault: Fault| health.learn(health.put_begins(), Err(&fault.at(Operation::Put, &"k")));
-    let throttled = || Fault::Throttled { detail: "SlowDown".to_owned(), retry_after: None };
+    let learn = |fault: StoreFault| health.learn(health.put_begins(), Err(&fault.at(StoreOperation::Put, &"k")));
+    let throttled = || StoreFault::Throttled { detail: "SlowDown".to_owned(), retry_after: None };
     learn(throttled());
     assert_eq!((health.check().is_ok(), health.trouble()), (true, None));
-    learn(Fault::Unavailable { detail: "InternalError".to_owned() });
+    learn(StoreFault::Unavailable { detail: "InternalError".to_owned() });
     assert!(health.check().is_err());
     learn(throttled());
     assert_eq!((health.check().is_ok(), health.trouble()), (true, None), "it answers again");
@@ -86,7 +86,7 @@ async fn a_store_that_asks_to_slow_down_is_there() {
 async fn a_refusal_is_forgotten_with_the_next_success_or_after_a_while_unless_it_is_for_good() {
     let health = StorageHealth::new(StorageConfig::default());
     let learn = |put: Result<(), &StoreError>| health.learn(health.put_begins(), put);
-    let full = Fault::Full { place: "/data".to_owned(), detail: "no space".to_owned() }.at(Operation::Put, &"k");
+    let full = StoreFault::Full { place: "/data".to_owned(), detail: "no space".to_owned() }.at(StoreOperation::Put, &"k");
     learn(Err(&full));
     assert!(health.trouble().is_some_and(|trouble| !trouble.is_for_good && trouble.cause.contains("/data")));
     assert!(health.check().is_ok(), "it is there: each write shows by itself whether there is space again");
@@ -95,7 +95,7 @@ async fn a_refusal_is_forgotten_with_the_next_success_or_after_a_while_unless_it
     learn(Err(&full));
     tokio::time::sleep(BELIEVED).await;
     assert_eq!(health.trouble(), None, "senders may try again");
-    let stopped = Fault::Stopped { place: "/data".to_owned(), detail: "medium error".to_owned() }.at(Operation::Put, &"k");
+    let stopped = StoreFault::Stopped { place: "/data".to_owned(), detail: "medium error".to_owned() }.at(StoreOperation::Put, &"k");
     learn(Err(&stopped));
     learn(Ok(()));
     assert!(health.trouble().is_some_and(|trouble| trouble.is_for_good));
@@ -106,8 +106,8 @@ async fn a_store_that_takes_no_writes_is_read_from_still() {
     let Bed { health, store, .. } = Bed::new();
     let (key, reads) = (ObjectKey::parse("a").unwrap(), ReadStore::new(store.clone(), health.clone()));
     store.put(&key, Bytes::from_static(b"x")).await.unwrap();
-    store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(3_600))).on(Operation::Put));
-    store.inject(FaultRule::new(Effect::Delay(Duration::from_millis(100))).on(Operation::Get));
+    store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_secs(3_600))).on(StoreOperation::Put));
+    store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_millis(100))).on(StoreOperation::Get));
     tokio::time::sleep(Duration::from_secs(10)).await;
     health.put_begins();
     health.gone().await;
@@ -115,8 +115,8 @@ async fn a_store_that_takes_no_writes_is_read_from_still() {
     assert!(health.check().is_err());
     assert_eq!(reads.get(&key).await.unwrap(), &b"x"[..]);
     store.heal();
-    store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(3_600))).on(Operation::Put));
-    store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(2))).on(Operation::Get));
+    store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_secs(3_600))).on(StoreOperation::Put));
+    store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_secs(2))).on(StoreOperation::Get));
     for _ in 0..5 {
         assert_eq!(reads.get(&key).await.unwrap(), &b"x"[..], "slow reads go on while others are answered");
     }
@@ -128,11 +128,11 @@ async fn a_read_ends_when_the_store_is_away_and_outlives_a_short_absence() {
     let Bed { health, store, .. } = Bed::new();
     let (key, reads) = (ObjectKey::parse("a").unwrap(), ReadStore::new(store.clone(), health.clone()));
     store.put(&key, Bytes::from_static(b"x")).await.unwrap();
-    store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(2))).times(5));
+    store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_secs(2))).times(5));
     assert_eq!(reads.get(&key).await.unwrap(), &b"x"[..]);
     store.heal();
     tokio::time::sleep(Duration::from_secs(2)).await;
-    store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(3_600))));
+    store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_secs(3_600))));
     for wait_max_s in [5, 1] {
         let read = tokio::time::timeout(Duration::from_secs(wait_max_s), reads.get(&key)).await.expect("an answer");
         let error = read.unwrap_err();

@@ -17,7 +17,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use siltstone_core::ErrorKind;
-use siltstone_store::{Fault, ObjectKey, ObjectStore, StoreError};
+use siltstone_store::{StoreFault, ObjectKey, ObjectStore, StoreError};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,7 +42,7 @@ impl Default for StorageConfig {
 
 /// The reason why writes are currently failing.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct StorageTrouble {
+pub struct StorageOutage {
     /// The error message.
     pub cause: String,
     /// Whether only a restart of the process can fix it.
@@ -52,7 +52,7 @@ pub struct StorageTrouble {
 /// The error for an unresponsive store.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("the object store has not responded for {} s ({cause})", .since.elapsed().as_secs())]
-pub struct StoreAway {
+pub struct StoreUnavailable {
     cause: String,
     since: Instant,
 }
@@ -60,15 +60,15 @@ pub struct StoreAway {
 /// The health of the store. Cheap to clone; clones share state.
 #[derive(Clone)]
 pub struct StorageHealth {
-    refusal: Arc<Mutex<Option<(StorageTrouble, Instant)>>>,
-    away: Arc<watch::Sender<Option<StoreAway>>>,
-    asked: Arc<Mutex<Asked>>,
+    refusal: Arc<Mutex<Option<(StorageOutage, Instant)>>>,
+    away: Arc<watch::Sender<Option<StoreUnavailable>>>,
+    asked: Arc<Mutex<RequestTimes>>,
     answer_max: Duration,
 }
 
 /// The start times of the latest put, the latest completed put, and the latest completed request of any kind.
 #[derive(Clone, Copy)]
-struct Asked {
+struct RequestTimes {
     put: Instant,
     put_done: Instant,
     answered: Instant,
@@ -77,7 +77,7 @@ struct Asked {
 }
 
 /// The requests used to probe the store.
-pub struct Questions {
+pub struct StoreProber {
     pub store: Arc<dyn ObjectStore>,
     /// Any key, whether it exists or not.
     pub head: ObjectKey,
@@ -90,7 +90,7 @@ pub struct Questions {
 const QUESTION: &[u8] = b"does this store take writes?";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Question {
+enum StoreProbe {
     /// Costs a tenth of a put.
     Head,
     Put,
@@ -100,37 +100,37 @@ enum Question {
 const SLOWER: u32 = 3;
 
 /// The maximum probe timeout as a multiple of the configured one. Senders time out after about 5 s.
-const PATIENCE_MAX: u32 = 5;
+const TIMEOUT_FACTOR_MAX: u32 = 5;
 
 impl StorageHealth {
     /// Starts in the healthy state.
     pub fn new(config: StorageConfig) -> Self {
         let (now, answer_max) = (Instant::now(), Duration::from_millis(config.answer_ms_max));
-        let asked = Arc::new(Mutex::new(Asked { put: now, put_done: now, answered: now, patience: answer_max }));
+        let asked = Arc::new(Mutex::new(RequestTimes { put: now, put_done: now, answered: now, patience: answer_max }));
         Self { refusal: Arc::default(), away: Arc::new(watch::Sender::new(None)), asked, answer_max }
     }
 
     /// The timeout for a small put, short enough that its senders get an error before their own timeout.
     pub fn put_max(&self) -> Duration {
-        (2 * self.asked.lock().patience).clamp(3 * self.answer_max, PATIENCE_MAX * self.answer_max)
+        (2 * self.asked.lock().patience).clamp(3 * self.answer_max, TIMEOUT_FACTOR_MAX * self.answer_max)
     }
 
     /// Returns the error if the store is unavailable, or if a write failed recently and none has succeeded since.
-    pub fn trouble(&self) -> Option<StorageTrouble> {
+    pub fn trouble(&self) -> Option<StorageOutage> {
         if let Some(away) = &*self.away.borrow() {
-            return Some(StorageTrouble { cause: away.to_string(), is_for_good: false });
+            return Some(StorageOutage { cause: away.to_string(), is_for_good: false });
         }
         let refusal = self.refusal.lock();
         refusal.as_ref().filter(|(trouble, at)| trouble.is_for_good || at.elapsed() < BELIEVED).map(|(trouble, _)| trouble.clone())
     }
 
     /// Fails while the store is unavailable.
-    pub fn check(&self) -> Result<(), StoreAway> {
+    pub fn check(&self) -> Result<(), StoreUnavailable> {
         self.away.borrow().clone().map_or(Ok(()), Err)
     }
 
     /// Waits until the store is unavailable.
-    pub async fn gone(&self) -> StoreAway {
+    pub async fn gone(&self) -> StoreUnavailable {
         let mut away = self.away.subscribe();
         match away.wait_for(Option::is_some).await.map(|away| away.clone()) {
             Ok(Some(away)) => away,
@@ -148,7 +148,7 @@ impl StorageHealth {
     /// Records the outcome of a put that started at `begun`.
     pub fn learn(&self, begun: Instant, put: Result<(), &StoreError>) {
         if let Err(error) = put
-            && is_no_answer(error)
+            && is_unresponsive(error)
         {
             return self.miss(begun, Some(error));
         }
@@ -163,8 +163,8 @@ impl StorageHealth {
         let mut refusal = self.refusal.lock();
         if refusal.as_ref().is_none_or(|(trouble, _)| !trouble.is_for_good) {
             *refusal = put.err().map(|error| {
-                let is_for_good = matches!(error.fault, Fault::Stopped { .. });
-                (StorageTrouble { cause: error.to_string(), is_for_good }, Instant::now())
+                let is_for_good = matches!(error.fault, StoreFault::Stopped { .. });
+                (StorageOutage { cause: error.to_string(), is_for_good }, Instant::now())
             });
         }
     }
@@ -179,7 +179,7 @@ impl StorageHealth {
             if is_new {
                 tracing::warn!(cause, "the object store is not responding; rejecting entries until it recovers");
             }
-            *away = Some(StoreAway { cause, since });
+            *away = Some(StoreUnavailable { cause, since });
             is_new
         });
     }
@@ -193,20 +193,20 @@ impl StorageHealth {
     }
 
     /// Chooses the next probe, or returns `None` if a recent request has shown that the store responds.
-    fn question(&self) -> Option<Question> {
+    fn question(&self) -> Option<StoreProbe> {
         let asked = *self.asked.lock();
         if self.away.borrow().is_some() {
-            return Some(Question::Put);
+            return Some(StoreProbe::Put);
         }
         if asked.answered.elapsed() < self.answer_max {
             return None;
         }
         // A store may serve reads but hang on writes.
-        Some(if asked.put > asked.put_done { Question::Put } else { Question::Head })
+        Some(if asked.put > asked.put_done { StoreProbe::Put } else { StoreProbe::Head })
     }
 
     /// Probes the store continuously.
-    pub async fn follow(self, questions: Questions) -> Infallible {
+    pub async fn follow(self, questions: StoreProber) -> Infallible {
         // Probes may overlap, because the first one's connection may be dead while the store is up.
         let mut asks = FuturesUnordered::new();
         let mut waits_since = None;
@@ -221,7 +221,7 @@ impl StorageHealth {
                     waits_since = None;
                 },
                 _ = looks.tick() => {
-                    let Asked { answered, patience, .. } = *self.asked.lock();
+                    let RequestTimes { answered, patience, .. } = *self.asked.lock();
                     // A write may have completed in the meantime.
                     waits_since = waits_since.filter(|since| answered < *since);
                     if let Some(since) = waits_since.filter(|since: &Instant| since.elapsed() >= patience) {
@@ -230,21 +230,21 @@ impl StorageHealth {
                     if let Some(question) = self.question().filter(|_| asked_at.elapsed() >= self.answer_max / 2) {
                         asked_at = Instant::now();
                         waits_since = waits_since.or(Some(asked_at));
-                        asks.push(tokio::time::timeout(PATIENCE_MAX * self.answer_max, questions.ask(question)));
+                        asks.push(tokio::time::timeout(TIMEOUT_FACTOR_MAX * self.answer_max, questions.ask(question)));
                     }
                 }
             }
         }
     }
 
-    fn hear(&self, questions: &Questions, question: Question, begun: Instant, answer: Result<(), StoreError>) {
+    fn hear(&self, questions: &StoreProber, question: StoreProbe, begun: Instant, answer: Result<(), StoreError>) {
         if answer.is_ok() {
-            self.asked.lock().patience = (SLOWER * begun.elapsed()).clamp(self.answer_max, PATIENCE_MAX * self.answer_max);
+            self.asked.lock().patience = (SLOWER * begun.elapsed()).clamp(self.answer_max, TIMEOUT_FACTOR_MAX * self.answer_max);
         }
         match (question, &answer) {
-            (Question::Put, answer) => self.learn(begun, answer.as_ref().copied()),
-            (Question::Head, Err(error)) if is_no_answer(error) => self.miss(begun, Some(error)),
-            (Question::Head, _) => {
+            (StoreProbe::Put, answer) => self.learn(begun, answer.as_ref().copied()),
+            (StoreProbe::Head, Err(error)) if is_unresponsive(error) => self.miss(begun, Some(error)),
+            (StoreProbe::Head, _) => {
                 let mut asked = self.asked.lock();
                 asked.answered = begun.max(asked.answered);
                 drop(asked);
@@ -256,19 +256,19 @@ impl StorageHealth {
     }
 }
 
-impl Questions {
+impl StoreProber {
     /// Sends a probe. Returns its kind, its start time and its result.
-    async fn ask(&self, question: Question) -> (Question, Instant, Result<(), StoreError>) {
+    async fn ask(&self, question: StoreProbe) -> (StoreProbe, Instant, Result<(), StoreError>) {
         let begun = Instant::now();
         match (question, &self.put) {
-            (Question::Put, Some(key)) => (Question::Put, begun, self.store.put(key, Bytes::from_static(QUESTION)).await),
-            _ => (Question::Head, begun, self.store.head(&self.head).await.map(drop)),
+            (StoreProbe::Put, Some(key)) => (StoreProbe::Put, begun, self.store.put(key, Bytes::from_static(QUESTION)).await),
+            _ => (StoreProbe::Head, begun, self.store.head(&self.head).await.map(drop)),
         }
     }
 }
 
 /// Whether an error means that the store did not respond, as opposed to rejecting the request.
-fn is_no_answer(error: &StoreError) -> bool {
+fn is_unresponsive(error: &StoreError) -> bool {
     error.kind().is_retryable() && error.kind() != ErrorKind::Throttled
 }
 

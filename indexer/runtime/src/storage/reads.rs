@@ -6,7 +6,7 @@ use super::StorageHealth;
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use siltstone_store::{Fault, ListPage, ObjectKey, ObjectStore, Operation, StoreError};
+use siltstone_store::{StoreFault, ListPage, ObjectKey, ObjectStore, StoreOperation, StoreError};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,7 @@ impl ReadStore {
         Self { store, health, answered: Mutex::new(Instant::now()) }
     }
 
-    async fn bounded<T, R>(&self, operation: Operation, key: &(dyn std::fmt::Display + Sync), read: R) -> Result<T, StoreError>
+    async fn bounded<T, R>(&self, operation: StoreOperation, key: &(dyn std::fmt::Display + Sync), read: R) -> Result<T, StoreError>
     where
         R: Future<Output = Result<T, StoreError>> + Send,
     {
@@ -53,7 +53,7 @@ impl ReadStore {
         tokio::select! {
             biased;
             read = read => read.inspect(|_| *self.answered.lock() = Instant::now()),
-            away = away => Err(Fault::Unreachable { place: self.store.place(), detail: away.to_string() }.at(operation, &key)),
+            away = away => Err(StoreFault::Unreachable { place: self.store.place(), detail: away.to_string() }.at(operation, &key)),
         }
     }
 }
@@ -69,19 +69,19 @@ impl ObjectStore for ReadStore {
     }
 
     async fn get(&self, key: &ObjectKey) -> Result<Bytes, StoreError> {
-        self.bounded(Operation::Get, key, self.store.get(key)).await
+        self.bounded(StoreOperation::Get, key, self.store.get(key)).await
     }
 
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
-        self.bounded(Operation::GetRange, key, self.store.get_range(key, range)).await
+        self.bounded(StoreOperation::GetRange, key, self.store.get_range(key, range)).await
     }
 
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
-        self.bounded(Operation::Head, key, self.store.head(key)).await
+        self.bounded(StoreOperation::Head, key, self.store.head(key)).await
     }
 
     async fn list(&self, prefix: &str, after: Option<&ObjectKey>) -> Result<ListPage, StoreError> {
-        self.bounded(Operation::List, &prefix, self.store.list(prefix, after)).await
+        self.bounded(StoreOperation::List, &prefix, self.store.list(prefix, after)).await
     }
 
     async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {

@@ -1,7 +1,7 @@
 //! The context of one unit of work: its cancellation state and its cost.
 
-use super::queue::Turn;
-use super::{Cost, LimitError, Resource, Usage, WorkKind};
+use super::queue::QueueTurn;
+use super::{WorkCost, LimitError, Resource, UsageTracker, WorkKind};
 use parking_lot::Mutex;
 use siltstone_core::NamespaceId;
 use siltstone_format::manifest::Manifest;
@@ -18,7 +18,7 @@ use tokio::time::Instant;
 pub struct WorkContext(Option<Arc<Work>>);
 
 struct Work {
-    usage: Usage,
+    usage: UsageTracker,
     kind: WorkKind,
     span: Span,
     stopped: OnceLock<LimitError>,
@@ -27,7 +27,7 @@ struct Work {
     shares: Mutex<Vec<(String, u64)>>,
     is_parallel: AtomicBool,
     /// Its turn in each queue that it has passed.
-    turns: Mutex<Vec<Turn>>,
+    turns: Mutex<Vec<QueueTurn>>,
 }
 
 #[derive(Clone, Copy)]
@@ -41,7 +41,7 @@ enum Span {
     Background,
 }
 
-impl Usage {
+impl UsageTracker {
     /// Creates a context without limits.
     #[must_use]
     pub fn begin(&self, kind: WorkKind) -> WorkContext {
@@ -56,12 +56,12 @@ impl Usage {
 }
 
 impl WorkContext {
-    fn new(usage: &Usage, kind: WorkKind, span: Span) -> Self {
+    fn new(usage: &UsageTracker, kind: WorkKind, span: Span) -> Self {
         let (stopped, on_stop, cost, shares, is_parallel, turns) = Default::default();
         Self(Some(Arc::new(Work { usage: usage.clone(), kind, span, stopped, on_stop, cost, shares, is_parallel, turns })))
     }
 
-    pub(super) fn of_query(usage: &Usage, time_left: Option<Duration>) -> Self {
+    pub(super) fn of_query(usage: &UsageTracker, time_left: Option<Duration>) -> Self {
         let deadline = Instant::now().checked_add(time_left.unwrap_or(usage.0.config.limits.timeout));
         Self::new(usage, WorkKind::Query, Span::Query { deadline })
     }
@@ -120,8 +120,8 @@ impl WorkContext {
 
     /// The cost so far.
     #[must_use]
-    pub fn cost(&self) -> Cost {
-        self.0.as_deref().map_or_else(Cost::default, Work::cost)
+    pub fn cost(&self) -> WorkCost {
+        self.0.as_deref().map_or_else(WorkCost::default, Work::cost)
     }
 
     /// Runs a future in this context until it completes or is stopped. Dropping it earlier cancels the context for all its tasks and threads.
@@ -212,7 +212,7 @@ impl WorkContext {
     pub(super) fn add(&self, resource: Resource, amount: u64) {
         let Some(work) = &self.0 else { return };
         if matches!(work.span, Span::Background) {
-            work.usage.book(work.kind, &[], Cost::of(resource, amount));
+            work.usage.book(work.kind, &[], WorkCost::of(resource, amount));
         } else {
             work.cost[resource as usize].fetch_add(amount, Ordering::Relaxed);
         }
@@ -220,8 +220,8 @@ impl WorkContext {
 }
 
 impl Work {
-    fn cost(&self) -> Cost {
-        Cost(self.cost.each_ref().map(|amount| amount.load(Ordering::Relaxed)))
+    fn cost(&self) -> WorkCost {
+        WorkCost(self.cost.each_ref().map(|amount| amount.load(Ordering::Relaxed)))
     }
 
     /// Stops the work and returns the first reason recorded.

@@ -75,9 +75,9 @@ impl Resource {
 
 /// An amount of each resource: `cost[Resource::CpuNs]`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Cost(pub(super) [u64; Resource::ALL.len()]);
+pub struct WorkCost(pub(super) [u64; Resource::ALL.len()]);
 
-impl Cost {
+impl WorkCost {
     pub(super) fn of(resource: Resource, amount: u64) -> Self {
         Self(Resource::ALL.map(|other| if other == resource { amount } else { 0 }))
     }
@@ -97,7 +97,7 @@ impl Cost {
     }
 }
 
-impl Index<Resource> for Cost {
+impl Index<Resource> for WorkCost {
     type Output = u64;
 
     fn index(&self, resource: Resource) -> &u64 {
@@ -105,7 +105,7 @@ impl Index<Resource> for Cost {
     }
 }
 
-impl AddAssign for Cost {
+impl AddAssign for WorkCost {
     fn add_assign(&mut self, more: Self) {
         self.0.iter_mut().zip(more.0).for_each(|(sum, more)| *sum = sum.saturating_add(more));
     }
@@ -119,9 +119,9 @@ mod tests {
     proptest! {
         #[test]
         fn the_parts_of_a_cost_add_up_to_it(cost: [u64; 8], weights in prop::collection::vec(prop_oneof![0..9u64, any::<u64>()], 1..20), phase: u64) {
-            let mut sum = Cost::default();
-            Cost(cost).split(weights.iter().copied(), phase).for_each(|part| sum += part);
-            prop_assert_eq!(sum, Cost(cost));
+            let mut sum = WorkCost::default();
+            WorkCost(cost).split(weights.iter().copied(), phase).for_each(|part| sum += part);
+            prop_assert_eq!(sum, WorkCost(cost));
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Costs by kind of work and namespace. An idle namespace has no account.
 
-use super::{Cost, WorkKind};
+use super::{WorkCost, WorkKind};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -19,13 +19,13 @@ pub struct UsageReport {
     /// The pool of the process.
     pub pool: &'static str,
     /// Everything.
-    pub totals: BTreeMap<WorkKind, Cost>,
+    pub totals: BTreeMap<WorkKind, WorkCost>,
     /// The open accounts, by kind and name.
     pub namespaces: Vec<NamespaceUsage>,
     /// The final usage of accounts that were closed after 15 idle minutes.
-    pub closed: BTreeMap<WorkKind, Cost>,
+    pub closed: BTreeMap<WorkKind, WorkCost>,
     /// Usage not attributed to a namespace.
-    pub unassigned: BTreeMap<WorkKind, Cost>,
+    pub unassigned: BTreeMap<WorkKind, WorkCost>,
 }
 
 /// One account.
@@ -38,24 +38,24 @@ pub struct NamespaceUsage {
     /// Changes when the account is closed and restarts at zero.
     pub generation: u64,
     /// The usage since the account was opened.
-    pub cost: Cost,
+    pub cost: WorkCost,
 }
 
 struct Account {
     generation: u64,
     booked_at: Instant,
-    cost: Cost,
-    unbilled: Cost,
+    cost: WorkCost,
+    unbilled: WorkCost,
 }
 
 #[derive(Default)]
 struct Book {
     accounts: BTreeMap<String, Account>,
-    total: Cost,
-    closed: Cost,
-    unassigned: Cost,
+    total: WorkCost,
+    closed: WorkCost,
+    unassigned: WorkCost,
     /// Unbilled usage that belongs to no open account.
-    unbilled: Cost,
+    unbilled: WorkCost,
     phase: u64,
 }
 
@@ -73,7 +73,7 @@ impl Ledger {
     }
 
     /// Charges a cost to namespaces in proportion to their weights.
-    pub(super) fn book(&mut self, kind: WorkKind, shares: &[(String, u64)], cost: Cost, now: Instant) {
+    pub(super) fn book(&mut self, kind: WorkKind, shares: &[(String, u64)], cost: WorkCost, now: Instant) {
         self.sweep(now);
         let book = &mut self.books[kind as usize];
         book.total += cost;
@@ -93,11 +93,11 @@ impl Ledger {
         }
     }
 
-    pub(super) fn take_unbilled(&mut self) -> Vec<(String, WorkKind, Cost)> {
+    pub(super) fn take_unbilled(&mut self) -> Vec<(String, WorkKind, WorkCost)> {
         let mut taken = Vec::new();
         for (kind, book) in WorkKind::ALL.into_iter().zip(&mut self.books) {
             let accounts = book.accounts.iter_mut().map(|(name, account)| (name.as_str(), &mut account.unbilled));
-            let unbilled = accounts.chain([("", &mut book.unbilled)]).filter(|(_, cost)| **cost != Cost::default());
+            let unbilled = accounts.chain([("", &mut book.unbilled)]).filter(|(_, cost)| **cost != WorkCost::default());
             taken.extend(unbilled.map(|(name, cost)| (name.to_owned(), kind, std::mem::take(cost))));
         }
         taken
@@ -119,7 +119,7 @@ impl Ledger {
     pub(super) fn report(&mut self, pool: &'static str, now: Instant) -> UsageReport {
         self.sweep(now);
         let books = || WorkKind::ALL.into_iter().zip(&self.books);
-        let by_kind = |cost: fn(&Book) -> Cost| books().map(|(kind, book)| (kind, cost(book))).collect();
+        let by_kind = |cost: fn(&Book) -> WorkCost| books().map(|(kind, book)| (kind, cost(book))).collect();
         let accounts = books().flat_map(|(kind, book)| {
             book.accounts.iter().map(move |(name, &Account { generation, cost, .. })| NamespaceUsage {
                 namespace: name.clone(),
@@ -145,7 +145,7 @@ mod tests {
 
     #[test]
     fn single_requests_are_shared_by_weight_and_idle_accounts_are_closed_without_a_loss() {
-        let (start, put, kind) = (Instant::now(), Cost::of(PutRequests, 1), WorkKind::Ingest);
+        let (start, put, kind) = (Instant::now(), WorkCost::of(PutRequests, 1), WorkKind::Ingest);
         let (mut ledger, shares) = (Ledger::new(start), [("bank".to_owned(), 1), ("shop".to_owned(), 9)]);
         (0..1_000).for_each(|_| ledger.book(kind, &shares, put, start));
         let before = ledger.report("pool", start).namespaces;

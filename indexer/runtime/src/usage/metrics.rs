@@ -1,14 +1,14 @@
 //! Usage metrics. Only the namespaces with the most CPU time get their own series, because a cluster can have thousands.
 
-use super::{LimitError, NamespaceUsage, Resource, Usage};
+use super::{LimitError, NamespaceUsage, Resource, UsageTracker};
 use crate::metrics::PREFIX;
 use prometheus::core::Collector;
 use prometheus::{IntCounterVec, Opts};
-use siltstone_metrics::{Families, MetricFamily};
+use siltstone_metrics::{MetricFamilies, MetricFamily};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-impl Usage {
+impl UsageTracker {
     pub(crate) fn metric_namespaces_max(&self) -> usize {
         self.0.config.metric_namespaces_max
     }
@@ -19,7 +19,7 @@ impl Usage {
     }
 
     pub fn metrics(&self) -> Vec<MetricFamily> {
-        let mut families = Families::new(PREFIX);
+        let mut families = MetricFamilies::new(PREFIX);
         let (running, waiting) = self.load();
         families.gauges("queries", "Running and queued queries, by state.", "state", [("running", running as f64), ("waiting", waiting as f64)]);
         let stopped = LimitError::CODES.map(|code| (code, self.0.ledger.lock().stopped.get(code).map_or(0.0, |count| *count as f64)));

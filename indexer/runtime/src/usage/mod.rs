@@ -1,7 +1,7 @@
 //! Query limits and usage accounting.
 //!
 //! Every query, write and job step runs in a [`WorkContext`], carried by the running task or thread (`current`). The context enforces a query's
-//! `limits`, holds its turn in the `queue`, and accumulates its [`Cost`], which is recorded in the `ledger` when the work ends. Not handled here:
+//! `limits`, holds its turn in the `queue`, and accumulates its [`WorkCost`], which is recorded in the `ledger` when the work ends. Not handled here:
 //! prices, and the memory limit shared by all queries (`view`).
 
 mod context;
@@ -15,7 +15,7 @@ mod queue;
 mod store;
 
 pub use context::WorkContext;
-pub use cost::{Cost, Resource, WorkKind};
+pub use cost::{WorkCost, Resource, WorkKind};
 pub use current::{charge, check, shared_step, spawn, spawn_blocking};
 pub use ledger::{NamespaceUsage, UsageReport};
 pub use limits::{LimitError, QueryLimits};
@@ -50,7 +50,7 @@ impl Default for UsageConfig {
 
 /// The limits and the accounts of one process. Cheap to clone.
 #[derive(Clone)]
-pub struct Usage(Arc<Shared>);
+pub struct UsageTracker(Arc<Shared>);
 
 struct Shared {
     config: UsageConfig,
@@ -60,13 +60,13 @@ struct Shared {
     ledger: Mutex<Ledger>,
 }
 
-impl Default for Usage {
+impl Default for UsageTracker {
     fn default() -> Self {
         Self::new(UsageConfig::default())
     }
 }
 
-impl Usage {
+impl UsageTracker {
     /// Creates an empty ledger and queues.
     #[must_use]
     pub fn new(config: UsageConfig) -> Self {
@@ -96,7 +96,7 @@ impl Usage {
 
     /// Counts time that a worker of the GPU pool spent on a query of this process.
     pub fn book_gpu(&self, namespace: &str, busy_ns: u64) {
-        self.book(WorkKind::Query, &[(namespace.to_owned(), 1)], Cost::of(Resource::GpuNs, busy_ns));
+        self.book(WorkKind::Query, &[(namespace.to_owned(), 1)], WorkCost::of(Resource::GpuNs, busy_ns));
     }
 
     pub fn pool(&self) -> &'static str {
@@ -104,12 +104,12 @@ impl Usage {
     }
 
     /// Takes the usage recorded since the last call, by namespace. Unassigned usage has the empty name.
-    pub(crate) fn take_unbilled(&self) -> Vec<(String, WorkKind, Cost)> {
+    pub(crate) fn take_unbilled(&self) -> Vec<(String, WorkKind, WorkCost)> {
         self.0.ledger.lock().take_unbilled()
     }
 
     /// The number of running and queued queries.
-    pub fn queries_under_way(&self) -> usize {
+    pub fn queries_in_flight(&self) -> usize {
         let (running, waiting) = self.load();
         running + waiting
     }
@@ -120,7 +120,7 @@ impl Usage {
         (running, waiting + self.0.parallel_queue.load().1)
     }
 
-    fn book(&self, kind: WorkKind, shares: &[(String, u64)], cost: Cost) {
+    fn book(&self, kind: WorkKind, shares: &[(String, u64)], cost: WorkCost) {
         self.0.ledger.lock().book(kind, shares, cost, Instant::now());
     }
 }

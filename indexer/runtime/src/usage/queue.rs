@@ -31,7 +31,7 @@ struct Lane {
 }
 
 /// A query's position in the queue or its running slot, released on drop.
-pub(super) struct Turn {
+pub(super) struct QueueTurn {
     queue: Arc<FairQueue>,
     namespace: Arc<str>,
     arrived_at: u64,
@@ -43,12 +43,12 @@ impl FairQueue {
     }
 
     /// Waits until a query of this namespace may run.
-    pub(super) async fn turn(self: &Arc<Self>, namespace: &str) -> Result<Turn, LimitError> {
+    pub(super) async fn turn(self: &Arc<Self>, namespace: &str) -> Result<QueueTurn, LimitError> {
         let (start, started) = oneshot::channel();
         let (turn, waiting) = {
             let mut state = self.state.lock();
             state.clock += 1;
-            let turn = Turn { queue: self.clone(), namespace: namespace.into(), arrived_at: state.clock };
+            let turn = QueueTurn { queue: self.clone(), namespace: namespace.into(), arrived_at: state.clock };
             let new = Lane { running: 0, served_at: turn.arrived_at, waiting: BTreeMap::new() };
             state.lanes.entry(turn.namespace.clone()).or_insert(new).waiting.insert(turn.arrived_at, start);
             state.start_next(self.running_max);
@@ -83,7 +83,7 @@ impl State {
     }
 }
 
-impl Drop for Turn {
+impl Drop for QueueTurn {
     fn drop(&mut self) {
         let state = &mut *self.queue.state.lock();
         let Some(lane) = state.lanes.get_mut(&self.namespace) else { return };

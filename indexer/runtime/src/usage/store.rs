@@ -1,6 +1,6 @@
 //! Charges object store requests to the current context. They are counted when they start, because abandoned requests are billed too.
 
-use super::{Resource, Usage, WorkContext, WorkKind};
+use super::{Resource, UsageTracker, WorkContext, WorkKind};
 use async_trait::async_trait;
 use bytes::Bytes;
 use siltstone_store::{ListPage, ObjectKey, ObjectStore, StoreError};
@@ -12,7 +12,7 @@ struct MeteredStore {
     other: WorkContext,
 }
 
-impl Usage {
+impl UsageTracker {
     /// Wraps a store so that its requests are counted.
     pub fn metered(&self, store: Arc<dyn ObjectStore>) -> Arc<dyn ObjectStore> {
         Arc::new(MeteredStore { store, other: self.background(WorkKind::Other) })

@@ -19,7 +19,7 @@ fn spin() -> LimitError {
 
 #[tokio::test]
 async fn a_dropped_query_stops_its_thread_and_keeps_its_turn_until_then() {
-    let usage = Usage::default();
+    let usage = UsageTracker::default();
     let ((began, has_begun), (go_on, may_go_on)) = (oneshot::channel(), oneshot::channel());
     let query = usage.query().run(async move {
         WorkContext::current().wait_for_turn().await.unwrap();
@@ -38,7 +38,7 @@ async fn a_dropped_query_stops_its_thread_and_keeps_its_turn_until_then() {
 
 #[tokio::test]
 async fn parallel_queries_of_one_namespace_leave_room_for_plain_ones_and_for_other_namespaces() {
-    let usage = Usage::new(UsageConfig { limits: QueryLimits { running_max: 16, ..QueryLimits::default() }, ..UsageConfig::default() });
+    let usage = UsageTracker::new(UsageConfig { limits: QueryLimits { running_max: 16, ..QueryLimits::default() }, ..UsageConfig::default() });
     let [first, second, other, plain] = [(); 4].map(|()| usage.query());
     [&first, &second, &other].into_iter().for_each(WorkContext::mark_parallel);
     other.share_among([("bank", 1)]);
@@ -54,7 +54,7 @@ async fn parallel_queries_of_one_namespace_leave_room_for_plain_ones_and_for_oth
 #[tokio::test]
 async fn past_its_time_a_query_ends_whether_it_works_or_waits() {
     let timeout = Duration::from_millis(20);
-    let usage = Usage::new(UsageConfig { limits: QueryLimits { timeout, ..QueryLimits::default() }, ..UsageConfig::default() });
+    let usage = UsageTracker::new(UsageConfig { limits: QueryLimits { timeout, ..QueryLimits::default() }, ..UsageConfig::default() });
     assert_eq!(usage.query().enter(|| spawn_blocking(spin)).await.unwrap(), LimitError::Time { timeout });
     assert_eq!(usage.run_part("shop", None, std::future::pending::<()>()).await, Err(LimitError::Time { timeout }));
     assert_eq!(usage.query().enter(|| join(|| (), spin)).1, LimitError::Time { timeout });
@@ -64,7 +64,7 @@ async fn past_its_time_a_query_ends_whether_it_works_or_waits() {
 #[test]
 fn processor_time_goes_to_the_innermost_context_alone() {
     const BURN: Duration = Duration::from_millis(5);
-    let usage = Usage::default();
+    let usage = UsageTracker::default();
     let (outer, inner, began) = (usage.begin(WorkKind::Seal), usage.begin(WorkKind::Seal), ThreadTime::now());
     outer.enter(|| {
         inner.enter(|| {
@@ -79,9 +79,9 @@ fn processor_time_goes_to_the_innermost_context_alone() {
 
 #[test]
 fn of_thousands_of_namespaces_the_busiest_have_series() {
-    let usage = Usage::default();
+    let usage = UsageTracker::default();
     for number in 1..=3_000 {
-        usage.book(WorkKind::Query, &[(format!("team-{number}"), 1)], Cost::of(Resource::CpuNs, number));
+        usage.book(WorkKind::Query, &[(format!("team-{number}"), 1)], WorkCost::of(Resource::CpuNs, number));
     }
     let families = usage.metrics();
     let series: Vec<_> = families.iter().filter(|family| family.name().contains("namespace_usage")).flat_map(|family| family.get_metric()).collect();

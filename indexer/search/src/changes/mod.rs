@@ -1,6 +1,6 @@
 //! Change detection: compares the counts in a time window with those in the baseline period before it.
 //!
-//! [`Periods`] defines the time buckets, [`group_variants`] groups patterns that differ only by a name, [`compare`] scores how surprising each
+//! [`ComparisonPeriods`] defines the time buckets, [`group_variants`] groups patterns that differ only by a name, [`compare`] scores how surprising each
 //! group's counts are, and [`rollouts`] finds new pod templates and versions. Not handled here: counting, and any state between queries.
 
 mod periods;
@@ -9,7 +9,7 @@ mod surprise;
 mod variants;
 mod words;
 
-pub use periods::{BASELINE_PARTS, PARTS, Periods, Series};
+pub use periods::{BASELINE_PARTS, PARTS, ComparisonPeriods, Series};
 pub use rollout::{PodSeries, Revision, Rollout, VERSION_ATTRIBUTES, rollouts};
-pub use surprise::{ChangeKind, Verdict, compare, traffic_factor};
-pub use variants::{Template, group_variants};
+pub use surprise::{ChangeKind, ChangeAssessment, compare, traffic_factor};
+pub use variants::{GroupTemplate, group_variants};

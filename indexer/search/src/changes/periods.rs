@@ -22,7 +22,7 @@ const TIME_NS_MAX: i64 = i64::MAX / 2 - HOUR_NS;
 
 /// The baseline and the window that immediately follows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Periods {
+pub struct ComparisonPeriods {
     /// Start of the baseline.
     pub baseline_ns: i64,
     /// End of the baseline and start of the window.
@@ -31,7 +31,7 @@ pub struct Periods {
     pub end_ns: i64,
 }
 
-impl Periods {
+impl ComparisonPeriods {
     /// Fills in unspecified bounds and clamps them to `logs_ns`, the timestamps of the first and last entry.
     #[must_use]
     pub fn choose(baseline_ns: Option<i64>, start_ns: Option<i64>, end_ns: Option<i64>, logs_ns: (i64, i64), now_ns: i64) -> Self {
@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn the_window_ends_now_unless_the_logs_are_old_and_the_baseline_keeps_to_the_logs() {
         let hours = |start: Option<i64>, last: i64, now: i64| {
-            let periods = Periods::choose(None, start.map(|hour| hour * HOUR_NS), None, (0, last * HOUR_NS), now * HOUR_NS);
+            let periods = ComparisonPeriods::choose(None, start.map(|hour| hour * HOUR_NS), None, (0, last * HOUR_NS), now * HOUR_NS);
             [periods.baseline_ns, periods.start_ns, periods.end_ns].map(|time_ns| time_ns / HOUR_NS)
         };
         assert_eq!(hours(Some(20), 21, 22), [8, 20, 22]);
@@ -98,7 +98,7 @@ mod tests {
     proptest! {
         #[test]
         fn cuts_ascend_whatever_is_asked(asked in prop::array::uniform3(prop::option::of(time())), logs in (time(), time()), now in time()) {
-            let periods = Periods::choose(asked[0], asked[1], asked[2], (logs.0.min(logs.1), logs.0.max(logs.1)), now);
+            let periods = ComparisonPeriods::choose(asked[0], asked[1], asked[2], (logs.0.min(logs.1), logs.0.max(logs.1)), now);
             for periods in [periods, periods.with_own_baseline()] {
                 prop_assert!((0..PARTS).all(|part| periods.cut_ns(part) < periods.cut_ns(part + 1)));
             }

@@ -3,7 +3,7 @@
 //! Surprise is the log-likelihood ratio of two Poisson rates against one, maximized over all bucket ranges of the window. It is divided by the
 //! dispersion of the baseline, so patterns that are always bursty score low.
 
-use crate::changes::periods::{BASELINE_PARTS, PARTS, Periods, Series, WINDOW_PARTS};
+use crate::changes::periods::{BASELINE_PARTS, PARTS, ComparisonPeriods, Series, WINDOW_PARTS};
 use siltstone_core::Severity;
 use std::ops::Range;
 
@@ -40,7 +40,7 @@ pub enum ChangeKind {
 
 /// The result of comparing a window with its baseline.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Verdict {
+pub struct ChangeAssessment {
     /// How the pattern changed.
     pub kind: ChangeKind,
     /// Ranking score, highest first; 0 for a steady pattern.
@@ -55,13 +55,13 @@ fn sum(counts: &[u64]) -> f64 {
     counts.iter().sum::<u64>() as f64
 }
 
-fn factor(series: &Series, parts: Range<usize>, periods: &Periods) -> Option<f64> {
+fn factor(series: &Series, parts: Range<usize>, periods: &ComparisonPeriods) -> Option<f64> {
     let expected = sum(&series[..BASELINE_PARTS]) / BASELINE_PARTS as f64 * periods.part_ratio() * parts.len() as f64;
     (expected > 0.0).then(|| sum(&series[parts]) / expected)
 }
 
 /// Estimates the overall change in traffic, such as from night to day: the median factor of the ordinary patterns.
-pub fn traffic_factor<'a>(patterns: impl Iterator<Item = (&'a Series, Severity)>, periods: &Periods) -> f64 {
+pub fn traffic_factor<'a>(patterns: impl Iterator<Item = (&'a Series, Severity)>, periods: &ComparisonPeriods) -> f64 {
     let ordinary = patterns.filter(|(series, severity)| *severity < Severity::WARN && sum(&series[..BASELINE_PARTS]) >= TRAFFIC_ENTRIES_MIN);
     let mut factors: Vec<f64> = ordinary.filter_map(|(series, _)| factor(series, BASELINE_PARTS..PARTS, periods)).collect();
     if factors.len() < TRAFFIC_PATTERNS_MIN {
@@ -81,7 +81,7 @@ struct Baseline {
 }
 
 impl Baseline {
-    fn new(counts: &[u64], periods: &Periods) -> Self {
+    fn new(counts: &[u64], periods: &ComparisonPeriods) -> Self {
         let steps: f64 = counts.windows(2).map(|pair| (pair[0].abs_diff(pair[1]) as f64).powi(2)).sum();
         let entries = sum(counts);
         Self { entries, length: counts.len() as f64 / periods.part_ratio(), dispersion: (steps / 2.0 / entries.max(1.0)).max(1.0) }
@@ -104,9 +104,9 @@ impl Baseline {
 
 /// Compares the window of a series with its baseline. `traffic` is the [`traffic_factor`].
 #[must_use]
-pub fn compare(series: &Series, severity: Severity, traffic: f64, periods: &Periods) -> Verdict {
+pub fn compare(series: &Series, severity: Severity, traffic: f64, periods: &ComparisonPeriods) -> ChangeAssessment {
     let window = BASELINE_PARTS..PARTS;
-    let steady = Verdict { kind: ChangeKind::Steady, score: 0.0, factor: factor(series, window.clone(), periods), parts: window.clone() };
+    let steady = ChangeAssessment { kind: ChangeKind::Steady, score: 0.0, factor: factor(series, window.clone(), periods), parts: window.clone() };
     if !periods.has_baseline() {
         return steady;
     }
@@ -143,7 +143,7 @@ pub fn compare(series: &Series, severity: Severity, traffic: f64, periods: &Peri
     };
     // The logarithm ranks a thousand lines from a crawler below a dozen new errors.
     let weight = 1.0 + if is_rise { f64::from(severity >= Severity::WARN) + f64::from(severity >= Severity::ERROR) } else { 0.0 };
-    Verdict { kind, score: weight * surprise.ln_1p(), factor: factor(series, parts.clone(), periods), parts: if is_new { window } else { parts } }
+    ChangeAssessment { kind, score: weight * surprise.ln_1p(), factor: factor(series, parts.clone(), periods), parts: if is_new { window } else { parts } }
 }
 
 #[cfg(test)]
@@ -152,13 +152,13 @@ mod tests {
     use ChangeKind::{Fewer, Gone, More, New, Steady};
 
     /// All buckets have the same length.
-    const PERIODS: Periods = Periods { baseline_ns: 0, start_ns: 24_000, end_ns: 36_000 };
+    const PERIODS: ComparisonPeriods = ComparisonPeriods { baseline_ns: 0, start_ns: 24_000, end_ns: 36_000 };
 
     fn series(usual: u64, parts: Range<usize>, there: u64) -> Series {
         std::array::from_fn(|part| if parts.contains(&part) { there } else { usual })
     }
 
-    fn verdict(series: Series) -> Verdict {
+    fn verdict(series: Series) -> ChangeAssessment {
         compare(&series, Severity::INFO, 1.0, &PERIODS)
     }
 

@@ -2,7 +2,7 @@
 
 use crate::changes::words::{MANY_VALUES_MIN, VALUES_MIN, Word, words};
 use rustc_hash::FxHashMap;
-use siltstone_core::pattern::{Piece, SLOT_BYTE, pieces};
+use siltstone_core::pattern::{PatternPiece, SLOT_BYTE, pieces};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Each round finds one more name in a line.
@@ -130,9 +130,9 @@ fn without_two_names(shapes: FxHashMap<u64, Shape>) -> FxHashMap<u64, Shape> {
 
 /// The common pattern of a group of patterns.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Template(pub Vec<u8>);
+pub struct GroupTemplate(pub Vec<u8>);
 
-impl Template {
+impl GroupTemplate {
     /// Returns the first pattern with a variable in place of each word that differs in another pattern.
     #[must_use]
     pub fn of<'p>(mut patterns: impl Iterator<Item = &'p [u8]>) -> Self {
@@ -146,7 +146,7 @@ impl Template {
     /// Returns the whole-word phrases that occur in every line of the group, longest first.
     #[must_use]
     pub fn phrases(&self, bytes_max: usize) -> Vec<&str> {
-        let literals = pieces(&self.0).filter_map(|piece| if let Piece::Literal(text) = piece { Some(text) } else { None });
+        let literals = pieces(&self.0).filter_map(|piece| if let PatternPiece::Literal(text) = piece { Some(text) } else { None });
         let phrases = literals.filter_map(|text| {
             // A backslash may start an escape that consumes the following letter.
             let text = text.split(|byte| *byte == b'\\' || byte.is_ascii_control()).next()?;
@@ -169,7 +169,7 @@ mod tests {
         let lines: Vec<String> = words.split(',').map(|word| line.replace('%', word).replace('#', "\x11")).collect();
         let patterns: Vec<&[u8]> = lines.iter().map(String::as_bytes).collect();
         let templates =
-            group_variants(&patterns, line.starts_with("ERROR")).into_iter().map(|group| Template::of(group.iter().map(|at| patterns[*at])));
+            group_variants(&patterns, line.starts_with("ERROR")).into_iter().map(|group| GroupTemplate::of(group.iter().map(|at| patterns[*at])));
         templates.map(|template| String::from_utf8(template.0).unwrap().replace('\x11', "#")).collect()
     }
 
@@ -220,7 +220,7 @@ mod tests {
             all.sort_unstable();
             prop_assert!(all.into_iter().eq(0..lines.len()));
             for group in groups {
-                let template = Template::of(group.iter().map(|at| patterns[*at]));
+                let template = GroupTemplate::of(group.iter().map(|at| patterns[*at]));
                 prop_assert!(template.phrases(20).iter().all(|phrase| group.iter().all(|at| lines[*at].contains(phrase))));
             }
         }

@@ -15,7 +15,7 @@ const ENDED: GpuError = GpuError::Batch("the backend's thread has ended");
 
 /// A handle to the thread, which exits when the last clone is dropped.
 #[derive(Clone)]
-pub struct Batcher(mpsc::Sender<Job>);
+pub struct GpuBatcher(mpsc::Sender<Job>);
 
 struct Job {
     index: Arc<OpenedIndex>,
@@ -23,7 +23,7 @@ struct Job {
     search: Option<(Shortlist, oneshot::Sender<Result<ScanResponse, GpuError>>)>,
 }
 
-impl Batcher {
+impl GpuBatcher {
     pub async fn start(kind: BackendKind) -> Result<Self, GpuError> {
         let ((jobs, queue), (tell, opened)) = (mpsc::channel(), oneshot::channel());
         std::thread::spawn(move || match kind.open() {

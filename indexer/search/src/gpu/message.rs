@@ -6,7 +6,7 @@ use std::time::Duration;
 
 /// An exact search of one index.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Scan {
+pub(crate) struct VectorScan {
     pub namespace: NamespaceId,
     pub index: VectorIndexId,
     pub vector: Vec<f32>,
@@ -21,7 +21,7 @@ pub(crate) struct Scan {
 pub(super) struct ScanRequest {
     /// The caller's manifest version. A lagging worker may not know the index yet.
     pub(super) version: CommitIndex,
-    pub(super) scan: Scan,
+    pub(super) scan: VectorScan,
 }
 
 #[derive(Serialize, Deserialize)]

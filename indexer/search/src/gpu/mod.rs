@@ -4,13 +4,13 @@
 //! (`query::entry_vectors`), the budget rules (`siltstone-budget`) and starting workers (the operator).
 
 mod batcher;
-mod funds;
+mod budget_share;
 mod message;
 mod pool;
 mod worker;
 
-pub use batcher::Batcher;
-pub(crate) use message::Scan;
+pub use batcher::GpuBatcher;
+pub(crate) use message::VectorScan;
 pub use pool::GpuPool;
 pub use siltstone_vector::gpu::{BackendKind, GpuError};
-pub use worker::Worker;
+pub use worker::GpuWorker;

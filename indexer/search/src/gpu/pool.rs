@@ -1,14 +1,14 @@
 //! The client of the GPU pool: admission of expensive searches, calls to workers, and charging.
 
-use super::funds::Funds;
-use super::message::{Scan, ScanRequest, ScanResponse};
+use super::budget_share::GpuBudgetShare;
+use super::message::{VectorScan, ScanRequest, ScanResponse};
 use futures::future::join_all;
 use siltstone_cost::budget::{Hold, Policy};
-use siltstone_metrics::Families;
+use siltstone_metrics::MetricFamilies;
 use siltstone_runtime::Runtime;
-use siltstone_runtime::cluster::{Cluster, Method, PeerError, decode, encode};
+use siltstone_runtime::cluster::{Cluster, PeerMethod, PeerError, decode, encode};
 use siltstone_runtime::roles::Role;
-use siltstone_runtime::usage::{Usage, WorkContext};
+use siltstone_runtime::usage::{UsageTracker, WorkContext};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -31,8 +31,8 @@ pub struct GpuPool(Option<Arc<Pool>>);
 
 struct Pool {
     cluster: Cluster,
-    funds: Funds,
-    usage: Usage,
+    funds: GpuBudgetShare,
+    usage: UsageTracker,
     runtime: Handle,
     cores: usize,
     is_closed: AtomicBool,
@@ -42,7 +42,7 @@ struct Pool {
 }
 
 /// A permit for one search on the pool. The time used is charged when it is dropped.
-pub(crate) struct Ticket<'a> {
+pub(crate) struct GpuPermit<'a> {
     pool: &'a Pool,
     hold: Option<Hold>,
     used: Duration,
@@ -53,7 +53,7 @@ impl GpuPool {
         let (is_closed, hard_on_gpu, hard_on_cpu, charged_ns) = Default::default();
         let pool = Arc::new(Pool {
             cluster: runtime.cluster.clone(),
-            funds: Funds::new(runtime.metadata.clone(), runtime.clock.clone()),
+            funds: GpuBudgetShare::new(runtime.metadata.clone(), runtime.clock.clone()),
             usage: runtime.usage.clone(),
             runtime: Handle::current(),
             cores: std::thread::available_parallelism().map_or(1, usize::from),
@@ -74,14 +74,14 @@ impl GpuPool {
 
     /// The number of running and queued queries of this process per core.
     pub(crate) fn queries_per_core(&self) -> f64 {
-        self.0.as_ref().map_or(0.0, |pool| pool.usage.queries_under_way() as f64 / pool.cores as f64)
+        self.0.as_ref().map_or(0.0, |pool| pool.usage.queries_in_flight() as f64 / pool.cores as f64)
     }
 
     /// Admits a search that is charged at most `time_max` of worker time, or returns the reason why it must run on the CPU.
-    pub(crate) fn admit(&self, time_max: Duration) -> Result<Ticket<'_>, String> {
+    pub(crate) fn admit(&self, time_max: Duration) -> Result<GpuPermit<'_>, String> {
         let pool = self.0.as_deref().ok_or("there is no GPU pool")?;
         let hold = pool.hold(time_max).inspect_err(|_| pool.count(false))?;
-        Ok(Ticket { pool, hold: Some(hold), used: Duration::ZERO })
+        Ok(GpuPermit { pool, hold: Some(hold), used: Duration::ZERO })
     }
 
     /// Returns all blocks, so that a restart does not consume budget.
@@ -97,7 +97,7 @@ impl GpuPool {
         let _ = timeout(CLOSE_TIMEOUT, returned).await;
     }
 
-    pub fn add_metrics(&self, families: &mut Families) {
+    pub fn add_metrics(&self, families: &mut MetricFamilies) {
         let counters = self.0.as_ref().map(|pool| [&pool.hard_on_gpu, &pool.hard_on_cpu, &pool.charged_ns].map(|count| count.load(Relaxed) as f64));
         let [on_gpu, on_cpu, charged_ns] = counters.unwrap_or_default();
         families.counters("hard_searches_total", "Expensive vector searches, counted per namespace searched, by where they ran.", "ran_on", [("gpu", on_gpu), ("cpu", on_cpu)]);
@@ -143,7 +143,7 @@ impl Pool {
     }
 
     /// Each index is placed on one worker, so that the workers' memory adds up and searches of an index can be batched.
-    async fn scan(&self, scan: Scan, work: &WorkContext) -> Result<ScanResponse, PeerError> {
+    async fn scan(&self, scan: VectorScan, work: &WorkContext) -> Result<ScanResponse, PeerError> {
         let gone = || PeerError::NotSent { address: "the pool".to_owned(), reason: "its last worker has left".to_owned() };
         let worker = self.cluster.ranked(Role::Gpu, scan.index.0).into_iter().next().ok_or_else(gone)?;
         let request = encode(&ScanRequest { version: self.funds.metadata.manifest().version, scan })?;
@@ -151,16 +151,16 @@ impl Pool {
         // Reserve half of the query's remaining time for the CPU fallback.
         let patience = work.time_left().map_or(SCAN_TIMEOUT, |left| SCAN_TIMEOUT.min(left / 2));
         tokio::select! {
-            answer = self.cluster.call(&worker, Method::Scan, request) => decode(&answer?),
+            answer = self.cluster.call(&worker, PeerMethod::Scan, request) => decode(&answer?),
             reason = work.cancelled() => unanswered(reason.to_string()),
             () = sleep(patience) => unanswered(format!("timed out after {patience:.1?}")),
         }
     }
 }
 
-impl Ticket<'_> {
+impl GpuPermit<'_> {
     /// Sends all scans concurrently and blocks. Returns, for each, the rows to score or the reason to fall back to the CPU.
-    pub(crate) fn search(mut self, namespace: &str, scans: Vec<Scan>) -> Vec<Result<Vec<u32>, PeerError>> {
+    pub(crate) fn search(mut self, namespace: &str, scans: Vec<VectorScan>) -> Vec<Result<Vec<u32>, PeerError>> {
         let (pool, work) = (self.pool, WorkContext::current());
         let answers = pool.runtime.block_on(join_all(scans.into_iter().map(|scan| pool.scan(scan, &work))));
         let busy = answers.iter().flatten().map(|answer| answer.busy).fold(Duration::ZERO, Duration::saturating_add);
@@ -172,7 +172,7 @@ impl Ticket<'_> {
     }
 }
 
-impl Drop for Ticket<'_> {
+impl Drop for GpuPermit<'_> {
     fn drop(&mut self) {
         if let Some(hold) = self.hold.take() {
             self.pool.charged_ns.fetch_add(self.pool.funds.charge(hold, self.used).as_nanos() as u64, Relaxed);

@@ -1,30 +1,30 @@
 //! The `gpu` role. Loads the codes of vector indexes from the object store and searches them for other members.
 
-use super::Batcher;
+use super::GpuBatcher;
 use super::message::ScanRequest;
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_runtime::Runtime;
-use siltstone_runtime::cluster::{Cluster, Method, PeerError, decode, encode};
+use siltstone_runtime::cluster::{Cluster, PeerMethod, PeerError, decode, encode};
 use siltstone_runtime::peer_handler::{refused, serve_with};
-use siltstone_runtime::read::VectorIndexes;
+use siltstone_runtime::read::VectorIndexCache;
 use siltstone_runtime::roles::Role;
 use siltstone_vector::Shortlist;
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
 #[derive(Clone)]
-pub struct Worker {
+pub struct GpuWorker {
     metadata: Arc<dyn MetadataClient>,
-    indexes: Arc<VectorIndexes>,
-    batcher: Batcher,
+    indexes: Arc<VectorIndexCache>,
+    batcher: GpuBatcher,
 }
 
-impl Worker {
-    pub fn start(batcher: Batcher, runtime: &Runtime, tasks: &mut JoinSet<()>) {
+impl GpuWorker {
+    pub fn start(batcher: GpuBatcher, runtime: &Runtime, tasks: &mut JoinSet<()>) {
         let worker = Self { metadata: runtime.metadata.clone(), indexes: runtime.readers.indexes.clone(), batcher };
-        serve_with(&runtime.cluster, Method::Scan, &worker, Self::scan);
+        serve_with(&runtime.cluster, PeerMethod::Scan, &worker, Self::scan);
         tasks.spawn(worker.warm_up(runtime.cluster.clone()));
     }
 

@@ -3,13 +3,13 @@
 //! Time is gone through in slices, whose width follows how many rows they turn out to have. So memory is bounded, and a short answer ends early.
 
 use super::LogQlError;
-use super::asked::{Asked, may_mean};
-use super::groups::{Names, stored_of};
-use super::labels::{LEVEL_FIELDS, Streams};
+use super::context::{LogQlContext, may_mean};
+use super::groups::{GroupBy, stored_of};
+use super::labels::{LEVEL_FIELDS, StreamInterner};
 use crate::query::{self, Order, RowFilter};
-use siltstone_logql::{ColumnPlan, Entry, Labels, Verdict};
+use siltstone_logql::{ColumnPlan, Entry, Labels, ColumnVerdict};
 use siltstone_query::{Expr, TimeRange};
-use siltstone_segment::{Column, Position, SelectedRows, Selection};
+use siltstone_segment::{GroupColumn, RowPosition, SelectedRows, ColumnSelection};
 use std::sync::Arc;
 
 /// Rows that a slice is meant to have: few in the first one, since many answers are short.
@@ -23,30 +23,30 @@ const SLICE_ROWS_MAX: usize = 4 * SLICE_ROWS;
 const WIDTH_FACTOR_MAX: usize = 8;
 
 /// The rows of a slice of time that a plan does not hold back.
-pub(super) struct Slice {
+pub(super) struct TimeSlice {
     /// In the order that was asked for.
-    pub(super) rows: Vec<Passed>,
+    pub(super) rows: Vec<TimeSliceRow>,
     pub(super) series: Vec<Labels>,
 }
 
 /// One of them.
 #[derive(Clone, Copy)]
-pub(super) struct Passed {
-    pub(super) position: Position,
-    pub(super) verdict: Verdict,
+pub(super) struct TimeSliceRow {
+    pub(super) position: RowPosition,
+    pub(super) verdict: ColumnVerdict,
     /// Its place in the view.
     namespace: usize,
 }
 
 /// What one source gave.
-struct Part {
+struct SourceRows {
     namespace: usize,
     selected: SelectedRows,
     /// Each group as an entry without a text.
     groups: Vec<Entry>,
 }
 
-impl Asked {
+impl LogQlContext {
     /// Calls `each` with slice after slice, until it says that it is enough. Gives the time that is left to be read row by row, if any: columns do
     /// not hold thousands of attributes, nor too many rows of one nanosecond.
     pub(super) fn for_each_slice<F>(
@@ -57,14 +57,14 @@ impl Asked {
         mut each: F,
     ) -> Result<Option<TimeRange>, LogQlError>
     where
-        F: FnMut(Slice) -> Result<bool, LogQlError>,
+        F: FnMut(TimeSlice) -> Result<bool, LogQlError>,
     {
         let Some(plan) = plan.filter(|_| !self.is_plain) else { return Ok(Some(range)) };
-        let Some(mut columns) = self.columns_of(&Names::these(plan.stored_names()), &Default::default()) else { return Ok(Some(range)) };
-        if columns.contains(&Column::Severity) {
-            columns.extend(LEVEL_FIELDS.map(|name| Column::InBody(name.to_owned())));
+        let Some(mut columns) = self.columns_of(&GroupBy::these(plan.stored_names()), &Default::default()) else { return Ok(Some(range)) };
+        if columns.contains(&GroupColumn::Severity) {
+            columns.extend(LEVEL_FIELDS.map(|name| GroupColumn::InBody(name.to_owned())));
         }
-        let mut selection = Selection { columns, labels: plan.wanted().clone(), rows_max: 0 };
+        let mut selection = ColumnSelection { columns, labels: plan.wanted().clone(), rows_max: 0 };
         let views = self.view.namespaces().iter().filter(|view| may_mean(plan.selector(), view.name()));
         let Some((bounds, row_count)) = query::extent(views, &range) else { return Ok(None) };
         let mut width_ns = bounds.end_ns.abs_diff(bounds.start_ns) / row_count.div_ceil(FIRST_SLICE_ROWS).max(1) + 1;
@@ -88,14 +88,14 @@ impl Asked {
     }
 
     /// Reads a row of a slice.
-    pub(super) fn read(&self, row: &Passed, streams: &mut Streams) -> Result<Entry, LogQlError> {
+    pub(super) fn read(&self, row: &TimeSliceRow, streams: &mut StreamInterner) -> Result<Entry, LogQlError> {
         siltstone_runtime::usage::check()?;
         self.view.begin_part();
         Ok(streams.entry_of(self.view.read(&query::hit_at(row.namespace, row.position.address))?))
     }
 
     /// `None` where there are too many rows.
-    fn select(&self, plan: &ColumnPlan<'_>, filter: &RowFilter, selection: &mut Selection) -> Result<Option<Vec<Part>>, LogQlError> {
+    fn select(&self, plan: &ColumnPlan<'_>, filter: &RowFilter, selection: &mut ColumnSelection) -> Result<Option<Vec<SourceRows>>, LogQlError> {
         let mut parts = Vec::new();
         selection.rows_max = SLICE_ROWS_MAX;
         for (namespace, view) in self.view.namespaces().iter().enumerate().filter(|(_, view)| may_mean(plan.selector(), view.name())) {
@@ -103,25 +103,25 @@ impl Asked {
             for selected in found {
                 let groups = selected.groups.iter().map(|values| stored_of(view.name(), &selection.columns, values).0.labels());
                 let groups = groups.map(|(labels, metadata)| Entry { labels: Arc::new(labels), metadata, ..Entry::default() }).collect();
-                parts.push(Part { namespace, selected, groups });
+                parts.push(SourceRows { namespace, selected, groups });
             }
         }
         Ok(Some(parts))
     }
 }
 
-fn slice_of(plan: &ColumnPlan<'_>, parts: &[Part], order: Order) -> Slice {
+fn slice_of(plan: &ColumnPlan<'_>, parts: &[SourceRows], order: Order) -> TimeSlice {
     let (mut run, mut rows) = (plan.run(), Vec::new());
-    for Part { namespace, selected, groups } in parts {
+    for SourceRows { namespace, selected, groups } in parts {
         let stored: Vec<_> = groups.iter().map(|group| plan.stored(group)).collect();
         for row in &selected.rows {
             let verdict = match (stored.get(row.group as usize), row.record) {
-                (Some(None), _) => Verdict::Skip,
+                (Some(None), _) => ColumnVerdict::Skip,
                 (Some(Some(stored)), Some(record)) => run.verdict(stored, &selected.records, record),
-                _ => Verdict::Read,
+                _ => ColumnVerdict::Read,
             };
-            if !matches!(verdict, Verdict::Skip) {
-                rows.push(Passed { position: row.position, verdict, namespace: *namespace });
+            if !matches!(verdict, ColumnVerdict::Skip) {
+                rows.push(TimeSliceRow { position: row.position, verdict, namespace: *namespace });
             }
         }
     }
@@ -130,7 +130,7 @@ fn slice_of(plan: &ColumnPlan<'_>, parts: &[Part], order: Order) -> Slice {
     if order == Order::Newest {
         rows.reverse();
     }
-    Slice { rows, series: run.into_series() }
+    TimeSlice { rows, series: run.into_series() }
 }
 
 /// The first slice of a range in an order, and what is behind it.

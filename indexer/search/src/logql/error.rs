@@ -1,6 +1,6 @@
 //! LogQL query errors. Their messages are shown to users.
 
-use crate::answer::AnswerError;
+use crate::answer::SearchError;
 use crate::query::QueryError;
 use siltstone_core::ErrorKind;
 use siltstone_logql::EvalError;
@@ -11,7 +11,7 @@ use siltstone_runtime::usage::LimitError;
 pub enum LogQlError {
     /// The search failed because of the view, the model or missing permissions.
     #[error(transparent)]
-    Answer(#[from] AnswerError),
+    Answer(#[from] SearchError),
     /// Evaluation failed on these entries or exceeded a limit.
     #[error(transparent)]
     Evaluate(#[from] EvalError),

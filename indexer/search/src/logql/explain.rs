@@ -1,10 +1,10 @@
 //! Explains where each part of a LogQL query is evaluated.
 
 use super::LogQlError;
-use super::asked::Asked;
+use super::context::LogQlContext;
 use super::metric::column_plan_of;
-use super::narrow::Narrowed;
-use siltstone_logql::{ColumnPlan, Limits, MetricEvaluator, Query, Steps};
+use super::narrow::IndexFilter;
+use siltstone_logql::{ColumnPlan, MetricLimits, MetricEvaluator, Query, Steps};
 
 /// The plan of a log query, or of one range aggregation in a metric query.
 #[derive(Clone, PartialEq, Eq, Debug, serde::Serialize)]
@@ -19,14 +19,14 @@ pub struct LogQlPlan {
     pub lines: &'static str,
 }
 
-impl Asked {
+impl LogQlContext {
     pub(super) fn explain(&self, query: &Query) -> Result<Vec<LogQlPlan>, LogQlError> {
         let metric = match query {
             Query::Log(log) => return Ok(vec![plan_of(log.to_string(), &self.narrow(&log.needs())?, log.column_plan().as_ref())]),
             Query::Metric(metric) => metric,
         };
         let mut plans = Vec::new();
-        for range in MetricEvaluator::new(metric, Steps::instant(0), Limits::default()).ranges() {
+        for range in MetricEvaluator::new(metric, Steps::instant(0), MetricLimits::default()).ranges() {
             let narrowed = self.narrow(&range.log.needs())?;
             plans.push(match self.count_of(range, &narrowed) {
                 Some(_) => LogQlPlan { lines: "none: the index counts them", ..plan_of(range.to_string(), &narrowed, None) },
@@ -37,7 +37,7 @@ impl Asked {
     }
 }
 
-fn plan_of(query: String, narrowed: &Narrowed, columns: Option<&ColumnPlan<'_>>) -> LogQlPlan {
+fn plan_of(query: String, narrowed: &IndexFilter, columns: Option<&ColumnPlan<'_>>) -> LogQlPlan {
     let lines = match columns {
         Some(columns) if columns.makes_samples() => "only those whose columns cannot be read from slots",
         Some(_) => "those that pass the filters on columns",

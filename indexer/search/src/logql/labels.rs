@@ -34,7 +34,7 @@ const SHARED_MAX: usize = 100_000;
 
 /// The stored fields of an entry other than its body: all of them, or the requested subset.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(super) struct Stored {
+pub(super) struct StoredFields {
     pub(super) namespace: String,
     pub(super) deployment: String,
     pub(super) pod: String,
@@ -46,7 +46,7 @@ pub(super) struct Stored {
     pub(super) attributes: Vec<(String, String)>,
 }
 
-impl Stored {
+impl StoredFields {
     /// The labels of the stream, and the structured metadata.
     pub(super) fn labels(&self) -> (Labels, Labels) {
         let sent = self.attributes.iter().find(|(name, _)| name == SENT).map(|(_, names)| names.as_str());
@@ -108,18 +108,18 @@ fn severity_of_line(line: &[u8]) -> Severity {
 /// Converts a row to a LogQL entry.
 #[must_use]
 pub fn entry_of(row: FoundRow) -> Entry {
-    Streams::default().entry_of(row)
+    StreamInterner::default().entry_of(row)
 }
 
 /// Interns stream labels, so that the entries of a stream share them.
 #[derive(Default)]
-pub(super) struct Streams(FxHashSet<Arc<Labels>>);
+pub(super) struct StreamInterner(FxHashSet<Arc<Labels>>);
 
-impl Streams {
+impl StreamInterner {
     pub(super) fn entry_of(&mut self, row: FoundRow) -> Entry {
         let entry = row.entry;
         let severity_of_line = if entry.severity == Severity::UNSPECIFIED { severity_of_line(&entry.body) } else { Severity::UNSPECIFIED };
-        let stored = Stored {
+        let stored = StoredFields {
             namespace: entry.namespace,
             deployment: entry.deployment,
             pod: entry.pod,

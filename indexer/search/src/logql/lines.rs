@@ -1,7 +1,7 @@
 //! Log queries and field detection.
 
-use super::asked::Asked;
-use super::labels::Streams;
+use super::context::LogQlContext;
+use super::labels::StreamInterner;
 use super::{DetectedField, LogQlError};
 use crate::query::Order;
 use siltstone_logql::{
@@ -13,11 +13,11 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The maximum number of values retained per field.
 const VALUES_MAX: usize = 1_000;
 
-impl Asked {
+impl LogQlContext {
     pub(super) fn lines(&self, query: &LogQuery, range: TimeRange, limit: usize, direction: Direction) -> Result<Vec<LogLine>, LogQlError> {
         let narrowed = self.narrow(&query.needs())?;
         let order = if direction == Direction::Forward { Order::Oldest } else { Order::Newest };
-        let (mut lines, mut streams) = (Vec::new(), Streams::default());
+        let (mut lines, mut streams) = (Vec::new(), StreamInterner::default());
         if limit == 0 {
             return Ok(lines);
         }
@@ -41,11 +41,11 @@ impl Asked {
 
     /// Detects the fields of the newest `lines_max` lines. There is no index over the fields of all lines.
     pub(super) fn fields(&self, query: &LogQuery, range: TimeRange, lines_max: usize) -> Result<Vec<DetectedField>, LogQlError> {
-        let readers = Readers::new();
-        let mut fields: BTreeMap<String, Seen> = BTreeMap::new();
+        let readers = LineParsers::new();
+        let mut fields: BTreeMap<String, FieldStats> = BTreeMap::new();
         let mut note = |labels: &Labels, parser| {
             for (name, value) in labels.iter().filter(|(_, value)| !value.is_empty()) {
-                fields.entry(name.to_owned()).or_insert_with(|| Seen { parser, kind: None, values: BTreeSet::new() }).add(value);
+                fields.entry(name.to_owned()).or_insert_with(|| FieldStats { parser, kind: None, values: BTreeSet::new() }).add(value);
             }
         };
         for line in self.lines(query, range, lines_max, Direction::Backward)? {
@@ -58,13 +58,13 @@ impl Asked {
 }
 
 /// The type and values observed for a field.
-struct Seen {
+struct FieldStats {
     parser: Option<&'static str>,
     kind: Option<&'static str>,
     values: BTreeSet<String>,
 }
 
-impl Seen {
+impl FieldStats {
     fn add(&mut self, value: &str) {
         let kind = kind_of(value);
         self.kind = Some(match self.kind {
@@ -101,12 +101,12 @@ fn kind_of(value: &str) -> &'static str {
 }
 
 /// Parses lines as `| json` and `| logfmt` do.
-struct Readers {
+struct LineParsers {
     json: LogQuery,
     logfmt: LogQuery,
 }
 
-impl Readers {
+impl LineParsers {
     fn new() -> Self {
         let reader = |parser| LogQuery { selector: Selector::default(), pipeline: Pipeline { stages: vec![Stage::Parse(parser)] } };
         Self { json: reader(Parser::Json(Vec::new())), logfmt: reader(Parser::Logfmt(LogfmtOptions::default())) }
@@ -129,14 +129,14 @@ mod tests {
 
     #[test]
     fn fields_of_lines_have_kinds() {
-        let readers = Readers::new();
+        let readers = LineParsers::new();
         let (parser, labels) = readers.read(r#"{"status":200,"http":{"took":"5ms"},"ok":true}"#.to_owned());
         assert_eq!((parser, labels.to_string().as_str()), ("json", r#"{http_took="5ms", ok="true", status="200"}"#));
         assert_eq!(readers.read("plain text".to_owned()), ("logfmt", Labels::new()));
         for (value, kind) in [("5", "int"), ("5.5", "float"), ("true", "boolean"), ("5ms", "duration"), ("5KB", "bytes"), ("x5", "string")] {
             assert_eq!(kind_of(value), kind, "{value}");
         }
-        let mut seen = Seen { parser: None, kind: None, values: BTreeSet::new() };
+        let mut seen = FieldStats { parser: None, kind: None, values: BTreeSet::new() };
         ["5", "5.5", "5"].into_iter().for_each(|value| seen.add(value));
         let field = seen.into_field("took".to_owned());
         assert_eq!((field.kind, field.cardinality), ("float", 2));

@@ -1,24 +1,24 @@
 //! Numbers over time. What only counts is counted by the engine, fields come from columns; for all else lines are read, in the order of time.
 
 use super::LogQlError;
-use super::asked::{Asked, PAGE_ROWS_MAX};
-use super::columns::Slice;
-use super::groups::{GroupsAsk, Names};
-use super::labels::Streams;
-use super::narrow::Narrowed;
+use super::context::{LogQlContext, PAGE_ROWS_MAX};
+use super::columns::TimeSlice;
+use super::groups::{GroupCountRequest, GroupBy};
+use super::labels::StreamInterner;
+use super::narrow::IndexFilter;
 use crate::query::Order;
 use siltstone_logql::{
-    Answer, ColumnPlan, Count, CountBy, Labels, Limits, LogQuery, Metric, MetricEvaluator, Pipeline, RangeAggregation, SeriesValue, Stage, Steps,
-    Verdict,
+    MetricResult, ColumnPlan, Count, CountBy, Labels, MetricLimits, LogQuery, Metric, MetricEvaluator, Pipeline, RangeAggregation, SeriesValue, Stage, Steps,
+    ColumnVerdict,
 };
 use siltstone_query::TimeRange;
 
 /// For each series the number of lines in the window of each step.
 type SeriesCounts = Vec<(Labels, Vec<u64>)>;
 
-impl Asked {
-    pub(super) fn metric(&self, metric: &Metric, steps: Steps) -> Result<Answer, LogQlError> {
-        let mut evaluator = MetricEvaluator::new(metric, steps, Limits::default());
+impl LogQlContext {
+    pub(super) fn metric(&self, metric: &Metric, steps: Steps) -> Result<MetricResult, LogQlError> {
+        let mut evaluator = MetricEvaluator::new(metric, steps, MetricLimits::default());
         let ranges: Vec<RangeAggregation> = evaluator.ranges().cloned().collect();
         for (index, range) in ranges.iter().enumerate() {
             let narrowed = self.narrow(&range.log.needs())?;
@@ -40,10 +40,10 @@ impl Asked {
     }
 
     /// Feeds a range aggregation with values, and in between with the lines whose columns do not tell theirs.
-    fn push_slice(&self, evaluator: &mut MetricEvaluator, index: usize, slice: &Slice) -> Result<(), LogQlError> {
-        let (mut values, mut streams) = (Vec::with_capacity(slice.rows.len()), Streams::default());
+    fn push_slice(&self, evaluator: &mut MetricEvaluator, index: usize, slice: &TimeSlice) -> Result<(), LogQlError> {
+        let (mut values, mut streams) = (Vec::with_capacity(slice.rows.len()), StreamInterner::default());
         for row in &slice.rows {
-            if let Verdict::Sample(series, value) = row.verdict {
+            if let ColumnVerdict::Sample(series, value) = row.verdict {
                 values.push(SeriesValue { timestamp_ns: row.position.timestamp_ns, series, value });
                 continue;
             }
@@ -55,15 +55,15 @@ impl Asked {
     }
 
     /// The count that a range aggregation is, where the index can answer it. That knows no lengths of texts.
-    pub(super) fn count_of<'q>(&self, range: &'q RangeAggregation, narrowed: &Narrowed) -> Option<Count<'q>> {
+    pub(super) fn count_of<'q>(&self, range: &'q RangeAggregation, narrowed: &IndexFilter) -> Option<Count<'q>> {
         range.as_count().filter(|count| !self.is_plain && narrowed.is_exact && !count.is_bytes)
     }
 
     /// What a range aggregation counts, by series and step; `None` where lines must be looked at.
-    fn counts(&self, range: &RangeAggregation, narrowed: &Narrowed, steps: &Steps) -> Result<Option<SeriesCounts>, LogQlError> {
+    fn counts(&self, range: &RangeAggregation, narrowed: &IndexFilter, steps: &Steps) -> Result<Option<SeriesCounts>, LogQlError> {
         let Some(count) = self.count_of(range, narrowed) else { return Ok(None) };
         let windows = Windows::new(range, steps);
-        let ask = GroupsAsk {
+        let ask = GroupCountRequest {
             selector: &range.log.selector,
             expr: narrowed.expr.clone(),
             names: names_of(&count),
@@ -88,16 +88,16 @@ impl Asked {
 }
 
 /// What of a range aggregation runs on columns. They make samples only where the index has done all that is asked of texts.
-pub(super) fn column_plan_of<'q>(range: &'q RangeAggregation, narrowed: &Narrowed) -> Option<ColumnPlan<'q>> {
+pub(super) fn column_plan_of<'q>(range: &'q RangeAggregation, narrowed: &IndexFilter) -> Option<ColumnPlan<'q>> {
     range.column_plan().filter(|_| narrowed.is_exact).or_else(|| range.log.column_plan())
 }
 
 /// The labels that a count asks about.
-fn names_of(count: &Count<'_>) -> Names {
-    let CountBy::Only(by) = &count.by else { return Names::All };
+fn names_of(count: &Count<'_>) -> GroupBy {
+    let CountBy::Only(by) = &count.by else { return GroupBy::All };
     let of_selector = count.needs.matchers.iter().map(|matcher| matcher.name.as_str());
     let of_filters = count.needs.labels.iter().flat_map(|need| need.filter.tests()).map(|(name, _)| name);
-    Names::these(of_selector.chain(of_filters).chain(by.iter().map(String::as_str)))
+    GroupBy::these(of_selector.chain(of_filters).chain(by.iter().map(String::as_str)))
 }
 
 /// The windows of a range aggregation, made of parts of time that do not overlap.

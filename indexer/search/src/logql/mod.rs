@@ -6,7 +6,7 @@
 //!
 //! Not handled here: the language, HTTP and row search.
 
-mod asked;
+mod context;
 mod columns;
 mod error;
 mod explain;
@@ -22,9 +22,9 @@ pub use error::LogQlError;
 pub use explain::LogQlPlan;
 pub use labels::entry_of;
 
-use crate::answer::{AnswerError, Answers};
+use crate::answer::{SearchError, SearchEngine};
 use crate::query;
-use asked::{Asked, may_mean, range_of};
+use context::{LogQlContext, may_mean, range_of};
 use siltstone_core::CallerScope;
 use siltstone_logql::{Direction, Labels, LogLine, LogQuery, Metric, Query, Selector, Stage, Steps};
 use siltstone_runtime::usage::{self, WorkContext};
@@ -39,18 +39,18 @@ const NEAR_PATTERNS: usize = 20;
 /// Each method takes the caller's scope and optional `tenants`, which can only narrow it. Times are nanoseconds since the Unix epoch; `start_ns`
 /// is inclusive and `end_ns` is exclusive.
 #[derive(Clone)]
-pub struct LogQlAnswers {
-    answers: Answers,
+pub struct LogQlEngine {
+    answers: SearchEngine,
     is_plain: bool,
 }
 
 /// The result of a LogQL query.
 #[derive(Clone, PartialEq, Debug)]
-pub enum LogQlAnswer {
+pub enum LogQlResult {
     /// Log lines, in the requested direction.
     Lines(Vec<LogLine>),
     /// The result of a metric query.
-    Metric(siltstone_logql::Answer),
+    Metric(siltstone_logql::MetricResult),
 }
 
 /// Statistics of the data that a selector matches.
@@ -92,16 +92,16 @@ pub struct DetectedField {
     pub values: Vec<String>,
 }
 
-impl LogQlAnswers {
+impl LogQlEngine {
     /// Creates a LogQL engine on top of the search service.
     #[must_use]
-    pub const fn new(answers: Answers) -> Self {
+    pub const fn new(answers: SearchEngine) -> Self {
         Self { answers, is_plain: false }
     }
 
     /// Creates a slow reference implementation that scans every row, for comparison in tests.
     #[must_use]
-    pub const fn plain(answers: Answers) -> Self {
+    pub const fn plain(answers: SearchEngine) -> Self {
         Self { answers, is_plain: true }
     }
 
@@ -117,15 +117,15 @@ impl LogQlAnswers {
         step_ns: i64,
         limit: usize,
         direction: Direction,
-    ) -> Result<LogQlAnswer, LogQlError> {
+    ) -> Result<LogQlResult, LogQlError> {
         match query {
             Query::Metric(metric) => self.metric(scope, tenants, metric, Steps::aligned(start_ns, end_ns, step_ns)?).await,
             // A client that pages through a range may end up with an empty one.
-            Query::Log(_) if start_ns == end_ns => Ok(LogQlAnswer::Lines(Vec::new())),
+            Query::Log(_) if start_ns == end_ns => Ok(LogQlResult::Lines(Vec::new())),
             Query::Log(log) => {
                 let (range, log) = (range_of(start_ns, end_ns)?, log.clone());
                 let asked = self.open(scope, tenants, &query.selectors(), near_of(&log)).await?;
-                asked.work(move |asked| Ok(LogQlAnswer::Lines(asked.lines(&log, range, limit, direction)?))).await
+                asked.work(move |asked| Ok(LogQlResult::Lines(asked.lines(&log, range, limit, direction)?))).await
             }
         }
     }
@@ -134,19 +134,19 @@ impl LogQlAnswers {
     ///
     /// # Errors
     /// [`LogQlError`], including for a log query.
-    pub async fn query_at(&self, scope: &CallerScope, tenants: Option<Vec<String>>, query: &Query, time_ns: i64) -> Result<LogQlAnswer, LogQlError> {
+    pub async fn query_at(&self, scope: &CallerScope, tenants: Option<Vec<String>>, query: &Query, time_ns: i64) -> Result<LogQlResult, LogQlError> {
         match query {
             Query::Metric(metric) => self.metric(scope, tenants, metric, Steps::instant(time_ns)).await,
             Query::Log(_) => Err(LogQlError::LinesAtOneTime),
         }
     }
 
-    async fn metric(&self, scope: &CallerScope, tenants: Option<Vec<String>>, metric: &Metric, steps: Steps) -> Result<LogQlAnswer, LogQlError> {
+    async fn metric(&self, scope: &CallerScope, tenants: Option<Vec<String>>, metric: &Metric, steps: Steps) -> Result<LogQlResult, LogQlError> {
         let near = metric.ranges().into_iter().flat_map(|range| near_of(&range.log)).collect();
         let selectors: Vec<&Selector> = metric.ranges().into_iter().map(|range| &range.log.selector).collect();
         let asked = self.open(scope, tenants, &selectors, near).await?;
         let metric = metric.clone();
-        asked.work(move |asked| Ok(LogQlAnswer::Metric(asked.metric(&metric, steps)?))).await
+        asked.work(move |asked| Ok(LogQlResult::Metric(asked.metric(&metric, steps)?))).await
     }
 
     /// Explains how a query would be executed.
@@ -268,9 +268,9 @@ impl LogQlAnswers {
         tenants: Option<Vec<String>>,
         selectors: &[&Selector],
         near: Vec<String>,
-    ) -> Result<Opened, LogQlError> {
+    ) -> Result<OpenedLogQlQuery, LogQlError> {
         if let Some(tenants) = tenants.as_ref().filter(|tenants| !tenants.is_empty()) {
-            scope.check_read(tenants.iter().map(String::as_str)).map_err(AnswerError::from)?;
+            scope.check_read(tenants.iter().map(String::as_str)).map_err(SearchError::from)?;
         }
         let is_meant = |name: &String| {
             tenants.as_ref().is_none_or(|tenants| tenants.contains(name)) && selectors.iter().any(|selector| may_mean(selector, name))
@@ -284,18 +284,18 @@ impl LogQlAnswers {
             patterns.insert(text, hashes);
         }
         // Attribute names are loaded later, on the query thread.
-        Ok(Opened(Asked { view, near: patterns, is_plain: self.is_plain, attributes: None }, context))
+        Ok(OpenedLogQlQuery(LogQlContext { view, near: patterns, is_plain: self.is_plain, attributes: None }, context))
     }
 }
 
 /// An opened query, ready to run on a query thread, where fetchers may block.
-struct Opened(Asked, WorkContext);
+struct OpenedLogQlQuery(LogQlContext, WorkContext);
 
-impl Opened {
+impl OpenedLogQlQuery {
     async fn work<T, F>(self, work: F) -> Result<T, LogQlError>
     where
         T: Send + 'static,
-        F: FnOnce(&Asked) -> Result<T, LogQlError> + Send + 'static,
+        F: FnOnce(&LogQlContext) -> Result<T, LogQlError> + Send + 'static,
     {
         let Self(mut asked, context) = self;
         let work = move || {
@@ -304,7 +304,7 @@ impl Opened {
         };
         let worked = context.run(async { usage::spawn_blocking(work).await }).await?;
         context.end_turn();
-        worked.map_err(|_| AnswerError::Thread { what: "run the LogQL query" })?
+        worked.map_err(|_| SearchError::Thread { what: "run the LogQL query" })?
     }
 }
 

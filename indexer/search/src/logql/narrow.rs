@@ -4,34 +4,34 @@
 //! says what is sure, and leaves the rest to whoever looks at them. What is not sure is left out.
 
 use super::LogQlError;
-use super::asked::Asked;
+use super::context::LogQlContext;
 use super::labels::{CONTAINER, DEPLOYMENT, LEVEL, NAMESPACE, POD, SERVICE, UNKNOWN_SERVICE, label_name, severity_of_word};
 use siltstone_core::Severity;
-use siltstone_logql::{LabelFilter, LabelNeed, LabelOrigin, LabelTest, LineFilter, LineTest, Matcher, NeededText, Needs, Regex, TextTest};
+use siltstone_logql::{LabelFilter, LabelPushdown, LabelOrigin, LabelTest, LineFilter, LineTest, Matcher, RequiredLiteral, PushdownFilters, Regex, TextTest};
 use siltstone_query::{Expr, Field, Literal, Needle, Predicate};
 
 /// What entries that are wanted match.
-pub(super) struct Narrowed {
+pub(super) struct IndexFilter {
     pub(super) expr: Expr,
     /// Whether an entry that matches passes all that is asked of its text.
     pub(super) is_exact: bool,
 }
 
 /// A condition, and whether it is all that was asked.
-type Part = (Expr, bool);
+type IndexCondition = (Expr, bool);
 
-const UNSURE: Part = (Expr::All, false);
+const UNSURE: IndexCondition = (Expr::All, false);
 
-impl Asked {
+impl LogQlContext {
     /// The expression of what a query needs.
-    pub(super) fn narrow(&self, needs: &Needs<'_>) -> Result<Narrowed, LogQlError> {
+    pub(super) fn narrow(&self, needs: &PushdownFilters<'_>) -> Result<IndexFilter, LogQlError> {
         // Nobody looks again at what a text means.
         let mut parts: Vec<Expr> = needs.near.iter().map(|text| self.of_near(text)).collect();
         for uri in &needs.shards_like {
             parts.push(self.shards_like(uri, Expr::And(needs.matchers.iter().map(|matcher| self.of_matcher(matcher)).collect()))?);
         }
         if self.is_plain {
-            return Ok(Narrowed { expr: Expr::And(parts), is_exact: false });
+            return Ok(IndexFilter { expr: Expr::And(parts), is_exact: false });
         }
         let mut is_exact = true;
         for filter in &needs.lines {
@@ -41,7 +41,7 @@ impl Asked {
         }
         parts.extend(needs.matchers.iter().map(|matcher| self.of_matcher(matcher)));
         parts.extend(needs.labels.iter().filter(|need| !need.passes_errors).map(|need| self.of_need(need)));
-        Ok(Narrowed { expr: Expr::And(parts).simplify(), is_exact })
+        Ok(IndexFilter { expr: Expr::And(parts).simplify(), is_exact })
     }
 
     fn of_near(&self, text: &str) -> Expr {
@@ -56,7 +56,7 @@ impl Asked {
         if matcher.name == NAMESPACE { Expr::All } else { any_of(&matcher.test, |value| self.of_label(&matcher.name, value)) }
     }
 
-    fn of_need(&self, need: &LabelNeed<'_>) -> Expr {
+    fn of_need(&self, need: &LabelPushdown<'_>) -> Expr {
         self.of_filter(need.filter, need.origin != LabelOrigin::Stored)
     }
 
@@ -125,8 +125,8 @@ fn of_field(name: &str, value: &str) -> Expr {
     Expr::Or(vec![as_written, containing("\\", false)])
 }
 
-fn of_lines(filter: &LineFilter) -> Part {
-    let parts: Vec<Part> = filter.any.iter().map(of_line_test).collect();
+fn of_lines(filter: &LineFilter) -> IndexCondition {
+    let parts: Vec<IndexCondition> = filter.any.iter().map(of_line_test).collect();
     let is_exact = parts.iter().all(|(_, is_exact)| *is_exact);
     let any = Expr::Or(parts.into_iter().map(|(expr, _)| expr).collect());
     match (filter.is_negated, is_exact) {
@@ -136,12 +136,12 @@ fn of_lines(filter: &LineFilter) -> Part {
     }
 }
 
-fn of_line_test(test: &LineTest) -> Part {
+fn of_line_test(test: &LineTest) -> IndexCondition {
     match test {
         LineTest::Contains(text) => exactly(text, false),
         LineTest::Matches(regex) => match literals(regex) {
             Some((texts, ignores_case)) => {
-                let parts: Vec<Part> = texts.iter().map(|text| exactly(text, ignores_case)).collect();
+                let parts: Vec<IndexCondition> = texts.iter().map(|text| exactly(text, ignores_case)).collect();
                 let is_exact = parts.iter().all(|(_, is_exact)| *is_exact);
                 (Expr::Or(parts.into_iter().map(|(expr, _)| expr).collect()), is_exact)
             }
@@ -152,11 +152,11 @@ fn of_line_test(test: &LineTest) -> Part {
     }
 }
 
-fn any_text(any: &[NeededText]) -> Expr {
-    Expr::Or(any.iter().map(|NeededText { text, ignores_case }| containing(text, *ignores_case)).collect())
+fn any_text(any: &[RequiredLiteral]) -> Expr {
+    Expr::Or(any.iter().map(|RequiredLiteral { text, ignores_case }| containing(text, *ignores_case)).collect())
 }
 
-fn exactly(text: &str, ignores_case: bool) -> Part {
+fn exactly(text: &str, ignores_case: bool) -> IndexCondition {
     if is_sure(text, ignores_case) { (containing(text, ignores_case), true) } else { UNSURE }
 }
 
@@ -209,7 +209,7 @@ mod tests {
 
     fn of_text(stages: &str) -> (String, bool) {
         let query = log(&format!("{{a=\"b\"}} {stages}"));
-        let parts: Vec<Part> = query.needs().lines.iter().map(|filter| of_lines(filter)).collect();
+        let parts: Vec<IndexCondition> = query.needs().lines.iter().map(|filter| of_lines(filter)).collect();
         let is_exact = parts.iter().all(|(_, is_exact)| *is_exact);
         (Expr::And(parts.into_iter().map(|(expr, _)| expr).collect()).simplify().to_string(), is_exact)
     }

@@ -3,9 +3,9 @@
 //! The search ignores the time range, so that results agree across the requests that Grafana splits a long range into.
 
 use super::LogQlError;
-use super::asked::Asked;
+use super::context::LogQlContext;
 use crate::gpu::GpuPool;
-use crate::query::{self, EntryVectorAsk, Like, Metric, Order, RowFilter, Way};
+use crate::query::{self, EntryVectorQuery, VectorSource, Metric, Order, RowFilter, VectorSearchMode};
 use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
 
 /// The attribute that holds the location of a log shard.
@@ -14,7 +14,7 @@ const URI: &str = "shard.uri";
 /// The number of nearest shards selected.
 const LIKE_SHARDS: usize = 20;
 
-impl Asked {
+impl LogQlContext {
     /// Selects the nearest shards among those that match `among`. An empty URI means the newest of them, because a dashboard starts with an empty
     /// field.
     pub(super) fn shards_like(&self, uri: &str, among: Expr) -> Result<Expr, LogQlError> {
@@ -24,7 +24,7 @@ impl Asked {
         let Some(example) = self.view.find(if uri.is_empty() { &shards } else { &named }, Order::Newest, 1, None)?.pop() else {
             return if uri.is_empty() { Ok(Expr::Nothing) } else { Err(LogQlError::NoShard { uri: uri.to_owned() }) };
         };
-        let ask = EntryVectorAsk { like: Like::Row(example.address), field: None, metric: Metric::Cosine, within: None, way: Way::Planned };
+        let ask = EntryVectorQuery { like: VectorSource::Row(example.address), field: None, metric: Metric::Cosine, within: None, way: VectorSearchMode::Planned };
         let mut nearest = Vec::new();
         for hit in query::search_entry_vectors(self.view.namespaces(), &shards, &ask, LIKE_SHARDS, &GpuPool::default())?.rows {
             let uri = self.view.read(&hit)?.entry.attributes.into_iter().find(|(name, _)| name == URI);

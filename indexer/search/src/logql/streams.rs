@@ -1,13 +1,13 @@
 //! Metadata queries: streams, their labels and sizes, and their patterns. All are computed from counts, without reading rows.
 
-use super::asked::Asked;
-use super::groups::{Group, Groups, GroupsAsk, Names};
+use super::context::LogQlContext;
+use super::groups::{LabelGroup, LabelGroupCounts, GroupCountRequest, GroupBy};
 use super::labels::LEVEL;
 use super::{LogPattern, LogQlError, LogStats};
 use crate::query;
 use siltstone_core::CHUNK_ROWS_MAX;
-use siltstone_core::pattern::{PatternHash, Piece, pieces};
-use siltstone_logql::{Labels, Needs, Selector, Steps};
+use siltstone_core::pattern::{PatternHash, PatternPiece, pieces};
+use siltstone_logql::{Labels, PushdownFilters, Selector, Steps};
 use siltstone_query::{Expr, TimeRange};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,11 +21,11 @@ const PATTERNS_MAX: usize = 300;
 /// The placeholder for a variable in a pattern.
 const PLACE: &str = "<_>";
 
-impl Asked {
+impl LogQlContext {
     /// Counts the streams that match a selector, grouped by `names`.
-    fn streams(&self, selector: &Selector, range: TimeRange, names: Names) -> Result<Groups, LogQlError> {
-        let expr = self.narrow(&Needs { matchers: &selector.matchers, ..Needs::default() })?.expr;
-        let ask = GroupsAsk { selector, expr, names, by_pattern: false, cuts_ns: vec![range.start_ns, range.end_ns] };
+    fn streams(&self, selector: &Selector, range: TimeRange, names: GroupBy) -> Result<LabelGroupCounts, LogQlError> {
+        let expr = self.narrow(&PushdownFilters { matchers: &selector.matchers, ..PushdownFilters::default() })?.expr;
+        let ask = GroupCountRequest { selector, expr, names, by_pattern: false, cuts_ns: vec![range.start_ns, range.end_ns] };
         let groups = self.groups(&ask)?.filter(|groups| groups.len() <= STREAMS_MAX);
         let mut groups = groups.ok_or(LogQlError::TooManyStreams { max: STREAMS_MAX })?;
         groups.retain(|group, _| selector.matches(&group.labels));
@@ -35,15 +35,15 @@ impl Asked {
     pub(super) fn series(&self, selectors: &[Selector], range: TimeRange) -> Result<Vec<Labels>, LogQlError> {
         let mut series = BTreeSet::new();
         for selector in selectors {
-            series.extend(self.streams(selector, range, Names::Stream)?.into_keys().map(|group| group.labels));
+            series.extend(self.streams(selector, range, GroupBy::Stream)?.into_keys().map(|group| group.labels));
         }
         Ok(series.into_iter().collect())
     }
 
     /// Returns the values of a label, which may also be structured metadata.
     pub(super) fn label_values(&self, name: &str, selector: &Selector, range: TimeRange) -> Result<BTreeSet<String>, LogQlError> {
-        let names = Names::these(names_of(selector).chain([name]));
-        let value = |group: Group| group.labels.get(name).or_else(|| group.metadata.get(name)).map(str::to_owned);
+        let names = GroupBy::these(names_of(selector).chain([name]));
+        let value = |group: LabelGroup| group.labels.get(name).or_else(|| group.metadata.get(name)).map(str::to_owned);
         Ok(self.streams(selector, range, names)?.into_keys().filter_map(value).collect())
     }
 
@@ -51,7 +51,7 @@ impl Asked {
     /// pointless.
     pub(super) fn stats(&self, selector: &Selector, range: TimeRange) -> Result<LogStats, LogQlError> {
         let mut stats = LogStats::default();
-        for (group, counts) in self.streams(selector, range, Names::Stream)? {
+        for (group, counts) in self.streams(selector, range, GroupBy::Stream)? {
             let entries: u64 = counts.iter().sum();
             stats.streams += 1;
             stats.entries += entries;
@@ -64,7 +64,7 @@ impl Asked {
     /// Returns bytes grouped by the selector's labels, or by stream for an empty selector, largest first. They are estimated from the namespace's
     /// mean entry size.
     pub(super) fn volume(&self, selector: &Selector, range: TimeRange, limit: usize) -> Result<Vec<(Labels, u64)>, LogQlError> {
-        let names = if selector.matchers.is_empty() { Names::Stream } else { Names::these(names_of(selector)) };
+        let names = if selector.matchers.is_empty() { GroupBy::Stream } else { GroupBy::these(names_of(selector)) };
         let mut volumes: BTreeMap<Labels, u64> = BTreeMap::new();
         for (group, counts) in self.streams(selector, range, names)? {
             let bytes = self.bytes_of(&group, counts.iter().sum());
@@ -76,20 +76,20 @@ impl Asked {
         Ok(volumes)
     }
 
-    fn bytes_of(&self, group: &Group, entries: u64) -> u64 {
+    fn bytes_of(&self, group: &LabelGroup, entries: u64) -> u64 {
         let view = self.view.namespaces().iter().find(|view| view.name() == group.namespace);
         view.map_or(0, |view| (entries as f64 * view.mean_body_bytes()) as u64)
     }
 
     /// The most frequent patterns over time, by level.
     pub(super) fn patterns(&self, selector: &Selector, range: TimeRange, step_ns: i64) -> Result<Vec<LogPattern>, LogQlError> {
-        let expr = Expr::And(vec![Expr::Time(range), self.narrow(&Needs { matchers: &selector.matchers, ..Needs::default() })?.expr]);
+        let expr = Expr::And(vec![Expr::Time(range), self.narrow(&PushdownFilters { matchers: &selector.matchers, ..PushdownFilters::default() })?.expr]);
         let steps = Steps::aligned(range.start_ns, range.end_ns, step_ns)?;
         let mut cuts_ns: Vec<i64> = (0..steps.len()).map(|step| steps.time_ns(step)).collect();
         cuts_ns.extend(cuts_ns.last().map(|last| last.saturating_add(step_ns)));
         cuts_ns.dedup();
-        let counted = |expr: &Expr, cuts_ns: Vec<i64>, names: Names| -> Result<Groups, LogQlError> {
-            let ask = GroupsAsk { selector, expr: expr.clone(), names, by_pattern: true, cuts_ns };
+        let counted = |expr: &Expr, cuts_ns: Vec<i64>, names: GroupBy| -> Result<LabelGroupCounts, LogQlError> {
+            let ask = GroupCountRequest { selector, expr: expr.clone(), names, by_pattern: true, cuts_ns };
             let mut groups = self.groups(&ask)?.ok_or(LogQlError::TooManyStreams { max: STREAMS_MAX })?;
             groups.retain(|group, _| selector.matches(&group.labels));
             Ok(groups)
@@ -97,7 +97,7 @@ impl Asked {
         // Find the top patterns first and count them over time afterwards, because non-repeating text has one pattern per line.
         let whole = vec![range.start_ns, range.end_ns];
         let mut totals: BTreeMap<PatternHash, u64> = BTreeMap::new();
-        for (group, counts) in counted(&expr, whole, Names::these(names_of(selector)))? {
+        for (group, counts) in counted(&expr, whole, GroupBy::these(names_of(selector)))? {
             if let Some(pattern) = group.pattern {
                 *totals.entry(pattern).or_default() += counts.iter().sum::<u64>();
             }
@@ -112,7 +112,7 @@ impl Asked {
         }
         let of_them = Expr::Patterns(hashes.into());
         let mut found: BTreeMap<(PatternHash, String), Vec<u64>> = BTreeMap::new();
-        let names = Names::these(names_of(selector).chain([LEVEL]));
+        let names = GroupBy::these(names_of(selector).chain([LEVEL]));
         for (group, counts) in counted(&Expr::And(vec![of_them.clone(), expr]), cuts_ns.clone(), names)? {
             let Some(pattern) = group.pattern else { continue };
             let level = group.metadata.get(LEVEL).or_else(|| group.labels.get(LEVEL)).unwrap_or_default().to_owned();
@@ -148,8 +148,8 @@ fn text_of(pattern: &[u8]) -> String {
     let mut text = Vec::new();
     for piece in pieces(pattern) {
         match piece {
-            Piece::Literal(bytes) => text.extend_from_slice(bytes),
-            Piece::Slot => text.extend_from_slice(PLACE.as_bytes()),
+            PatternPiece::Literal(bytes) => text.extend_from_slice(bytes),
+            PatternPiece::Slot => text.extend_from_slice(PLACE.as_bytes()),
         }
     }
     String::from_utf8_lossy(&text).into_owned()

@@ -3,7 +3,7 @@
 use super::groups::{count_groups, severity_of};
 use super::search::first_in;
 use super::{FoundRow, Hit, QueryError, RowFilter, field_names, pattern_bytes, prefetch};
-use crate::changes::{BASELINE_PARTS, ChangeKind, PARTS, Periods, Series, Template, Verdict, compare, group_variants, traffic_factor};
+use crate::changes::{BASELINE_PARTS, ChangeKind, PARTS, ComparisonPeriods, Series, GroupTemplate, ChangeAssessment, compare, group_variants, traffic_factor};
 use crate::view::NamespaceView;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -11,8 +11,8 @@ use siltstone_core::pattern::PatternHash;
 use siltstone_core::{Entry, Severity};
 use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
 use siltstone_runtime::usage;
-use siltstone_segment::{Column, GroupValues, MemoryBudget, TimeOrder};
-use siltstone_vector::fusion::Outcome;
+use siltstone_segment::{GroupColumn, GroupValues, MemoryBudget, TimeOrder};
+use siltstone_vector::fusion::TextOutcome;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -37,9 +37,9 @@ const STATUS_FIELDS: [&str; 7] =
 #[derive(Clone, PartialEq, Debug)]
 pub struct FoundChange {
     /// The kind and score of the change.
-    pub verdict: Verdict,
+    pub verdict: ChangeAssessment,
     /// The text that the patterns share.
-    pub template: Template,
+    pub template: GroupTemplate,
     /// The number of patterns; 0 for server errors.
     pub variants: usize,
     /// Their rows over time.
@@ -64,7 +64,7 @@ pub struct Changes {
 }
 
 /// Patterns that are shown as one, or the server errors of a deployment.
-struct Group {
+struct ChangeGroup {
     namespace: usize,
     deployment: Option<Arc<str>>,
     /// The severity used for ranking.
@@ -77,10 +77,10 @@ struct Group {
 }
 
 /// A group with its rank and verdict.
-type Ranked = (f64, Verdict, Group);
+type RankedChangeGroup = (f64, ChangeAssessment, ChangeGroup);
 
 /// Finds the `limit` most surprising changes; with `all_patterns`, the most frequent patterns of the window, changed or not.
-pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &Periods, all_patterns: bool, limit: usize) -> Result<Changes, QueryError> {
+pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &ComparisonPeriods, all_patterns: bool, limit: usize) -> Result<Changes, QueryError> {
     let filter = RowFilter { expr: expr.clone(), range: TimeRange { start_ns: periods.baseline_ns, end_ns: periods.end_ns } };
     // Two threads process the namespaces, largest first, so that they finish at about the same time.
     let mut waiting: Vec<_> = views.iter().enumerate().collect();
@@ -94,7 +94,7 @@ pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &Periods, all_patt
             found.rows_total += rows;
             found.changes_total += ranked.len() as u64;
             best.extend(ranked);
-            best.sort_by(|left: &Ranked, right| right.0.total_cmp(&left.0).then(left.2.namespace.cmp(&right.2.namespace)));
+            best.sort_by(|left: &RankedChangeGroup, right| right.0.total_cmp(&left.0).then(left.2.namespace.cmp(&right.2.namespace)));
             best.truncate(limit);
             Ok::<_, QueryError>(())
         })
@@ -109,8 +109,8 @@ pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &Periods, all_patt
         let exact_ns = example.entry.timestamp_ns.filter(|_| matches!(verdict.kind, ChangeKind::New | ChangeKind::Gone));
         let at_ns = exact_ns.unwrap_or(periods.cut_ns(verdict.parts.start));
         let template = match group.patterns.as_slice() {
-            [] => Template(SERVER_ERRORS_TEXT.into()),
-            patterns => Template::of(patterns.iter().map(|(_, bytes)| &**bytes)),
+            [] => GroupTemplate(SERVER_ERRORS_TEXT.into()),
+            patterns => GroupTemplate::of(patterns.iter().map(|(_, bytes)| &**bytes)),
         };
         let query = group.query(&example.entry, &template);
         found.changes.push(FoundChange { verdict, template, variants: group.patterns.len(), series: group.series, at_ns, query, example });
@@ -123,14 +123,14 @@ fn rank_namespace(
     namespace: usize,
     view: &NamespaceView,
     expr: &Expr,
-    periods: &Periods,
+    periods: &ComparisonPeriods,
     all_patterns: bool,
-) -> Result<(u64, Vec<Ranked>), QueryError> {
+) -> Result<(u64, Vec<RankedChangeGroup>), QueryError> {
     let patterns = || groups_of(namespace, view, expr, periods);
     let (groups, errors) =
         if all_patterns { (patterns(), Ok(Vec::new())) } else { usage::join(patterns, || server_errors(namespace, view, expr, periods)) };
     let mut groups = groups?;
-    let rows = groups.iter().map(Group::window_rows).sum();
+    let rows = groups.iter().map(ChangeGroup::window_rows).sum();
     groups.extend(errors?);
     let traffic = traffic_factor(groups.iter().map(|group| (&group.series, group.severity)), periods);
     let ranked = groups.into_iter().map(|group| {
@@ -144,16 +144,16 @@ fn rank_namespace(
 pub(super) fn series_by(
     view: &NamespaceView,
     expr: &Expr,
-    columns: Vec<Column>,
-    periods: &Periods,
+    columns: Vec<GroupColumn>,
+    periods: &ComparisonPeriods,
 ) -> Result<Option<impl Iterator<Item = (GroupValues, Box<Series>)> + use<>>, QueryError> {
     let groups = count_groups(view, expr, columns, (0..=PARTS).map(|part| periods.cut_ns(part)).collect(), SERIES_MAX)?;
     Ok(groups.map(|groups| groups.filter_map(|(values, counts)| Some((values, counts.try_into().ok()?)))))
 }
 
 /// Returns the pattern groups, in an order that does not depend on where rows are stored.
-fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Periods) -> Result<Vec<Group>, QueryError> {
-    let counted = series_by(view, expr, vec![Column::Pattern, Column::Deployment, Column::Severity], periods)?;
+fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &ComparisonPeriods) -> Result<Vec<ChangeGroup>, QueryError> {
+    let counted = series_by(view, expr, vec![GroupColumn::Pattern, GroupColumn::Deployment, GroupColumn::Severity], periods)?;
     let too_many = || QueryError::TooManyGroups { what: format!("patterns in {}", view.name()), most: SERIES_MAX };
     let mut counted = counted.ok_or_else(too_many)?;
     let bytes: FxHashMap<_, Arc<[u8]>> = pattern_bytes(view, expr)?.into_iter().map(|(hash, bytes)| (hash, bytes.into())).collect();
@@ -179,25 +179,25 @@ fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Peri
             let patterns: Vec<_> = members.iter().map(|member| (patterns[*member].0, Arc::clone(patterns[*member].1))).collect();
             let condition = Expr::And(vec![Expr::Severity(severity, severity), Expr::Patterns(patterns.iter().map(|(hash, _)| *hash).collect())]);
             // Without a level, infer failures from the words.
-            let is_failure = severity == Severity::UNSPECIFIED && Outcome::of(&String::from_utf8_lossy(&patterns[0].1)) == Outcome::Failure;
+            let is_failure = severity == Severity::UNSPECIFIED && TextOutcome::of(&String::from_utf8_lossy(&patterns[0].1)) == TextOutcome::Failure;
             let severity = if is_failure { Severity::ERROR } else { severity };
-            groups.push(Group { namespace, deployment: deployment.clone(), severity, patterns, condition, series });
+            groups.push(ChangeGroup { namespace, deployment: deployment.clone(), severity, patterns, condition, series });
         }
     }
     Ok(groups)
 }
 
 /// Returns one group for each deployment with server errors.
-fn server_errors(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Periods) -> Result<Vec<Group>, QueryError> {
+fn server_errors(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &ComparisonPeriods) -> Result<Vec<ChangeGroup>, QueryError> {
     let known = field_names(std::slice::from_ref(view))?;
     let fields = STATUS_FIELDS.into_iter().filter(|name| known.contains(*name));
     let condition = Expr::Or(fields.flat_map(|name| SERVER_ERRORS.map(|code| having(Field::Attribute(name.to_owned()), Some(code)))).collect());
-    let counted = series_by(view, &Expr::And(vec![expr.clone(), condition.clone()]).simplify(), vec![Column::Deployment], periods)?;
+    let counted = series_by(view, &Expr::And(vec![expr.clone(), condition.clone()]).simplify(), vec![GroupColumn::Deployment], periods)?;
     let counted = counted.ok_or_else(|| QueryError::TooManyGroups { what: format!("deployments in {}", view.name()), most: SERIES_MAX })?;
     let groups = counted.collect::<BTreeMap<_, _>>().into_iter().map(|(mut values, series)| {
         // Rank these below the errors that explain them.
         let (deployment, severity) = (values.pop().flatten(), Severity::WARN);
-        Group { namespace, deployment, severity, patterns: Vec::new(), condition: condition.clone(), series: *series }
+        ChangeGroup { namespace, deployment, severity, patterns: Vec::new(), condition: condition.clone(), series: *series }
     });
     Ok(groups.collect())
 }
@@ -210,7 +210,7 @@ pub(super) fn having(field: Field, value: Option<&str>) -> Expr {
     }
 }
 
-impl Group {
+impl ChangeGroup {
     fn window_rows(&self) -> u64 {
         self.series[BASELINE_PARTS..].iter().sum()
     }
@@ -220,7 +220,7 @@ impl Group {
     }
 
     /// Returns the first row of a new or increased group, and the last row otherwise.
-    fn example(&self, views: &[NamespaceView], expr: &Expr, verdict: &Verdict, periods: &Periods) -> Result<Option<Hit>, QueryError> {
+    fn example(&self, views: &[NamespaceView], expr: &Expr, verdict: &ChangeAssessment, periods: &ComparisonPeriods) -> Result<Option<Hit>, QueryError> {
         let has_rows = |part: &usize| self.series[*part] > 0;
         let (order, part) = match verdict.kind {
             ChangeKind::New | ChangeKind::More => (TimeOrder::Oldest, verdict.parts.clone().find(has_rows)),
@@ -232,7 +232,7 @@ impl Group {
         Ok(first_in(view, &filter.for_namespace(view.name()), order, 1, None)?.first().map(|row| Hit::new(self.namespace, row.position.address, 0.0)))
     }
 
-    fn query(&self, example: &Entry, template: &Template) -> String {
+    fn query(&self, example: &Entry, template: &GroupTemplate) -> String {
         let (namespace, deployment) = (Expr::Namespace(Predicate::Equals(Literal::bare(example.namespace.clone()))), self.of_deployment());
         if self.patterns.is_empty() {
             return format!("{namespace} {deployment} ({})", self.condition);

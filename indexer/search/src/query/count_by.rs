@@ -5,7 +5,7 @@ use super::histogram::bounds_of;
 use super::{QueryError, RowFilter, choose_step_ns};
 use crate::view::NamespaceView;
 use rustc_hash::FxHashMap;
-use siltstone_segment::{Column, MemoryBudget};
+use siltstone_segment::{GroupColumn, MemoryBudget};
 use std::sync::Arc;
 
 /// Values at most; fewer where each has many buckets.
@@ -47,16 +47,16 @@ pub struct ValueCounts {
 }
 
 /// The columns that hold a field. The first in which a row has a value counts.
-fn columns_of(field: &str) -> Vec<Column> {
+fn columns_of(field: &str) -> Vec<GroupColumn> {
     match field {
         "namespace" => Vec::new(),
-        "deployment" => vec![Column::Deployment],
-        "pod" => vec![Column::Pod],
-        "container" => vec![Column::Container],
-        "severity" | "level" => vec![Column::Severity],
-        "pattern" => vec![Column::Pattern],
+        "deployment" => vec![GroupColumn::Deployment],
+        "pod" => vec![GroupColumn::Pod],
+        "container" => vec![GroupColumn::Container],
+        "severity" | "level" => vec![GroupColumn::Severity],
+        "pattern" => vec![GroupColumn::Pattern],
         // As in a query, a name in quotes is always a field.
-        name => [Column::Attribute, Column::InBody].map(|column| column(name.trim_matches('"').to_owned())).into(),
+        name => [GroupColumn::Attribute, GroupColumn::InBody].map(|column| column(name.trim_matches('"').to_owned())).into(),
     }
 }
 
@@ -96,7 +96,7 @@ pub fn count_by(views: &[NamespaceView], filter: &RowFilter, field: &str, step_n
             found.rows_total += rows;
             let value = match (columns.first(), value) {
                 (None, _) => view.name().into(),
-                (Some(Column::Severity), value) => severity_of(value.as_deref()).name().into(),
+                (Some(GroupColumn::Severity), value) => severity_of(value.as_deref()).name().into(),
                 (_, Some(value)) => value,
                 (_, None) => {
                     found.missing += rows;

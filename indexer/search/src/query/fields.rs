@@ -7,7 +7,7 @@ use siltstone_runtime::usage;
 use std::collections::BTreeSet;
 
 /// The maximum number of fields probed for a word, so that a query with no results stays fast.
-const ASKED_MAX: usize = 100;
+const PROBED_FIELDS_MAX: usize = 100;
 
 /// Whether an entry has an attribute or a field of this name.
 pub fn has_field(views: &[NamespaceView], name: &str) -> Result<bool, QueryError> {
@@ -53,7 +53,7 @@ pub fn missing_part(views: &[NamespaceView], filter: &RowFilter) -> Result<Optio
 }
 
 /// Suggests a replacement for a part that matches nothing: a field whose value is the `written` word, or a value with that prefix or in another case.
-pub fn meant_instead(views: &[NamespaceView], part: &Expr, written: Option<&str>) -> Result<Option<Expr>, QueryError> {
+pub fn suggest_replacement(views: &[NamespaceView], part: &Expr, written: Option<&str>) -> Result<Option<Expr>, QueryError> {
     let equals = |text: String| Predicate::Equals(Literal::bare(text));
     let candidates: Vec<Expr> = match (part, written) {
         (Expr::Field(field, Predicate::Equals(Literal { text, .. })), _) if !text.is_empty() => {
@@ -62,7 +62,7 @@ pub fn meant_instead(views: &[NamespaceView], part: &Expr, written: Option<&str>
         }
         (Expr::Text(_), Some(word)) => {
             let attributes = field_names(views)?.into_iter().map(Field::Attribute);
-            let fields = [Field::Deployment, Field::Pod, Field::Container].into_iter().chain(attributes).take(ASKED_MAX);
+            let fields = [Field::Deployment, Field::Pod, Field::Container].into_iter().chain(attributes).take(PROBED_FIELDS_MAX);
             fields.map(|field| Expr::Field(field, equals(word.to_owned()))).collect()
         }
         _ => Vec::new(),

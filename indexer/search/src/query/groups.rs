@@ -7,7 +7,7 @@ use siltstone_core::pattern::PatternHash;
 use siltstone_core::{RowAddress, Severity};
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::usage;
-use siltstone_segment::{Column, GroupCounts, GroupValues, SelectedRows, Selection, SourcePatterns};
+use siltstone_segment::{GroupColumn, GroupCounts, GroupValues, SelectedRows, ColumnSelection, SourcePatterns};
 use std::collections::BTreeSet;
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ impl Iterator for CountedGroups {
 pub(crate) fn count_groups(
     view: &NamespaceView,
     expr: &Expr,
-    columns: Vec<Column>,
+    columns: Vec<GroupColumn>,
     cuts_ns: Vec<i64>,
     groups_max: usize,
 ) -> Result<Option<CountedGroups>, QueryError> {
@@ -46,14 +46,14 @@ pub(crate) fn count_groups(
     Ok(counts.finish().map(|groups| CountedGroups { groups: groups.into_iter(), _memory: memory }))
 }
 
-/// What a value of [`Column::Severity`] stands for.
+/// What a value of [`GroupColumn::Severity`] stands for.
 pub(super) fn severity_of(value: Option<&str>) -> Severity {
     value.and_then(|number| number.parse().ok()).map_or(Severity::UNSPECIFIED, Severity::from_number)
 }
 
 /// Columns of the rows of a namespace that match, source by source; `None` where they are too many. The selection is left with the room that they
 /// did not take.
-pub fn select(view: &NamespaceView, filter: &RowFilter, selection: &mut Selection) -> Result<Option<Vec<SelectedRows>>, QueryError> {
+pub fn select(view: &NamespaceView, filter: &RowFilter, selection: &mut ColumnSelection) -> Result<Option<Vec<SelectedRows>>, QueryError> {
     let (expr, mut found) = (filter.for_namespace(view.name()), Vec::new());
     for source in view.sources().iter().filter(|source| !source.is_outside(&filter.range)) {
         usage::check()?;

@@ -16,7 +16,7 @@ use siltstone_query::Expr;
 use siltstone_runtime::read::{VectorSet, ViewError};
 use siltstone_runtime::usage;
 use siltstone_segment::{PatternLookup, ScoredRow, ScoringTerms, SegmentError, SourcePatterns, TextStatistics, TimeOrder, words_bound};
-use siltstone_vector::fusion::{Fusion, Outcome};
+use siltstone_vector::fusion::{Fusion, TextOutcome};
 
 /// The minimum number of nearest patterns whose rows are candidates in hybrid ranking. The row limit is used if it is higher.
 const PATTERNS_MIN: usize = 50;
@@ -30,11 +30,11 @@ const COLLAPSE_ROUNDS_MAX: usize = 16;
 
 /// The parameters of a semantic search.
 #[derive(Clone)]
-pub struct Near {
+pub struct SemanticQuery {
     /// The model that produced the query vector and the vectors in `sets` (VE-1).
     pub model: ModelId,
     /// Whether the query describes a failure or a success.
-    pub outcome: Outcome,
+    pub outcome: TextOutcome,
     /// The query's vector.
     pub vector: QueryVector,
     /// The sets of the model's pattern vectors, by namespace of the view.
@@ -45,10 +45,10 @@ pub struct Near {
     pub is_collapsed: bool,
 }
 
-impl Near {
+impl SemanticQuery {
     /// Returns the outcome that a pattern describes. If the query has no outcome, nothing can contradict it, so the pattern is not read.
-    pub(super) fn outcome_of(&self, source: &dyn PatternLookup, pattern: u32) -> Result<Outcome, SegmentError> {
-        if self.outcome == Outcome::Open { Ok(Outcome::Open) } else { Ok(Outcome::of(&pattern_text(source.bytes(pattern)?))) }
+    pub(super) fn outcome_of(&self, source: &dyn PatternLookup, pattern: u32) -> Result<TextOutcome, SegmentError> {
+        if self.outcome == TextOutcome::Open { Ok(TextOutcome::Open) } else { Ok(TextOutcome::of(&pattern_text(source.bytes(pattern)?))) }
     }
 }
 
@@ -67,7 +67,7 @@ pub struct Ranks {
 
 /// The result of a semantic search.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct NearRows {
+pub struct SemanticRows {
     /// The best first.
     pub rows: Vec<Hit>,
     /// The number of matching patterns that have no vector yet. They are ranked by words alone.
@@ -75,15 +75,15 @@ pub struct NearRows {
 }
 
 /// Finds the `limit` rows most similar to the query.
-pub fn search_near(views: &[NamespaceView], filter: &RowFilter, near: &Near, limit: usize) -> Result<NearRows, QueryError> {
-    let mut answer = NearRows::default();
+pub fn search_near(views: &[NamespaceView], filter: &RowFilter, near: &SemanticQuery, limit: usize) -> Result<SemanticRows, QueryError> {
+    let mut answer = SemanticRows::default();
     let mut best: Vec<(usize, ScoredRow, Ranks)> = Vec::new();
     for (at, view) in views.iter().enumerate() {
         let expr = filter.for_namespace(view.name());
         if expr == Expr::Nothing {
             continue;
         }
-        let namespace = NearNamespace::open(view, &expr, near, near.sets.get(at).map_or(&[][..], Vec::as_slice))?;
+        let namespace = NamespaceRanker::open(view, &expr, near, near.sets.get(at).map_or(&[][..], Vec::as_slice))?;
         answer.patterns_waiting += namespace.waiting;
         let rows = if namespace.terms.is_empty() { namespace.by_vector(limit)? } else { namespace.by_both(limit)? };
         best.extend(rows.into_iter().map(|(row, ranks)| (at, row, ranks)));
@@ -100,7 +100,7 @@ pub fn search_near(views: &[NamespaceView], filter: &RowFilter, near: &Near, lim
 
 /// Returns the similarity of each pattern in the sets to the query. A set from another model is an error, because its vectors are not comparable
 /// (VE-1).
-pub(super) fn similarities(near: &Near, sets: &[VectorSet]) -> Result<FxHashMap<PatternHash, f32>, ViewError> {
+pub(super) fn similarities(near: &SemanticQuery, sets: &[VectorSet]) -> Result<FxHashMap<PatternHash, f32>, ViewError> {
     let mut similarities = FxHashMap::default();
     for VectorSet { id, key, vectors } in sets {
         if *vectors.model() != near.model {
@@ -112,30 +112,30 @@ pub(super) fn similarities(near: &Near, sets: &[VectorSet]) -> Result<FxHashMap<
 }
 
 /// Statistics of a pattern among the matching rows.
-struct Known {
+struct PatternMatchStats {
     rows: u64,
     /// When it was last seen, according to [`siltstone_segment::PatternRows`].
     latest_ns: i64,
-    outcome: Outcome,
+    outcome: TextOutcome,
 }
 
-struct NearNamespace<'a> {
+struct NamespaceRanker<'a> {
     view: &'a NamespaceView,
     expr: &'a Expr,
-    near: &'a Near,
+    near: &'a SemanticQuery,
     terms: ScoringTerms,
     statistics: TextStatistics,
     fusion: Fusion,
-    patterns: FxHashMap<PatternHash, Known>,
+    patterns: FxHashMap<PatternHash, PatternMatchStats>,
     similarities: FxHashMap<PatternHash, f32>,
     waiting: u64,
 }
 
-impl<'a> NearNamespace<'a> {
-    fn open(view: &'a NamespaceView, expr: &'a Expr, near: &'a Near, sets: &[VectorSet]) -> Result<Self, QueryError> {
+impl<'a> NamespaceRanker<'a> {
+    fn open(view: &'a NamespaceView, expr: &'a Expr, near: &'a SemanticQuery, sets: &[VectorSet]) -> Result<Self, QueryError> {
         let terms = ScoringTerms::of(&near.words);
         let mut statistics = TextStatistics::default();
-        let mut patterns: FxHashMap<PatternHash, Known> = FxHashMap::default();
+        let mut patterns: FxHashMap<PatternHash, PatternMatchStats> = FxHashMap::default();
         for source in view.sources() {
             usage::check()?;
             if !terms.is_empty() {
@@ -149,12 +149,12 @@ impl<'a> NearNamespace<'a> {
                     continue;
                 }
                 let outcome = near.outcome_of(&*lookup, pattern.number).map_err(in_namespace(view))?;
-                patterns.insert(pattern.hash, Known { rows: pattern.rows, latest_ns: pattern.latest_ns, outcome });
+                patterns.insert(pattern.hash, PatternMatchStats { rows: pattern.rows, latest_ns: pattern.latest_ns, outcome });
             }
         }
         let similarities = similarities(near, sets)?;
         let waiting = patterns.keys().filter(|hash| !similarities.contains_key(hash)).count() as u64;
-        let fusion = Fusion::new(if terms.is_empty() { 0.0 } else { words_bound(&statistics) }).asking_for(near.outcome);
+        let fusion = Fusion::new(if terms.is_empty() { 0.0 } else { words_bound(&statistics) }).with_query_outcome(near.outcome);
         Ok(Self { view, expr, near, terms, statistics, fusion, patterns, similarities, waiting })
     }
 
@@ -169,7 +169,7 @@ impl<'a> NearNamespace<'a> {
     /// Returns the score of a row, given its pattern and its BM25 score.
     fn score(&self, hash: PatternHash, words: f32) -> f32 {
         let similarity = self.similarities.get(&hash).copied().unwrap_or(0.0);
-        let outcome = self.patterns.get(&hash).map_or(Outcome::Open, |pattern| pattern.outcome);
+        let outcome = self.patterns.get(&hash).map_or(TextOutcome::Open, |pattern| pattern.outcome);
         self.fusion.score_with(similarity, words, outcome)
     }
 
@@ -261,9 +261,9 @@ mod tests {
     #[test]
     fn a_set_of_another_model_is_an_error_that_names_its_object() {
         let model = |id: &str| ModelId::new(id).expect("an id");
-        let near = Near {
+        let near = SemanticQuery {
             model: model("ours+p1"),
-            outcome: Outcome::Open,
+            outcome: TextOutcome::Open,
             vector: QueryVector::new(&[1.0, 0.0]),
             sets: Vec::new(),
             words: Expr::All,

@@ -1,7 +1,7 @@
 //! Finds the patterns most similar to a query, independently of any row filter.
 
 use super::near::similarities;
-use super::{Near, QueryError, in_namespace};
+use super::{SemanticQuery, QueryError, in_namespace};
 use crate::view::NamespaceView;
 use rustc_hash::FxHashMap;
 use siltstone_core::pattern::PatternHash;
@@ -14,7 +14,7 @@ use siltstone_vector::fusion::Fusion;
 const CANDIDATES_FACTOR: usize = 10;
 
 /// Finds the `count` patterns with rows that are most similar to the query, sorted by hash.
-pub fn nearest_patterns(views: &[NamespaceView], near: &Near, count: usize) -> Result<Vec<PatternHash>, QueryError> {
+pub fn nearest_patterns(views: &[NamespaceView], near: &SemanticQuery, count: usize) -> Result<Vec<PatternHash>, QueryError> {
     let mut by_hash: FxHashMap<PatternHash, f32> = FxHashMap::default();
     for sets in &near.sets {
         by_hash.extend(similarities(near, sets)?);
@@ -25,7 +25,7 @@ pub fn nearest_patterns(views: &[NamespaceView], near: &Near, count: usize) -> R
         return Ok(hashes);
     }
     let expr = Expr::Patterns(hashes.into());
-    let fusion = Fusion::new(0.0).asking_for(near.outcome);
+    let fusion = Fusion::new(0.0).with_query_outcome(near.outcome);
     let mut scores: FxHashMap<PatternHash, f32> = FxHashMap::default();
     for view in views {
         for source in view.sources() {

@@ -1,6 +1,6 @@
 //! The patterns of matching rows, merged by hash across sources and namespaces. All are counted, but details are read only for those returned.
 
-use super::near::{Near, similarities};
+use super::near::{SemanticQuery, similarities};
 use super::{QueryError, RowFilter, in_namespace, search::found_row};
 use crate::query::FoundRow;
 use crate::view::NamespaceView;
@@ -37,10 +37,10 @@ pub struct Patterns {
 }
 
 /// The index of a source's namespace in the view, and its pattern lookup.
-type Asked<'a> = (usize, Box<dyn PatternLookup + 'a>);
+type SourceLookup<'a> = (usize, Box<dyn PatternLookup + 'a>);
 
 /// A pattern in one source. Kept small because there may be a million.
-struct Part {
+struct SourcePatternCount {
     hash: PatternHash,
     rows: u64,
     source: u32,
@@ -48,7 +48,7 @@ struct Part {
 }
 
 /// A pattern merged across all sources.
-struct Joined {
+struct MergedPattern {
     hash: PatternHash,
     rows: u64,
     score: f32,
@@ -56,9 +56,9 @@ struct Joined {
 }
 
 /// Finds the `limit` most frequent patterns of the matching rows, or those most similar to `near`.
-pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&Near>, limit: usize) -> Result<Patterns, QueryError> {
-    let mut sources: Vec<Asked<'_>> = Vec::new();
-    let mut parts: Vec<Part> = Vec::new();
+pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&SemanticQuery>, limit: usize) -> Result<Patterns, QueryError> {
+    let mut sources: Vec<SourceLookup<'_>> = Vec::new();
+    let mut parts: Vec<SourcePatternCount> = Vec::new();
     for (at, view) in views.iter().enumerate() {
         let expr = filter.for_namespace(view.name());
         if expr == Expr::Nothing {
@@ -68,7 +68,7 @@ pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&Near>
             usage::check()?;
             let SourcePatterns { rows, lookup } = source.patterns(&expr).map_err(in_namespace(view))?;
             let source = sources.len() as u32;
-            parts.extend(rows.iter().map(|of| Part { hash: of.hash, rows: of.rows, source, number: of.number }));
+            parts.extend(rows.iter().map(|of| SourcePatternCount { hash: of.hash, rows: of.rows, source, number: of.number }));
             sources.push((at, lookup));
         }
     }
@@ -80,33 +80,33 @@ pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&Near>
             by_meaning.extend(similarities(near, sets)?);
         }
     }
-    let score = |part: &Part| -> Result<f32, QueryError> {
+    let score = |part: &SourcePatternCount| -> Result<f32, QueryError> {
         let Some(near) = near else { return Ok(0.0) };
         // Patterns without a vector come last.
         let Some(similarity) = by_meaning.get(&part.hash) else { return Ok(f32::MIN) };
         let (at, lookup) = &sources[part.source as usize];
         let outcome = near.outcome_of(&**lookup, part.number).map_err(in_namespace(&views[*at]))?;
-        Ok(Fusion::new(0.0).asking_for(near.outcome).score_with(*similarity, 0.0, outcome))
+        Ok(Fusion::new(0.0).with_query_outcome(near.outcome).score_with(*similarity, 0.0, outcome))
     };
-    let mut found: Vec<Joined> = Vec::new();
+    let mut found: Vec<MergedPattern> = Vec::new();
     let mut start = 0;
     for same in parts.chunk_by(|left, right| left.hash == right.hash) {
         let rows = same.iter().map(|part| part.rows).sum();
-        found.push(Joined { hash: same[0].hash, rows, score: score(&same[0])?, parts: start..start + same.len() });
+        found.push(MergedPattern { hash: same[0].hash, rows, score: score(&same[0])?, parts: start..start + same.len() });
         start += same.len();
     }
     let patterns_total = found.len() as u64;
     let rows_total = found.iter().map(|pattern| pattern.rows).sum();
     let patterns_waiting = if near.is_some() { found.iter().filter(|pattern| !by_meaning.contains_key(&pattern.hash)).count() as u64 } else { 0 };
     let best_first =
-        |left: &Joined, right: &Joined| right.score.total_cmp(&left.score).then(right.rows.cmp(&left.rows)).then(left.hash.cmp(&right.hash));
+        |left: &MergedPattern, right: &MergedPattern| right.score.total_cmp(&left.score).then(right.rows.cmp(&left.rows)).then(left.hash.cmp(&right.hash));
     if limit < found.len() {
         found.select_nth_unstable_by(limit, best_first);
         found.truncate(limit);
     }
     found.sort_unstable_by(best_first);
     let mut patterns = Vec::with_capacity(found.len());
-    for Joined { hash, parts: of_pattern, .. } in found {
+    for MergedPattern { hash, parts: of_pattern, .. } in found {
         if let Some((at, pattern)) = look_up(views, &sources, &parts[of_pattern])? {
             patterns.push(FoundPattern {
                 example: found_row(&views[at], pattern.example, 0.0)?,
@@ -119,7 +119,7 @@ pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&Near>
 }
 
 /// Merges the details of a pattern from all sources, and returns them with the namespace of its example.
-fn look_up(views: &[NamespaceView], sources: &[Asked<'_>], parts: &[Part]) -> Result<Option<(usize, PatternCount)>, QueryError> {
+fn look_up(views: &[NamespaceView], sources: &[SourceLookup<'_>], parts: &[SourcePatternCount]) -> Result<Option<(usize, PatternCount)>, QueryError> {
     let mut joined: Option<(usize, PatternCount)> = None;
     for part in parts {
         let (at, lookup) = &sources[part.source as usize];

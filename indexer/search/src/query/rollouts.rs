@@ -3,10 +3,10 @@
 use super::QueryError;
 use super::changes::{having, series_by};
 use super::search::first_in;
-use crate::changes::{Periods, PodSeries, Rollout, VERSION_ATTRIBUTES};
+use crate::changes::{ComparisonPeriods, PodSeries, Rollout, VERSION_ATTRIBUTES};
 use crate::view::NamespaceView;
 use siltstone_query::{Expr, Field, TimeRange};
-use siltstone_segment::{Column, TimeOrder};
+use siltstone_segment::{GroupColumn, TimeOrder};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -36,10 +36,10 @@ pub struct Rollouts {
 }
 
 /// Finds the rollouts of all deployments, because the one that caused a problem may log no errors itself.
-pub fn rollouts(views: &[NamespaceView], periods: &Periods) -> Result<Rollouts, QueryError> {
+pub fn rollouts(views: &[NamespaceView], periods: &ComparisonPeriods) -> Result<Rollouts, QueryError> {
     let mut found = Rollouts::default();
     for view in views.iter().filter(|_| periods.has_baseline()) {
-        let columns = [Column::Pod, Column::Deployment].into_iter().chain(VERSION_ATTRIBUTES.map(|name| Column::Attribute(name.to_owned())));
+        let columns = [GroupColumn::Pod, GroupColumn::Deployment].into_iter().chain(VERSION_ATTRIBUTES.map(|name| GroupColumn::Attribute(name.to_owned())));
         let counted = series_by(view, &Expr::All, columns.collect(), periods)?;
         found.is_partial |= counted.is_none();
         let mut workloads: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -65,7 +65,7 @@ pub fn rollouts(views: &[NamespaceView], periods: &Periods) -> Result<Rollouts, 
     Ok(found)
 }
 
-fn first_ns(view: &NamespaceView, deployment: &str, rollout: &Rollout, periods: &Periods) -> Result<i64, QueryError> {
+fn first_ns(view: &NamespaceView, deployment: &str, rollout: &Rollout, periods: &ComparisonPeriods) -> Result<i64, QueryError> {
     let revision = if rollout.to.template.is_empty() {
         VERSION_ATTRIBUTES.map(|name| having(Field::Attribute(name.to_owned()), Some(&rollout.to.version))).into()
     } else {

@@ -5,7 +5,7 @@ use crate::view::NamespaceView;
 use siltstone_core::{Entry, EntryFlags, RowAddress};
 use siltstone_query::Expr;
 use siltstone_runtime::usage;
-use siltstone_segment::{Position, ScoredRow, ScoringTerms, Source, TextStatistics, TimeOrder};
+use siltstone_segment::{RowPosition, ScoredRow, ScoringTerms, RowSource, TextStatistics, TimeOrder};
 
 /// Which rows come first.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -87,11 +87,11 @@ impl Hit {
 
 /// Rows of an answer that somebody has already.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Given {
+pub struct ResumePoint {
     /// How many.
     pub rows: usize,
     /// The last of them.
-    pub last: Position,
+    pub last: RowPosition,
 }
 
 /// Finds the first `limit` rows in the order, and reads them.
@@ -101,7 +101,7 @@ pub fn search(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: 
 
 /// Finds the first `limit` rows in the order, without those that are `given`. Where the order is by time they go on behind the last of those,
 /// whatever has come since.
-pub fn find(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: usize, given: Option<Given>) -> Result<Vec<Hit>, QueryError> {
+pub fn find(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: usize, given: Option<ResumePoint>) -> Result<Vec<Hit>, QueryError> {
     let sorting = order.sorting(&ScoringTerms::of(&filter.expr));
     let (limit, skipped, after) = match (sorting, given) {
         (_, None) => (limit, 0, None),
@@ -163,11 +163,11 @@ pub(super) fn first_in(
     expr: &Expr,
     order: TimeOrder,
     limit: usize,
-    after: Option<Position>,
+    after: Option<RowPosition>,
 ) -> Result<Vec<ScoredRow>, QueryError> {
     let mut sources: Vec<_> = view.sources().iter().filter_map(|source| Some((order.turn_bounds(source.time_bounds_ns()?).1, source))).collect();
     sources.sort_by_key(|(first, _)| std::cmp::Reverse(*first));
-    let mut found: Vec<Position> = Vec::new();
+    let mut found: Vec<RowPosition> = Vec::new();
     for (first, source) in sources {
         usage::check()?;
         if found.len() >= limit && found.last().is_some_and(|last| order.turn(*last).timestamp_ns > first) {
@@ -181,7 +181,7 @@ pub(super) fn first_in(
 }
 
 /// The matching rows of one source of a view, oldest first: what a tail shows.
-pub fn rows_of(view: &NamespaceView, source: &dyn Source, expr: &Expr) -> Result<Vec<FoundRow>, QueryError> {
+pub fn rows_of(view: &NamespaceView, source: &dyn RowSource, expr: &Expr) -> Result<Vec<FoundRow>, QueryError> {
     if *expr == Expr::Nothing {
         return Ok(Vec::new());
     }

@@ -7,8 +7,8 @@ use siltstone_core::{ChunkId, ErrorKind};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, VectorIndexRecord};
 use siltstone_format::{EntryRef, Rows, RowsBuilder, RowsError};
 use siltstone_runtime::read::ViewError;
-use siltstone_runtime::read::{ChunkVectors, PackedChunk, Packs};
-use siltstone_runtime::read::{OpenedIndex, VectorIndexes};
+use siltstone_runtime::read::{ChunkVectors, PackedChunk, PackCache};
+use siltstone_runtime::read::{OpenedIndex, VectorIndexCache};
 use siltstone_runtime::usage::{self, WorkContext};
 use siltstone_segment::{ChunkFetcher, ChunkField, ChunkRows, FetchError, FieldColumn, ScanSlice};
 use siltstone_vector::ByteRange;
@@ -16,9 +16,9 @@ use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 /// The sealed chunks of a namespace at one version. Reads block and must run on query threads.
-pub(super) struct Chunks {
-    packs: Arc<Packs>,
-    indexes: Arc<VectorIndexes>,
+pub(super) struct SealedChunks {
+    packs: Arc<PackCache>,
+    indexes: Arc<VectorIndexCache>,
     manifest: Manifest,
     namespace: Arc<NamespaceManifest>,
     runtime: tokio::runtime::Handle,
@@ -26,9 +26,9 @@ pub(super) struct Chunks {
     places: OnceLock<FxHashMap<ChunkId, Arc<PackRecord>>>,
 }
 
-impl Chunks {
+impl SealedChunks {
     /// Also starts reading ahead the newest packs.
-    pub(super) fn new(packs: Arc<Packs>, indexes: Arc<VectorIndexes>, manifest: Manifest, namespace: Arc<NamespaceManifest>) -> Self {
+    pub(super) fn new(packs: Arc<PackCache>, indexes: Arc<VectorIndexCache>, manifest: Manifest, namespace: Arc<NamespaceManifest>) -> Self {
         packs.read_ahead(&manifest, &namespace);
         Self { packs, indexes, manifest, namespace, runtime: tokio::runtime::Handle::current(), places: OnceLock::new() }
     }
@@ -125,7 +125,7 @@ impl NamespaceView {
     }
 }
 
-impl ChunkFetcher for Chunks {
+impl ChunkFetcher for SealedChunks {
     fn timestamps(&self, chunk: ChunkId) -> Result<Arc<[i64]>, FetchError> {
         self.timestamps(chunk).map_err(fetch_error)
     }

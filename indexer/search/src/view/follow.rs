@@ -8,7 +8,7 @@ use siltstone_segment::ScanSlice;
 
 /// A tail's position in a namespace. Each row is returned once, whether it is found in a batch or has been sealed into a pack since.
 #[derive(Default)]
-pub struct Cursor {
+pub struct TailCursor {
     namespace: Option<NamespaceId>,
     /// The chunks that were unsealed at the last check, each with its first unseen offset.
     open: FxHashMap<ChunkId, u16>,
@@ -17,7 +17,7 @@ pub struct Cursor {
     sealed_totals: (u64, u64),
 }
 
-impl Cursor {
+impl TailCursor {
     /// Creates a cursor at the end of a view, so that its rows count as seen.
     #[must_use]
     pub fn at_end_of(view: &NamespaceView) -> Self {

@@ -11,19 +11,19 @@ mod pins;
 mod reservation;
 mod scatter;
 
-pub use follow::Cursor;
+pub use follow::TailCursor;
 pub use namespace::NamespaceView;
 
 pub(crate) use reservation::Reservation;
 
 use futures::future::try_join_all;
 use futures::stream::{self, StreamExt, TryStreamExt};
-use pins::{PinId, Pinned, Pins};
-use scatter::{Placement, Split};
+use pins::{PinId, PinnedMemory, QueryMemoryPool};
+use scatter::{Placement, SegmentSplit};
 use siltstone_core::{CommitToken, ModelId};
 use siltstone_format::manifest::{Manifest, NamespaceManifest};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
-use siltstone_runtime::read::{Held, LiveRows, Packs, Readers, Segments, VectorIndexes, VectorSet, VectorSets, ViewError};
+use siltstone_runtime::read::{Held, LiveRows, PackCache, Readers, SegmentCache, VectorIndexCache, VectorSet, VectorSetCache, ViewError};
 use siltstone_runtime::storage::DiskCache;
 use siltstone_store::ObjectStore;
 use std::collections::BTreeSet;
@@ -78,12 +78,12 @@ pub struct Views {
 struct Inner {
     config: ViewConfig,
     metadata: Arc<dyn MetadataClient>,
-    segments: Arc<Segments>,
-    packs: Arc<Packs>,
-    vector_sets: Arc<VectorSets>,
-    indexes: Arc<VectorIndexes>,
+    segments: Arc<SegmentCache>,
+    packs: Arc<PackCache>,
+    vector_sets: Arc<VectorSetCache>,
+    indexes: Arc<VectorIndexCache>,
     live: Arc<LiveRows>,
-    pins: Arc<Pins>,
+    pins: Arc<QueryMemoryPool>,
     /// Unset in a standalone process.
     placement: OnceLock<Arc<Placement>>,
 }
@@ -104,7 +104,7 @@ pub struct View {
 
 /// The data that a view covers and the indexers that searched it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Searched {
+pub struct SearchStats {
     /// Entries, matching or not.
     pub entries: u64,
     /// The entries that are not sealed yet.
@@ -120,8 +120,8 @@ pub struct Searched {
 impl View {
     /// Returns the search statistics so far.
     #[must_use]
-    pub fn searched(&self) -> Searched {
-        let (mut searched, mut peers) = (Searched::default(), BTreeSet::new());
+    pub fn searched(&self) -> SearchStats {
+        let (mut searched, mut peers) = (SearchStats::default(), BTreeSet::new());
         for namespace in &self.namespaces {
             let answered = namespace.gather.as_ref().map(|gather| gather.answered()).unwrap_or_default();
             searched.entries += namespace.manifest().totals.rows;
@@ -130,7 +130,7 @@ impl View {
             searched.retries += answered.retries;
             peers.extend(answered.peers);
         }
-        Searched { indexers: 1 + peers.len() as u32, ..searched }
+        SearchStats { indexers: 1 + peers.len() as u32, ..searched }
     }
 
     /// Resets the result memory before the next part of a response that is sent in parts.
@@ -155,11 +155,11 @@ impl Views {
         live: Arc<LiveRows>,
     ) -> Self {
         let store = cache.clone().map_or(store, |cache| Arc::new(cache));
-        let segments = Arc::new(Segments::new(store.clone(), config.segment_bytes_max));
-        let vector_sets = Arc::new(VectorSets::new(store.clone(), config.vector_set_bytes_max));
-        let indexes = Arc::new(VectorIndexes::new(store.clone(), config.index_bytes_max));
-        let packs = Arc::new(Packs::new(store, cache, config.chunk_bytes_max));
-        let pins = Arc::new(Pins::new(config.query_bytes_max, config.answer_bytes_max));
+        let segments = Arc::new(SegmentCache::new(store.clone(), config.segment_bytes_max));
+        let vector_sets = Arc::new(VectorSetCache::new(store.clone(), config.vector_set_bytes_max));
+        let indexes = Arc::new(VectorIndexCache::new(store.clone(), config.index_bytes_max));
+        let packs = Arc::new(PackCache::new(store, cache, config.chunk_bytes_max));
+        let pins = Arc::new(QueryMemoryPool::new(config.query_bytes_max, config.answer_bytes_max));
         Self { inner: Arc::new(Inner { config, metadata, segments, packs, vector_sets, indexes, live, pins, placement: OnceLock::new() }) }
     }
 
@@ -189,11 +189,11 @@ impl Views {
     }
 
     /// Reserves memory for everything that a view of these namespaces holds open.
-    async fn pin(&self, namespaces: &[Split]) -> Result<Arc<Pinned>, ViewError> {
+    async fn pin(&self, namespaces: &[SegmentSplit]) -> Result<Arc<PinnedMemory>, ViewError> {
         let mut wanted = Vec::new();
-        for Split { namespace, here, .. } in namespaces {
+        for SegmentSplit { namespace, here, .. } in namespaces {
             wanted.push((PinId::Live(namespace.id), live_bytes(namespace)));
-            wanted.extend(here.iter().map(|record| (PinId::Segment(record.id), Segments::memory_bytes(record))));
+            wanted.extend(here.iter().map(|record| (PinId::Segment(record.id), SegmentCache::memory_bytes(record))));
         }
         Ok(Arc::new(self.inner.pins.pin(wanted, Duration::from_millis(self.inner.config.min_commit_wait_ms)).await?))
     }

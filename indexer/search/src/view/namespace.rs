@@ -1,16 +1,16 @@
 //! One namespace of a view: its sources, and its rows by address.
 
-use super::chunks::Chunks;
-use super::pins::Pinned;
+use super::chunks::SealedChunks;
+use super::pins::PinnedMemory;
 use super::reservation::Reservation;
-use super::scatter::{Gather, Holder, ScatteredSource, Split};
+use super::scatter::{Gather, SegmentHolder, ScatteredSource, SegmentSplit};
 use super::{Inner, Views};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_core::analyze::ANALYZER_VERSION;
 use siltstone_core::{ChunkId, Entry, EntryFlags, NamespaceId, RowAddress};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, SliceRef};
 use siltstone_runtime::read::ViewError;
-use siltstone_segment::{OutdatedSegment, ScanSlice, ScanSource, SegmentReader, SegmentSource, Source};
+use siltstone_segment::{OutdatedSegment, ScanSlice, ScanSource, SegmentReader, SegmentSource, RowSource};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -23,9 +23,9 @@ const SLICES_AT_ONCE: usize = 64;
 /// One namespace at one version.
 pub struct NamespaceView {
     manifest: Arc<NamespaceManifest>,
-    sources: Vec<Box<dyn Source>>,
+    sources: Vec<Box<dyn RowSource>>,
     live: BTreeMap<ChunkId, Vec<ScanSlice>>,
-    chunks: Arc<Chunks>,
+    chunks: Arc<SealedChunks>,
     segments: usize,
     /// The number of segments built by a different analyzer version.
     segments_outdated: usize,
@@ -33,7 +33,7 @@ pub struct NamespaceView {
     /// The segments that are searched on the members that hold them.
     pub(super) gather: Option<Arc<Gather>>,
     /// The memory reserved for the view and for the rows read from it.
-    pinned: Arc<Pinned>,
+    pinned: Arc<PinnedMemory>,
 }
 
 impl NamespaceView {
@@ -58,7 +58,7 @@ impl NamespaceView {
 
     /// All sources of rows. Their rows are disjoint.
     #[must_use]
-    pub fn sources(&self) -> &[Box<dyn Source>] {
+    pub fn sources(&self) -> &[Box<dyn RowSource>] {
         &self.sources
     }
 
@@ -66,7 +66,7 @@ impl NamespaceView {
         &self.manifest
     }
 
-    pub(super) fn chunks(&self) -> &Arc<Chunks> {
+    pub(super) fn chunks(&self) -> &Arc<SealedChunks> {
         &self.chunks
     }
 
@@ -126,7 +126,7 @@ fn is_outdated(reader: &SegmentReader) -> bool {
     reader.analyzer_version() != ANALYZER_VERSION
 }
 
-pub(super) fn source_of(reader: Arc<SegmentReader>, chunks: Arc<Chunks>) -> Box<dyn Source> {
+pub(super) fn source_of(reader: Arc<SegmentReader>, chunks: Arc<SealedChunks>) -> Box<dyn RowSource> {
     match is_outdated(&reader) {
         true => Box::new(OutdatedSegment::new(reader, chunks)),
         false => Box::new(SegmentSource::new(reader, chunks)),
@@ -134,14 +134,14 @@ pub(super) fn source_of(reader: Arc<SegmentReader>, chunks: Arc<Chunks>) -> Box<
 }
 
 impl Views {
-    pub(super) fn chunks_of(&self, manifest: &Manifest, namespace: &Arc<NamespaceManifest>) -> Arc<Chunks> {
-        Arc::new(Chunks::new(self.inner.packs.clone(), self.inner.indexes.clone(), manifest.clone(), namespace.clone()))
+    pub(super) fn chunks_of(&self, manifest: &Manifest, namespace: &Arc<NamespaceManifest>) -> Arc<SealedChunks> {
+        Arc::new(SealedChunks::new(self.inner.packs.clone(), self.inner.indexes.clone(), manifest.clone(), namespace.clone()))
     }
 
-    pub(super) async fn open_namespace(&self, manifest: &Manifest, split: Split, pinned: Arc<Pinned>) -> Result<NamespaceView, ViewError> {
+    pub(super) async fn open_namespace(&self, manifest: &Manifest, split: SegmentSplit, pinned: Arc<PinnedMemory>) -> Result<NamespaceView, ViewError> {
         let (inner, namespace) = (&self.inner, &split.namespace);
         let chunks = self.chunks_of(manifest, namespace);
-        let here = || Holder { views: self.clone(), manifest: manifest.clone(), namespace: namespace.clone(), chunks: chunks.clone() };
+        let here = || SegmentHolder { views: self.clone(), manifest: manifest.clone(), namespace: namespace.clone(), chunks: chunks.clone() };
         let gather = inner.placement.get().and_then(|placement| placement.scatter(&split, here));
         let opening: Vec<_> = split.here.iter().map(|record| inner.segments.open(manifest, namespace.id, record)).collect();
         let readers = stream::iter(opening).buffered(READS_AT_ONCE).try_collect::<Vec<_>>();
@@ -165,7 +165,7 @@ impl Views {
     }
 
     /// Loads the sealed chunks that no segment covers, so that they are scanned instead of silently omitted.
-    async fn uncovered(&self, namespace: &Arc<NamespaceManifest>, chunks: &Arc<Chunks>) -> Result<Vec<ScanSlice>, ViewError> {
+    async fn uncovered(&self, namespace: &Arc<NamespaceManifest>, chunks: &Arc<SealedChunks>) -> Result<Vec<ScanSlice>, ViewError> {
         let covered: rustc_hash::FxHashSet<_> = namespace.segments.values().flat_map(|segment| segment.chunks.iter()).collect();
         let missing: Vec<_> =
             namespace.sealed_chunks().filter(|(_, chunk)| chunk.rows > 0 && !covered.contains(&chunk.chunk)).map(|(_, chunk)| chunk.chunk).collect();

@@ -23,7 +23,7 @@ pub(super) enum PinId {
 }
 
 /// Tracks everything that queries hold open.
-pub(super) struct Pins {
+pub(super) struct QueryMemoryPool {
     bytes_max: u64,
     answer_bytes_max: u64,
     /// The total bytes of all results in progress.
@@ -40,8 +40,8 @@ struct State {
 }
 
 /// The memory held by one query, released on drop.
-pub(super) struct Pinned {
-    pins: Arc<Pins>,
+pub(super) struct PinnedMemory {
+    pins: Arc<QueryMemoryPool>,
     ids: Vec<PinId>,
     bytes: u64,
     read: AtomicU64,
@@ -49,7 +49,7 @@ pub(super) struct Pinned {
     reserved: AtomicU64,
 }
 
-impl Pinned {
+impl PinnedMemory {
     /// Releases the entries read so far, which have been sent, so that the next part of the result can use the full limit.
     pub(super) fn begin_part(&self) {
         self.pins.answer_bytes.fetch_sub(self.read.swap(0, Ordering::Relaxed), Ordering::Relaxed);
@@ -100,7 +100,7 @@ const LONG_ANSWERS_MAX: u64 = 3;
 /// A result up to this size is never rejected because of other results. The query queue bounds their number.
 const SHORT_ANSWER_BYTES: u64 = 2 << 20;
 
-impl Pins {
+impl QueryMemoryPool {
     /// Sets the limit on open data for all queries together, and the limit on the entries of each result.
     pub(super) fn new(bytes_max: u64, answer_bytes_max: u64) -> Self {
         Self { bytes_max, answer_bytes_max, answer_bytes: AtomicU64::new(0), state: Mutex::default(), freed: Notify::new() }
@@ -115,7 +115,7 @@ impl Pins {
     ///
     /// # Errors
     /// [`ViewError::TooLarge`] if they can never fit, or [`ViewError::Busy`] if the wait for memory times out.
-    pub(super) async fn pin(self: &Arc<Self>, wanted: Vec<(PinId, u64)>, wait: Duration) -> Result<Pinned, ViewError> {
+    pub(super) async fn pin(self: &Arc<Self>, wanted: Vec<(PinId, u64)>, wait: Duration) -> Result<PinnedMemory, ViewError> {
         let bytes: u64 = wanted.iter().map(|(_, bytes)| bytes).sum();
         if bytes > self.bytes_max {
             return Err(ViewError::TooLarge { bytes, bytes_max: self.bytes_max });
@@ -133,7 +133,7 @@ impl Pins {
         };
         let waited_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
         tokio::time::timeout(wait, room).await.map_err(|_| ViewError::Busy { bytes, waited_ms })?;
-        Ok(Pinned {
+        Ok(PinnedMemory {
             pins: self.clone(),
             ids: wanted.into_iter().map(|(id, _)| id).collect(),
             bytes,
@@ -157,7 +157,7 @@ impl State {
     }
 }
 
-impl Drop for Pinned {
+impl Drop for PinnedMemory {
     fn drop(&mut self) {
         self.begin_part();
         let mut state = self.pins.state.lock();
@@ -190,7 +190,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_query_waits_for_others_to_end_unless_they_hold_the_same() {
-        let pins = Arc::new(Pins::new(30, 1_000));
+        let pins = Arc::new(QueryMemoryPool::new(30, 1_000));
         let first = pins.pin(segments(&[1, 2]), WAIT).await.expect("it fits");
         let same = pins.pin(segments(&[1, 2]), WAIT).await.expect("it takes nothing more");
         assert_eq!(pins.held().bytes, 20);
@@ -208,7 +208,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn what_never_fits_is_refused_at_once_and_what_does_not_fit_now_after_a_while() {
-        let pins = Arc::new(Pins::new(30, 1_000));
+        let pins = Arc::new(QueryMemoryPool::new(30, 1_000));
         assert!(matches!(pins.pin(segments(&[1, 2, 3, 4]), WAIT).await, Err(ViewError::TooLarge { bytes: 40, bytes_max: 30 })));
         let _held = pins.pin(segments(&[1, 2]), WAIT).await.expect("it fits");
         assert!(matches!(pins.pin(segments(&[3, 4]), WAIT).await, Err(ViewError::Busy { .. })));
@@ -217,7 +217,7 @@ mod tests {
 
     #[tokio::test]
     async fn long_answers_are_bounded_together_and_short_ones_still_pass() {
-        let pins = Arc::new(Pins::new(30, 3 << 20));
+        let pins = Arc::new(QueryMemoryPool::new(30, 3 << 20));
         let answer = async |bytes: usize| {
             let pinned = pins.pin(Vec::new(), WAIT).await?;
             pinned.read(&Entry { body: vec![0; bytes - ENTRY_BYTES], ..Entry::default() }).map(|()| pinned)
@@ -231,7 +231,7 @@ mod tests {
 
     #[tokio::test]
     async fn counts_are_bounded_together_and_give_their_memory_back() {
-        let pins = Arc::new(Pins::new(30, 3 << 20));
+        let pins = Arc::new(QueryMemoryPool::new(30, 3 << 20));
         let count = async |bytes: usize| {
             let reservation = Reservation::new(Arc::new(pins.pin(Vec::new(), WAIT).await.unwrap()));
             let fits = reservation.try_reserve(bytes);
@@ -247,7 +247,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_answer_gets_no_longer_than_it_may() {
-        let pinned = Arc::new(Pins::new(30, 1_000)).pin(Vec::new(), WAIT).await.expect("it needs nothing");
+        let pinned = Arc::new(QueryMemoryPool::new(30, 1_000)).pin(Vec::new(), WAIT).await.expect("it needs nothing");
         let entry = Entry { body: vec![b'x'; 200], ..Entry::default() };
         assert!(pinned.read(&entry).is_ok() && pinned.read(&entry).is_ok());
         assert!(matches!(pinned.read(&entry), Err(ViewError::LongAnswer { bytes_max: 1_000 })));

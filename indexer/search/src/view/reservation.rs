@@ -1,6 +1,6 @@
 //! Memory that a query reserves for grouped counts. It shares a limit with result entries.
 
-use super::pins::Pinned;
+use super::pins::PinnedMemory;
 use parking_lot::Mutex;
 use siltstone_runtime::read::ViewError;
 use siltstone_segment::MemoryBudget;
@@ -9,13 +9,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A memory reservation that grows on request and is released on drop.
 pub(crate) struct Reservation {
-    pinned: Arc<Pinned>,
+    pinned: Arc<PinnedMemory>,
     bytes: AtomicU64,
     refusal: Mutex<Option<ViewError>>,
 }
 
 impl Reservation {
-    pub(super) fn new(pinned: Arc<Pinned>) -> Arc<Self> {
+    pub(super) fn new(pinned: Arc<PinnedMemory>) -> Arc<Self> {
         Arc::new(Self { pinned, bytes: AtomicU64::new(0), refusal: Mutex::default() })
     }
 

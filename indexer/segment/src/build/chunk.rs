@@ -1,7 +1,7 @@
 //! Per-chunk builder state, kept until the layout is written.
 
 use crate::error::SegmentError;
-use crate::layout::{BURNED, Cells, ChunkSummary, ChunkTable, Forward, Layout};
+use crate::layout::{BURNED, Cells, ChunkSummary, ChunkTable, ForwardColumn, Layout};
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId};
 use siltstone_format::Rows;
 
@@ -61,5 +61,5 @@ pub(super) fn layout(chunks: &[BuiltChunk], final_pattern: &[u32]) -> Layout {
         columns.push(column.into());
         present.iter().for_each(|pattern| scratch[*pattern as usize] = 0);
     }
-    Layout { chunks: table, cells, forward: Forward::from_columns(columns) }
+    Layout { chunks: table, cells, forward: ForwardColumn::from_columns(columns) }
 }

@@ -4,7 +4,7 @@ use crate::key;
 use rustc_hash::FxHashMap;
 use siltstone_core::Value;
 use siltstone_core::address::CHUNK_ROWS_BITS;
-use siltstone_core::analyze::{Prose, tokens};
+use siltstone_core::analyze::{AttributeTextPolicy, tokens};
 use siltstone_format::{AttributeValues, Rows, TagColumn};
 use siltstone_query::Field;
 
@@ -69,7 +69,7 @@ impl FieldRows {
     where
         I: Iterator<Item = u32>,
     {
-        let prose = Prose::of(name);
+        let prose = AttributeTextPolicy::of(name);
         if !column.values.iter().any(|value| prose.has(value)) {
             return;
         }

@@ -6,7 +6,7 @@ use super::write::{SegmentParts, SegmentWriter};
 use super::{Occurrence, SegmentBuilder, token_key};
 use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
-use crate::layout::{Forward, Layout};
+use crate::layout::{ForwardColumn, Layout};
 use crate::patterns::PatternTableWriter;
 use crate::wire::PagesWriter;
 use siltstone_core::analyze::ANALYZER_VERSION;
@@ -29,7 +29,7 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<Vec<u8>, SegmentError> {
     }
     let mut forward = PagesWriter::default();
     for chunk in 0..layout.chunks.len() as u32 {
-        Forward::encode(layout.cell_of_offset(chunk)?, layout.cells.patterns(chunk).len(), &mut forward);
+        ForwardColumn::encode(layout.cell_of_offset(chunk)?, layout.cells.patterns(chunk).len(), &mut forward);
     }
     let mut writer = SegmentWriter::default();
     for (key, rows) in builder.fields.into_sorted() {

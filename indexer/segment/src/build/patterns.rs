@@ -3,7 +3,7 @@
 use super::interner::Interner;
 use crate::patterns::PatternMeta;
 use rustc_hash::FxHashMap;
-use siltstone_core::analyze::{PatternToken, Slots, tokens_of_pattern};
+use siltstone_core::analyze::{PatternToken, SlotContexts, tokens_of_pattern};
 use siltstone_core::pattern::PatternHash;
 use siltstone_format::{Pattern, Rows};
 
@@ -20,7 +20,7 @@ pub(super) struct BuiltPatterns {
 pub(super) struct BuiltPattern {
     pub(super) bytes: Box<[u8]>,
     pub(super) meta: PatternMeta,
-    pub(super) slots: Slots,
+    pub(super) slots: SlotContexts,
 }
 
 impl BuiltPatterns {
@@ -54,7 +54,7 @@ impl BuiltPatterns {
         });
         let foreign_hash = (pattern.hash != PatternHash::of(&pattern.bytes)).then_some(pattern.hash);
         let meta = PatternMeta { tokens: count, first_ns: time, last_ns: time, foreign_hash };
-        self.patterns.push(BuiltPattern { bytes: pattern.bytes.clone(), meta, slots: Slots::of(&pattern.bytes) });
+        self.patterns.push(BuiltPattern { bytes: pattern.bytes.clone(), meta, slots: SlotContexts::of(&pattern.bytes) });
         next
     }
 

@@ -8,7 +8,7 @@ mod page;
 mod reader;
 mod writer;
 
-pub(crate) use reader::{Dictionary, Entries};
+pub(crate) use reader::{Dictionary, DictionaryIter};
 pub(crate) use writer::DictionaryWriter;
 
 /// The number of keys per block. The first is stored in full, and a lookup scans half a block on average.

@@ -1,6 +1,6 @@
 //! A decompressed dictionary page: blocks of front-coded keys, and their values.
 
-use super::writer::Bases;
+use super::writer::StreamOffsets;
 use super::{BLOCK_KEYS, KeyEntry, ROWS_MANY, ROWS_MASK, ROWS_ONE, RowsRef, WORDS_MANY, WORDS_MASK, WORDS_ONE, WordsRef};
 use crate::error::SegmentError;
 use crate::wire::Cursor;
@@ -14,7 +14,7 @@ const HEAD_BYTES: usize = 20;
 
 /// Layout: header, block table, then columns for keys, heads (the kinds of a key's postings), single rows (one plane per byte), numbers and slots.
 #[derive(Debug)]
-pub(super) struct Page {
+pub(super) struct DictionaryPage {
     bytes: Box<[u8]>,
     count: usize,
     blocks: Vec<BlockStart>,
@@ -31,10 +31,10 @@ pub(super) struct Page {
 #[derive(Clone, Copy, Debug)]
 struct BlockStart {
     columns: [u32; 4],
-    base: Bases,
+    base: StreamOffsets,
 }
 
-impl Page {
+impl DictionaryPage {
     pub(super) fn parse(bytes: Box<[u8]>) -> Result<Self, SegmentError> {
         let error = SegmentError::corrupt(BLOCK, "page too short");
         if bytes.len() < HEAD_BYTES {
@@ -76,16 +76,16 @@ impl Page {
     }
 
     /// Reads the values of a block in order.
-    pub(super) fn values(&self, block: usize, page_base: Bases) -> Result<Values<'_>, SegmentError> {
+    pub(super) fn values(&self, block: usize, page_base: StreamOffsets) -> Result<KeyEntryReader<'_>, SegmentError> {
         let BlockStart { columns: [_, single_row, numbers, slots], base } = self.blocks[block];
         let place = |page: u64, block: u64| page.checked_add(block).ok_or(SegmentError::corrupt(BLOCK, "integer overflow"));
-        Ok(Values {
+        Ok(KeyEntryReader {
             page: self,
             heads: Cursor::new(BLOCK, &self.bytes[self.heads.start + block * BLOCK_KEYS..self.heads.end]),
             single_row: single_row as usize,
             numbers: self.column(&self.numbers, numbers)?,
             slots: self.column(&self.slots, slots)?,
-            base: Bases {
+            base: StreamOffsets {
                 words: place(page_base.words, base.words)?,
                 rows: place(page_base.rows, base.rows)?,
                 slots: place(page_base.slots, base.slots)?,
@@ -173,7 +173,7 @@ fn blocks(bytes: &[u8], count: usize) -> Result<Vec<BlockStart>, SegmentError> {
         for column in &mut columns {
             *column = column.checked_add(cursor.u32()?).ok_or(SegmentError::corrupt(BLOCK, "integer overflow"))?;
         }
-        let base = Bases { words: cursor.varint()?, rows: cursor.varint()?, slots: cursor.varint()? };
+        let base = StreamOffsets { words: cursor.varint()?, rows: cursor.varint()?, slots: cursor.varint()? };
         blocks.push(BlockStart { columns, base });
     }
     cursor.finish()?;
@@ -181,17 +181,17 @@ fn blocks(bytes: &[u8], count: usize) -> Result<Vec<BlockStart>, SegmentError> {
 }
 
 /// A sequential reader for values.
-pub(super) struct Values<'a> {
-    page: &'a Page,
+pub(super) struct KeyEntryReader<'a> {
+    page: &'a DictionaryPage,
     heads: Cursor<'a>,
     /// The index of the next single row.
     single_row: usize,
     numbers: Cursor<'a>,
     slots: Cursor<'a>,
-    base: Bases,
+    base: StreamOffsets,
 }
 
-impl Values<'_> {
+impl KeyEntryReader<'_> {
     pub(super) fn next(&mut self) -> Result<KeyEntry, SegmentError> {
         let head = self.heads.u8()?;
         let mut entry = KeyEntry::default();

@@ -1,8 +1,8 @@
 //! Key lookup and ordered iteration.
 
 use super::KeyEntry;
-use super::page::{BLOCK, Page, Values, shared_and_rest};
-use super::writer::Bases;
+use super::page::{BLOCK, DictionaryPage, KeyEntryReader, shared_and_rest};
+use super::writer::StreamOffsets;
 use crate::error::SegmentError;
 use crate::wire::{Cursor, decompress};
 use bytes::Bytes;
@@ -17,10 +17,10 @@ pub(crate) struct Dictionary {
 #[derive(Debug)]
 struct PageSlot {
     first_key: Box<[u8]>,
-    base: Bases,
+    base: StreamOffsets,
     raw_bytes: u64,
     packed: Bytes,
-    page: OnceLock<Page>,
+    page: OnceLock<DictionaryPage>,
 }
 
 impl Dictionary {
@@ -34,7 +34,7 @@ impl Dictionary {
             if pages.last().is_some_and(|last: &PageSlot| last.first_key >= first_key) {
                 return Err(cursor.corrupt("pages are not in ascending order"));
             }
-            let base = Bases { words: cursor.varint()?, rows: cursor.varint()?, slots: cursor.varint()? };
+            let base = StreamOffsets { words: cursor.varint()?, rows: cursor.varint()?, slots: cursor.varint()? };
             let raw_bytes = cursor.varint()?;
             lengths.push(cursor.bounded(bytes.len() as u64, "page larger than its block")? as usize);
             pages.push(PageSlot { first_key, base, raw_bytes, packed: Bytes::new(), page: OnceLock::new() });
@@ -67,9 +67,9 @@ impl Dictionary {
     }
 
     /// Returns an iterator that starts at the first key that is at least `key`.
-    pub(crate) fn from(&self, key: &[u8]) -> Result<Entries<'_>, SegmentError> {
+    pub(crate) fn from(&self, key: &[u8]) -> Result<DictionaryIter<'_>, SegmentError> {
         let page = self.pages.partition_point(|page| &*page.first_key <= key).saturating_sub(1);
-        let mut entries = Entries { dictionary: self, page, block: 0, left: 0, keys: None, key: Vec::new() };
+        let mut entries = DictionaryIter { dictionary: self, page, block: 0, left: 0, keys: None, key: Vec::new() };
         let Some(slot) = self.pages.get(page) else { return Ok(entries) };
         let opened = slot.page()?;
         entries.block = opened.block_of(key)?;
@@ -86,32 +86,32 @@ impl Dictionary {
     }
 
     pub(crate) fn heap_bytes(&self) -> usize {
-        self.pages.iter().map(|slot| slot.first_key.len() + slot.page.get().map_or(0, Page::heap_bytes)).sum()
+        self.pages.iter().map(|slot| slot.first_key.len() + slot.page.get().map_or(0, DictionaryPage::heap_bytes)).sum()
     }
 }
 
 impl PageSlot {
-    fn page(&self) -> Result<&Page, SegmentError> {
+    fn page(&self) -> Result<&DictionaryPage, SegmentError> {
         if let Some(page) = self.page.get() {
             return Ok(page);
         }
-        let page = Page::parse(decompress(BLOCK, &self.packed, self.raw_bytes)?)?;
+        let page = DictionaryPage::parse(decompress(BLOCK, &self.packed, self.raw_bytes)?)?;
         Ok(self.page.get_or_init(|| page))
     }
 }
 
 /// An ordered iterator over keys and their entries.
-pub(crate) struct Entries<'a> {
+pub(crate) struct DictionaryIter<'a> {
     dictionary: &'a Dictionary,
     /// The page and the block that are read next once `left` is 0.
     page: usize,
     block: usize,
     left: usize,
-    keys: Option<(Cursor<'a>, Values<'a>)>,
+    keys: Option<(Cursor<'a>, KeyEntryReader<'a>)>,
     key: Vec<u8>,
 }
 
-impl Entries<'_> {
+impl DictionaryIter<'_> {
     /// Returns the next key. This is not an `Iterator` because the key is borrowed from `self`.
     pub(crate) fn next(&mut self) -> Result<Option<(&[u8], KeyEntry)>, SegmentError> {
         if self.left == 0 && !self.begin_block()? {

@@ -20,19 +20,19 @@ pub(crate) struct DictionaryWriter {
     count: u32,
     first_key: Vec<u8>,
     last_key: Vec<u8>,
-    base: Bases,
-    page_base: Bases,
+    base: StreamOffsets,
+    page_base: StreamOffsets,
 }
 
 /// An offset in each stream.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(super) struct Bases {
+pub(super) struct StreamOffsets {
     pub(super) words: u64,
     pub(super) rows: u64,
     pub(super) slots: u64,
 }
 
-impl Bases {
+impl StreamOffsets {
     const fn as_array(self) -> [u64; 3] {
         [self.words, self.rows, self.slots]
     }

@@ -13,7 +13,7 @@ pub(crate) const BURNED: u16 = u16::MAX;
 
 /// The forward column of every chunk, decompressed on first use.
 #[derive(Debug)]
-pub(crate) struct Forward {
+pub(crate) struct ForwardColumn {
     pages: Option<Pages>,
     /// The start offset of each chunk in the stream.
     starts: Vec<u64>,
@@ -25,7 +25,7 @@ const fn width(cells: usize) -> usize {
     if cells <= 256 { 1 } else { 2 }
 }
 
-impl Forward {
+impl ForwardColumn {
     /// Creates an in-memory column from the cell number of each offset in each chunk.
     pub(crate) fn from_columns(columns: Vec<Box<[u16]>>) -> Self {
         Self { pages: None, starts: Vec::new(), chunks: columns.into_iter().map(OnceLock::from).collect() }

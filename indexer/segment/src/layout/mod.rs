@@ -10,7 +10,7 @@ mod forward;
 pub(crate) use cells::Cells;
 pub use chunks::ChunkSummary;
 pub(crate) use chunks::ChunkTable;
-pub(crate) use forward::{BURNED, Forward};
+pub(crate) use forward::{BURNED, ForwardColumn};
 
 use crate::error::SegmentError;
 use siltstone_core::bitmap::Block;
@@ -23,7 +23,7 @@ pub(crate) const CHUNKS_MAX: usize = (1 << 21) - 1;
 pub(crate) struct Layout {
     pub(crate) chunks: ChunkTable,
     pub(crate) cells: Cells,
-    pub(crate) forward: Forward,
+    pub(crate) forward: ForwardColumn,
 }
 
 impl Layout {

@@ -4,7 +4,7 @@ use super::chunks::MergedChunks;
 use super::patterns::MergedPatterns;
 use super::postings::MergedRows;
 use crate::build::SegmentWriter;
-use crate::dictionary::{Entries, KeyEntry, RowsRef, WordsRef};
+use crate::dictionary::{DictionaryIter, KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
 use crate::key;
 use crate::reader::SegmentReader;
@@ -12,7 +12,7 @@ use crate::reader::SegmentReader;
 /// The current position in one segment's dictionary.
 struct Head<'a> {
     segment: usize,
-    entries: Entries<'a>,
+    entries: DictionaryIter<'a>,
     key: Vec<u8>,
     entry: KeyEntry,
     is_done: bool,

@@ -4,7 +4,7 @@ use super::chunks::MergedChunks;
 use crate::build::SegmentWriter;
 use crate::dictionary::RowsRef;
 use crate::error::SegmentError;
-use crate::postings::{CellRows, Form, PostingWriter, SlotsView, put_cell_codes, put_code};
+use crate::postings::{CellRows, PostingForm, PostingWriter, SlotsView, put_cell_codes, put_code};
 use crate::reader::SegmentReader;
 use crate::wire::Cursor;
 use siltstone_core::CHUNK_ROWS_MAX;
@@ -17,7 +17,7 @@ pub(super) struct MergedRows {
     /// Rows from flat postings.
     singles: Vec<Single>,
     /// Whole chunks from grouped postings.
-    groups: Vec<Group>,
+    groups: Vec<MergedChunkRows>,
     /// The encoded rows of the groups.
     lowers: Vec<u8>,
     codes: Vec<u8>,
@@ -42,10 +42,10 @@ struct Single {
 
 /// One chunk's rows.
 #[derive(Clone)]
-struct Group {
+struct MergedChunkRows {
     chunk: u32,
     rows: u32,
-    form: Form,
+    form: PostingForm,
     lower: Range<usize>,
     codes: Range<usize>,
 }
@@ -130,10 +130,10 @@ impl MergedRows {
         Ok(())
     }
 
-    fn push_group(&mut self, chunk: u32, rows: u32, form: Form, bytes: &[u8], codes: Range<usize>) {
+    fn push_group(&mut self, chunk: u32, rows: u32, form: PostingForm, bytes: &[u8], codes: Range<usize>) {
         let start = self.lowers.len();
         self.lowers.extend_from_slice(bytes);
-        self.groups.push(Group { chunk, rows, form, lower: start..self.lowers.len(), codes });
+        self.groups.push(MergedChunkRows { chunk, rows, form, lower: start..self.lowers.len(), codes });
     }
 
     /// Writes the key's posting.
@@ -190,10 +190,10 @@ impl MergedRows {
             }
             let codes_start = self.codes.len();
             self.codes.extend_from_slice(&in_cells);
-            self.groups.push(Group {
+            self.groups.push(MergedChunkRows {
                 chunk: first.row >> CHUNK_ROWS_BITS,
                 rows: of_chunk.len() as u32,
-                form: Form::List,
+                form: PostingForm::List,
                 lower: start..self.lowers.len(),
                 codes: codes_start..self.codes.len(),
             });

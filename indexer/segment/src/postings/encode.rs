@@ -1,6 +1,6 @@
 //! Writes postings.
 
-use super::{FLAT_ROWS, Form, GROUPED_ROWS};
+use super::{FLAT_ROWS, PostingForm, GROUPED_ROWS};
 use crate::error::SegmentError;
 use crate::layout::Layout;
 use crate::wire::put_varint;
@@ -55,22 +55,22 @@ impl PostingEncoder {
     }
 
     /// Writes one chunk's rows to `self.best` in the smallest form.
-    fn encode_group(&mut self, chunk: u32, rows: &[u32], layout: &Layout) -> Result<Form, SegmentError> {
+    fn encode_group(&mut self, chunk: u32, rows: &[u32], layout: &Layout) -> Result<PostingForm, SegmentError> {
         self.best.clear();
         if rows.len() == layout.chunks.rows(chunk) as usize {
-            return Ok(Form::Full);
+            return Ok(PostingForm::Full);
         }
         self.offsets.clear();
         self.offsets.extend(rows.iter().map(|row| (row & (CHUNK_ROWS_MAX as u32 - 1)) as u16));
         put_list(&mut self.best, &self.offsets);
-        let mut form = Form::List;
+        let mut form = PostingForm::List;
         // With so few rows, no form beats a list by more than a byte or two.
         if rows.len() < 4 {
             return Ok(form);
         }
         self.lower.clear();
         put_runs(&mut self.lower, &self.offsets);
-        form = self.keep_smaller(form, Form::Runs);
+        form = self.keep_smaller(form, PostingForm::Runs);
         let bits_bytes = usize::from(self.offsets[self.offsets.len() - 1]) / 8 + 1;
         if bits_bytes < self.best.len() {
             self.lower.clear();
@@ -78,16 +78,16 @@ impl PostingEncoder {
             for offset in &self.offsets {
                 self.lower[usize::from(*offset) / 8] |= 1 << (offset % 8);
             }
-            form = self.keep_smaller(form, Form::Bits);
+            form = self.keep_smaller(form, PostingForm::Bits);
         }
         if layout.cells.patterns(chunk).len().div_ceil(8) < self.best.len() {
             self.put_cells(chunk, layout)?;
-            form = self.keep_smaller(form, Form::Cells);
+            form = self.keep_smaller(form, PostingForm::Cells);
         }
         Ok(form)
     }
 
-    fn keep_smaller(&mut self, best: Form, other: Form) -> Form {
+    fn keep_smaller(&mut self, best: PostingForm, other: PostingForm) -> PostingForm {
         if self.lower.len() < self.best.len() {
             std::mem::swap(&mut self.best, &mut self.lower);
             return other;
@@ -159,7 +159,7 @@ impl PostingWriter {
     /// Writes a grouped posting from ascending (chunk, rows, form, bytes) tuples.
     pub(crate) fn grouped<'a, I>(&mut self, groups: I)
     where
-        I: Iterator<Item = (u32, u32, Form, &'a [u8])> + Clone,
+        I: Iterator<Item = (u32, u32, PostingForm, &'a [u8])> + Clone,
     {
         self.bytes.clear();
         self.lowers.clear();
@@ -198,10 +198,10 @@ fn encode_flat(rows: &[u32], out: &mut Vec<u8>) {
 }
 
 /// Writes a directory entry: the gap since the previous chunk; the row count − 1 and form; and the size, unless the form has no data.
-fn put_group(out: &mut Vec<u8>, distance: u32, rows: u32, form: Form, bytes: usize) {
+fn put_group(out: &mut Vec<u8>, distance: u32, rows: u32, form: PostingForm, bytes: usize) {
     put_varint(out, u64::from(distance));
     put_varint(out, u64::from(rows - 1) << 3 | form as u64);
-    if form != Form::Full {
+    if form != PostingForm::Full {
         put_varint(out, bytes as u64);
     }
 }

@@ -26,7 +26,7 @@ const GROUPED_ROWS: usize = 256;
 /// The encoding of one chunk's rows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
-pub(crate) enum Form {
+pub(crate) enum PostingForm {
     /// Every row of the chunk. No bytes.
     Full = 0,
     /// Deltas between offsets.
@@ -39,7 +39,7 @@ pub(crate) enum Form {
     Cells = 4,
 }
 
-impl Form {
+impl PostingForm {
     const fn from_u8(value: u8) -> Option<Self> {
         Some(match value {
             0 => Self::Full,

@@ -1,6 +1,6 @@
 use super::slots::CellSlots;
 use super::*;
-use crate::layout::{BURNED, Cells, ChunkSummary, ChunkTable, Forward, Layout};
+use crate::layout::{BURNED, Cells, ChunkSummary, ChunkTable, ForwardColumn, Layout};
 use crate::wire::Cursor;
 use proptest::prelude::*;
 use siltstone_core::ChunkId;
@@ -20,7 +20,7 @@ fn layout(chunks: &[Vec<Option<u16>>]) -> Layout {
         cells.push_chunk(numbers.iter().map(|cell| (u32::from(*cell), chunk.iter().filter(|other| **other == Some(*cell)).count() as u16)));
         columns.push(chunk.iter().map(place).collect());
     }
-    Layout { chunks: table, cells, forward: Forward::from_columns(columns) }
+    Layout { chunks: table, cells, forward: ForwardColumn::from_columns(columns) }
 }
 
 /// A chunk whose last offset has a row.
@@ -139,11 +139,11 @@ fn each_form_is_chosen_where_it_is_smallest() {
         (0..).zip(&cells).filter(|(offset, cell)| cell.is_some_and(|cell| keep(*offset, cell))).map(|(offset, _)| offset).collect()
     };
     for (rows, form) in [
-        (rows_where(&|_, _| true), Form::Full),
-        (rows_where(&|offset, _| offset % 8 == 0), Form::List),
-        (rows_where(&|offset, _| (200..900).contains(&offset)), Form::Runs),
-        (rows_where(&|offset, _| offset.wrapping_mul(40_503) >> 3 & 1 == 0), Form::Bits),
-        (rows_where(&|_, cell| cell == 2 || cell == 5), Form::Cells),
+        (rows_where(&|_, _| true), PostingForm::Full),
+        (rows_where(&|offset, _| offset % 8 == 0), PostingForm::List),
+        (rows_where(&|offset, _| (200..900).contains(&offset)), PostingForm::Runs),
+        (rows_where(&|offset, _| offset.wrapping_mul(40_503) >> 3 & 1 == 0), PostingForm::Bits),
+        (rows_where(&|_, cell| cell == 2 || cell == 5), PostingForm::Cells),
     ] {
         let mut bytes = Vec::new();
         PostingEncoder::default().encode(&rows, &layout, &mut bytes).expect("rows that exist");

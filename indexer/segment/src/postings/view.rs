@@ -1,6 +1,6 @@
 //! Reads postings.
 
-use super::Form;
+use super::PostingForm;
 use crate::error::SegmentError;
 use crate::layout::Layout;
 use crate::wire::Cursor;
@@ -24,7 +24,7 @@ pub(crate) struct PostingView<'a> {
 pub(crate) struct GroupRef<'a> {
     pub(crate) chunk: u32,
     pub(crate) rows: u32,
-    pub(crate) form: Form,
+    pub(crate) form: PostingForm,
     pub(crate) bytes: &'a [u8],
 }
 
@@ -69,12 +69,12 @@ impl<'a> PostingView<'a> {
         for _ in 0..count {
             let chunk = next + cursor.bounded(u64::from(u32::MAX), "chunk out of range")?;
             let head = cursor.varint()?;
-            let form = Form::from_u8((head & 7) as u8).ok_or(corrupt("unknown form"))?;
+            let form = PostingForm::from_u8((head & 7) as u8).ok_or(corrupt("unknown form"))?;
             let rows = (head >> 3).saturating_add(1);
             if chunk > u64::from(u32::MAX) >> CHUNK_ROWS_BITS || rows > CHUNK_ROWS_MAX as u64 {
                 return Err(corrupt("chunk has too many rows"));
             }
-            let bytes = if form == Form::Full { 0 } else { cursor.count()? };
+            let bytes = if form == PostingForm::Full { 0 } else { cursor.count()? };
             groups.push((GroupRef { chunk: chunk as u32, rows: rows as u32, form, bytes: &[] }, bytes));
             next = chunk + 1;
         }
@@ -99,7 +99,7 @@ impl<'a> PostingView<'a> {
         }
         for group in self.groups()?.iter().filter(|group| is_wanted(group.chunk)) {
             match group.form {
-                Form::List | Form::Runs => {
+                PostingForm::List | PostingForm::Runs => {
                     group.for_each_run(layout, |run| set.push_run(group.chunk, run).map_err(|_| corrupt("rows are not in ascending order")))?
                 }
                 _ => set.push_block(group.chunk, &group.block(layout)?).map_err(|_| corrupt("chunks are not in ascending order"))?,
@@ -120,7 +120,7 @@ impl GroupRef<'_> {
         let mut next = 0_u64;
         while !cursor.is_empty() {
             let start = next + cursor.bounded(span, "row outside its chunk")?;
-            let last = if self.form == Form::Runs { start + cursor.bounded(span, "run exceeds its chunk")? } else { start };
+            let last = if self.form == PostingForm::Runs { start + cursor.bounded(span, "run exceeds its chunk")? } else { start };
             if last >= span {
                 return Err(corrupt("row outside its chunk"));
             }
@@ -136,7 +136,7 @@ impl GroupRef<'_> {
         F: FnMut(u16),
     {
         match self.form {
-            Form::List | Form::Runs => self.for_each_run(layout, |run| {
+            PostingForm::List | PostingForm::Runs => self.for_each_run(layout, |run| {
                 (run.start..=run.last).for_each(&mut each);
                 Ok(())
             }),
@@ -149,26 +149,26 @@ impl GroupRef<'_> {
 
     /// Sets `mark` in `cells` for each cell that is included entirely, and returns the remaining rows.
     pub(crate) fn split_cells<T: Copy>(&self, cells: &mut [T], mark: T) -> Result<Self, SegmentError> {
-        if self.form != Form::Cells {
+        if self.form != PostingForm::Cells {
             return Ok(*self);
         }
         let (bits, rest) = self.bytes.split_at_checked(cells.len().div_ceil(8)).ok_or(corrupt("unexpected end of data"))?;
         for (cells, byte) in cells.chunks_mut(8).zip(bits).filter(|(_, byte)| **byte != 0) {
             cells.iter_mut().zip(0..).for_each(|(cell, bit)| *cell = std::hint::select_unpredictable(byte >> bit & 1 == 1, mark, *cell));
         }
-        Ok(Self { form: Form::List, bytes: rest, ..*self })
+        Ok(Self { form: PostingForm::List, bytes: rest, ..*self })
     }
 
     /// Returns the rows as a bitmap.
     pub(crate) fn block(&self, layout: &Layout) -> Result<Block, SegmentError> {
         let mut block = Block::EMPTY;
         match self.form {
-            Form::Full => block = layout.chunks.block(self.chunk),
-            Form::List | Form::Runs => self.for_each_run(layout, |run| {
+            PostingForm::Full => block = layout.chunks.block(self.chunk),
+            PostingForm::List | PostingForm::Runs => self.for_each_run(layout, |run| {
                 block.insert_run(run);
                 Ok(())
             })?,
-            Form::Bits => {
+            PostingForm::Bits => {
                 if self.bytes.len() * 8 > CHUNK_ROWS_MAX || self.bytes.len() > layout.chunks.span(self.chunk).div_ceil(8) {
                     return Err(corrupt("bitmap exceeds its chunk"));
                 }
@@ -178,7 +178,7 @@ impl GroupRef<'_> {
                     *word = u64::from_le_bytes(little);
                 }
             }
-            Form::Cells => {
+            PostingForm::Cells => {
                 let mut is_chosen = vec![false; layout.cells.patterns(self.chunk).len()];
                 let rest = self.split_cells(&mut is_chosen, true)?;
                 block = layout.rows_of_cells(self.chunk, &is_chosen)?;

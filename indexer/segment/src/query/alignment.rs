@@ -21,7 +21,7 @@ pub(super) struct Alignments<'a> {
     cut: Vec<u32>,
     /// For each pattern, its index in `places` plus one; 0 if not yet encountered.
     numbers: Vec<u32>,
-    places: Vec<Places>,
+    places: Vec<PatternAlignments>,
     scratch: String,
 }
 
@@ -34,7 +34,7 @@ enum Wanted {
 
 /// The alignments of one pattern, in position order. Each lists the required slot for every slot token of the phrase.
 #[derive(Default)]
-pub(super) struct Places {
+pub(super) struct PatternAlignments {
     slot_tokens: usize,
     slots: Vec<u32>,
 }
@@ -63,13 +63,13 @@ impl<'a> Alignments<'a> {
     }
 
     /// Returns the pattern's alignments for this pass.
-    pub(super) fn of(&mut self, pattern: u32, reader: &SegmentReader) -> Result<&Places, SegmentError> {
+    pub(super) fn of(&mut self, pattern: u32, reader: &SegmentReader) -> Result<&PatternAlignments, SegmentError> {
         if self.numbers.is_empty() {
             self.numbers.resize(reader.patterns.len(), 0);
-            self.places.push(Places::default());
+            self.places.push(PatternAlignments::default());
         }
         if self.numbers[pattern as usize] == 0 {
-            let places = if self.patterns.contains(pattern) { self.find(pattern, reader)? } else { Places::default() };
+            let places = if self.patterns.contains(pattern) { self.find(pattern, reader)? } else { PatternAlignments::default() };
             // Most patterns have none and share one empty entry.
             let number = if places.is_empty() { 1 } else { self.places.len() as u32 + 1 };
             if !places.is_empty() {
@@ -95,7 +95,7 @@ impl<'a> Alignments<'a> {
         self.patterns.is_empty()
     }
 
-    fn find(&mut self, pattern: u32, reader: &SegmentReader) -> Result<Places, SegmentError> {
+    fn find(&mut self, pattern: u32, reader: &SegmentReader) -> Result<PatternAlignments, SegmentError> {
         let tokens = reader.pattern_tokens.of(pattern, &reader.patterns)?;
         let fits = |(token, wanted): (&Token, &Wanted)| match wanted {
             Wanted::Slot => token.slot().is_some(),
@@ -119,7 +119,7 @@ impl<'a> Alignments<'a> {
         }
         let slots = starts.iter().flat_map(|start| tokens[*start..start + self.hashes.len()].iter().filter_map(Token::slot)).collect();
         let slot_tokens = self.hashes.iter().filter(|wanted| matches!(wanted, Wanted::Slot)).count();
-        Ok(Places { slot_tokens, slots })
+        Ok(PatternAlignments { slot_tokens, slots })
     }
 
     fn has_place(&mut self, pattern: u32, reader: &SegmentReader) -> Result<bool, SegmentError> {
@@ -160,7 +160,7 @@ impl<'a> Alignments<'a> {
     }
 }
 
-impl Places {
+impl PatternAlignments {
     pub(super) fn is_empty(&self) -> bool {
         self.slots.is_empty()
     }

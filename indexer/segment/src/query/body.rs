@@ -6,17 +6,17 @@
 //! Not handled here: attributes (`field`), and words within a value.
 
 use super::plan::{Node, NodeKind};
-use super::{Evaluator, Found, PatternSet, Within, equal_int};
+use super::{Evaluator, MatchSet, PatternSet, RowRestriction, equal_int};
 use crate::body_field::{BodyField, BodyFieldBuilder};
 use crate::dictionary::KeyEntry;
 use crate::error::SegmentError;
-use crate::field_column::{ChunkField, FieldColumn, Places};
+use crate::field_column::{ChunkField, FieldColumn, FieldLocations};
 use crate::layout::BURNED;
 use crate::postings::{TokenChunk, TokenRows};
 use crate::predicate::is_matching;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::{Block, RowSet, RowSetBuilder};
-use siltstone_line::{FieldName, FieldTemplate, Form};
+use siltstone_line::{FieldName, FieldTemplate, ValueSyntax};
 use siltstone_query::{Expr, Field, Literal, Predicate};
 use std::sync::Arc;
 
@@ -170,15 +170,15 @@ impl<'e> Evaluator<'_> {
         }
         if let (None, Some(token)) = (&found, tokens.first()) {
             let entry = self.reader.token(&token.to_ascii_lowercase())?;
-            let rows = self.row_set(&entry.rows, Within::All)?;
-            found = Some(PatternSet::from_sorted(super::found::patterns_of(&rows, self.reader)?, universe));
+            let rows = self.row_set(&entry.rows, RowRestriction::All)?;
+            found = Some(PatternSet::from_sorted(super::match_set::patterns_of(&rows, self.reader)?, universe));
         }
         let named = found.unwrap_or_else(|| PatternSet::full(universe));
         name.words_of_unnamed().iter().try_fold(named, |found, word| Ok(found.or(&with_word(word)?)))
     }
 
     /// Returns the matching rows. Rows outside `limits` may be omitted.
-    pub(super) fn eval_body(&self, wanted: &BodyMatch<'_>, limits: Within<'_>) -> Result<Found, SegmentError> {
+    pub(super) fn eval_body(&self, wanted: &BodyMatch<'_>, limits: RowRestriction<'_>) -> Result<MatchSet, SegmentError> {
         let mut rows = Vec::new();
         for text in &wanted.texts {
             rows.push(self.rows_with_text(wanted, text, limits)?);
@@ -186,10 +186,10 @@ impl<'e> Evaluator<'_> {
         if !wanted.by_value.is_empty() {
             rows.push(self.rows_by_value(wanted, limits)?);
         }
-        Ok(Found { patterns: wanted.whole.clone(), rows: RowSet::or_all(&rows.iter().collect::<Vec<_>>()) })
+        Ok(MatchSet { patterns: wanted.whole.clone(), rows: RowSet::or_all(&rows.iter().collect::<Vec<_>>()) })
     }
 
-    fn rows_by_value(&self, wanted: &BodyMatch<'_>, limits: Within<'_>) -> Result<RowSet, SegmentError> {
+    fn rows_by_value(&self, wanted: &BodyMatch<'_>, limits: RowRestriction<'_>) -> Result<RowSet, SegmentError> {
         let mut out = RowSetBuilder::new();
         for chunk in 0..self.reader.chunks().len() as u32 {
             let has_some = |chunk| self.reader.layout.cells.patterns(chunk).iter().any(|pattern| wanted.by_value.contains(*pattern));
@@ -225,7 +225,7 @@ impl<'e> Evaluator<'_> {
                 places.push((row, template));
             }
         }
-        self.fetch_column(ordinal, &ChunkField { name: &field.key, places: Places::Field(places) })
+        self.fetch_column(ordinal, &ChunkField { name: &field.key, places: FieldLocations::Field(places) })
     }
 
     pub(super) fn fetch_column(&self, ordinal: u32, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, SegmentError> {
@@ -236,7 +236,7 @@ impl<'e> Evaluator<'_> {
     }
 
     /// Returns the rows that have a text's tokens in the slots where their pattern has the field.
-    fn rows_with_text(&self, wanted: &BodyMatch<'_>, text: &TextInSlots, limits: Within<'_>) -> Result<RowSet, SegmentError> {
+    fn rows_with_text(&self, wanted: &BodyMatch<'_>, text: &TextInSlots, limits: RowRestriction<'_>) -> Result<RowSet, SegmentError> {
         let reader = self.reader;
         let mut order = Vec::new();
         for (place, (_, entry)) in text.tokens.iter().enumerate() {
@@ -331,9 +331,9 @@ fn decide(template: &FieldTemplate, predicate: &Predicate) -> Decision {
 }
 
 /// Returns every spelling of a value that equals the literal, or `None` if there are too many to enumerate.
-fn texts_of(literal: &Literal, form: Form, shape: &[u8]) -> Option<Vec<String>> {
+fn texts_of(literal: &Literal, form: ValueSyntax, shape: &[u8]) -> Option<Vec<String>> {
     let mut texts = vec![literal.text.clone()];
-    if let (Form::JsonBare, Some(number)) = (form, literal.number) {
+    if let (ValueSyntax::JsonBare, Some(number)) = (form, literal.number) {
         // `1.5` also equals `1.50`; only a single run of digits has a unique spelling.
         if shape != b"0" {
             return None;

@@ -2,16 +2,16 @@
 
 use super::Evaluator;
 use crate::error::SegmentError;
-use crate::rank::Top;
-use crate::source::{Position, TimeBuckets, TimeOrder};
+use crate::rank::TopKHeap;
+use crate::source::{RowPosition, TimeBuckets, TimeOrder};
 use siltstone_core::RowAddress;
 use siltstone_query::Expr;
 
 impl Evaluator<'_> {
-    pub(crate) fn by_time(&self, expr: &Expr, order: TimeOrder, limit: usize, after: Option<Position>) -> Result<Vec<Position>, SegmentError> {
+    pub(crate) fn by_time(&self, expr: &Expr, order: TimeOrder, limit: usize, after: Option<RowPosition>) -> Result<Vec<RowPosition>, SegmentError> {
         let found = self.found(expr)?;
         let after = after.map(|after| order.turn(after));
-        let mut top = Top::new(limit);
+        let mut top = TopKHeap::new(limit);
         let mut is_chosen = Vec::new();
         if found.is_empty() || limit == 0 {
             return Ok(Vec::new());
@@ -19,7 +19,7 @@ impl Evaluator<'_> {
         for ordinal in self.reader.chunks_by_time(order).iter().copied() {
             let chunk = self.reader.chunks()[ordinal as usize];
             let (last, first) = order.turn_bounds((chunk.first_ns, chunk.last_ns));
-            if top.least().is_some_and(|least: &Position| first < least.timestamp_ns) {
+            if top.least().is_some_and(|least: &RowPosition| first < least.timestamp_ns) {
                 // All remaining chunks start at or after this point in the requested order.
                 break;
             }
@@ -35,7 +35,7 @@ impl Evaluator<'_> {
             }
             for offset in offsets {
                 let timestamp_ns = self.time_of(ordinal, offset, &times)?;
-                let position = order.turn(Position { timestamp_ns, address: RowAddress::new(chunk.id, usize::from(offset)) });
+                let position = order.turn(RowPosition { timestamp_ns, address: RowAddress::new(chunk.id, usize::from(offset)) });
                 if after.is_none_or(|after| position < after) {
                     top.push(position);
                 }

@@ -1,18 +1,18 @@
 //! Per-chunk access to matches, for queries that stop early or are ordered by time.
 
-use super::found::{Share, choose};
-use super::{Evaluator, Found};
+use super::match_set::{CellCoverage, choose};
+use super::{Evaluator, MatchSet};
 use crate::error::SegmentError;
 use siltstone_core::bitmap::Block;
 
 impl Evaluator<'_> {
     /// Returns the matching rows of a chunk, or `None` if there are none.
-    pub(crate) fn block_of(&self, found: &Found, chunk: u32, is_chosen: &mut Vec<bool>) -> Result<Option<Block>, SegmentError> {
+    pub(crate) fn block_of(&self, found: &MatchSet, chunk: u32, is_chosen: &mut Vec<bool>) -> Result<Option<Block>, SegmentError> {
         let offsets = found.rows.offsets(chunk);
         let mut block = match choose(chunk, &found.patterns, self.reader, is_chosen) {
-            Share::None => return Ok(offsets.map(|offsets| offsets.to_block())),
-            Share::All => return Ok(Some(self.reader.layout.chunks.block(chunk))),
-            Share::Some => self.reader.layout.rows_of_cells(chunk, is_chosen)?,
+            CellCoverage::None => return Ok(offsets.map(|offsets| offsets.to_block())),
+            CellCoverage::All => return Ok(Some(self.reader.layout.chunks.block(chunk))),
+            CellCoverage::Some => self.reader.layout.rows_of_cells(chunk, is_chosen)?,
         };
         if let Some(offsets) = offsets {
             offsets.or_into(&mut block);
@@ -21,11 +21,11 @@ impl Evaluator<'_> {
     }
 
     /// Returns the number of matching rows in a chunk.
-    pub(crate) fn count_in_chunk(&self, found: &Found, chunk: u32, is_chosen: &mut Vec<bool>) -> Result<u64, SegmentError> {
+    pub(crate) fn count_in_chunk(&self, found: &MatchSet, chunk: u32, is_chosen: &mut Vec<bool>) -> Result<u64, SegmentError> {
         if found.rows.offsets(chunk).is_some() {
             return Ok(self.block_of(found, chunk, is_chosen)?.map_or(0, |block| u64::from(block.count())));
         }
-        if choose(chunk, &found.patterns, self.reader, is_chosen) == Share::None {
+        if choose(chunk, &found.patterns, self.reader, is_chosen) == CellCoverage::None {
             return Ok(0);
         }
         let counts = self.reader.layout.cells.counts(chunk).iter();

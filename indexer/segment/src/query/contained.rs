@@ -4,62 +4,62 @@
 //! produce candidates, which are verified against their bodies. Rows whose variables differ from their tokens, as after escapes and color codes,
 //! are always verified.
 
-use super::{Evaluator, Found, PatternSet, Within, field, found};
+use super::{Evaluator, MatchSet, PatternSet, RowRestriction, field, match_set};
 use crate::dictionary::{KeyEntry, RowsRef};
 use crate::error::SegmentError;
 use crate::key;
-use crate::needle::{Finder, Part, Parts, has_special};
-use crate::texts::FoundText;
+use crate::needle::{NeedleFinder, NeedlePart, NeedleParts, has_special};
+use crate::needle_cache::NeedleMatches;
 use memchr::memmem;
 use siltstone_core::address::CHUNK_ROWS_BITS;
-use siltstone_core::analyze::Slots;
+use siltstone_core::analyze::SlotContexts;
 use siltstone_core::bitmap::RowSet;
 use siltstone_query::Needle;
 use std::sync::Arc;
 
 /// The number of keys whose rows are unioned in one batch.
-const UNITED_AT_ONCE: usize = 1 << 13;
+const UNION_BATCH_KEYS: usize = 1 << 13;
 
 impl Evaluator<'_> {
     /// Returns the rows whose bodies contain the needle.
-    pub(super) fn containing(&self, needle: &Needle) -> Result<Arc<FoundText>, SegmentError> {
+    pub(super) fn containing(&self, needle: &Needle) -> Result<Arc<NeedleMatches>, SegmentError> {
         if let Some(known) = self.reader.texts.get(needle) {
             return Ok(known);
         }
         let found = self.find_text(needle)?;
-        let text = Arc::new(FoundText { needle: needle.clone(), rows: found.count(self.reader)?, found });
+        let text = Arc::new(NeedleMatches { needle: needle.clone(), rows: found.count(self.reader)?, found });
         self.reader.texts.keep(&text);
         Ok(text)
     }
 
-    fn find_text(&self, needle: &Needle) -> Result<Found, SegmentError> {
-        let (mut finder, is_readable) = (Finder::new(needle), !has_special(needle));
+    fn find_text(&self, needle: &Needle) -> Result<MatchSet, SegmentError> {
+        let (mut finder, is_readable) = (NeedleFinder::new(needle), !has_special(needle));
         let universe = self.reader.patterns.len();
         let (mut whole, mut unsure) = (Vec::new(), Vec::new());
         for pattern in 0..universe as u32 {
             let bytes = self.reader.patterns.bytes(pattern)?;
             if is_readable && finder.is_in(bytes) {
                 whole.push(pattern);
-            } else if !is_readable || !Slots::of(bytes).are_plain() {
+            } else if !is_readable || !SlotContexts::of(bytes).are_plain() {
                 unsure.push(pattern);
             }
         }
         let whole = PatternSet::from_sorted(whole, universe);
-        let unsure = found::rows_of(&PatternSet::from_sorted(unsure, universe), self.reader)?.or(&self.reader.irregular_set);
-        let by_tokens = if is_readable { self.rows_by_tokens(&Parts::of(needle))? } else { RowSet::new() };
+        let unsure = match_set::rows_of(&PatternSet::from_sorted(unsure, universe), self.reader)?.or(&self.reader.irregular_set);
+        let by_tokens = if is_readable { self.rows_by_tokens(&NeedleParts::of(needle))? } else { RowSet::new() };
         let (sure, open) = if is_token_part(needle) { (by_tokens.and_not(&unsure), unsure) } else { (RowSet::new(), by_tokens.or(&unsure)) };
-        let open = found::filter(&open, &whole, false, self.reader)?;
-        Ok(Found { patterns: whole, rows: sure.or(&self.with_text(&open, &mut finder)?) })
+        let open = match_set::filter(&open, &whole, false, self.reader)?;
+        Ok(MatchSet { patterns: whole, rows: sure.or(&self.with_text(&open, &mut finder)?) })
     }
 
     /// Returns the rows whose variable tokens may contain the needle.
-    fn rows_by_tokens(&self, parts: &Parts) -> Result<RowSet, SegmentError> {
+    fn rows_by_tokens(&self, parts: &NeedleParts) -> Result<RowSet, SegmentError> {
         let parts = match parts {
-            Parts::Any(parts) => parts.as_slice(),
-            Parts::All(parts) => {
+            NeedleParts::Any(parts) => parts.as_slice(),
+            NeedleParts::All(parts) => {
                 let mut common: Option<RowSet> = None;
                 for part in parts.iter().filter(|part| part.is_whole()) {
-                    let rows = self.row_set(&self.reader.token(&part.text)?.rows, Within::All)?;
+                    let rows = self.row_set(&self.reader.token(&part.text)?.rows, RowRestriction::All)?;
                     common = Some(common.map_or_else(|| rows.clone(), |common| common.and(&rows)));
                 }
                 if let Some(common) = common {
@@ -79,7 +79,7 @@ impl Evaluator<'_> {
         self.rows_of_matching_tokens(parts)
     }
 
-    fn rows_of_matching_tokens(&self, parts: &[Part]) -> Result<RowSet, SegmentError> {
+    fn rows_of_matching_tokens(&self, parts: &[NeedlePart]) -> Result<RowSet, SegmentError> {
         let finders: Vec<_> = parts.iter().map(|part| (part, memmem::Finder::new(&part.text))).collect();
         let (mut rows, mut matching): (RowSet, Vec<KeyEntry>) = (RowSet::new(), Vec::new());
         let mut entries = self.reader.dictionary.from(&[key::TEXT])?;
@@ -87,7 +87,7 @@ impl Evaluator<'_> {
             let Some(token) = key.strip_prefix(&[key::TEXT]) else { break };
             if entry.rows != RowsRef::None && finders.iter().any(|(part, finder)| part.is_in(token, finder)) {
                 matching.push(entry);
-                if matching.len() == UNITED_AT_ONCE {
+                if matching.len() == UNION_BATCH_KEYS {
                     rows = rows.or(&self.unite_many(&matching)?);
                     matching.clear();
                 }
@@ -97,7 +97,7 @@ impl Evaluator<'_> {
     }
 
     /// Filters `rows` to those whose bodies contain the needle.
-    fn with_text(&self, rows: &RowSet, finder: &mut Finder) -> Result<RowSet, SegmentError> {
+    fn with_text(&self, rows: &RowSet, finder: &mut NeedleFinder) -> Result<RowSet, SegmentError> {
         let (mut found, mut body) = (Vec::new(), Vec::new());
         for (ordinal, offsets) in rows.chunks() {
             let chunk = self.rows_of_chunk(ordinal)?;

@@ -1,8 +1,8 @@
 //! Evaluates a plan.
 
-use super::found::{LOOKUP_ROWS_MAX, Share};
+use super::match_set::{LOOKUP_ROWS_MAX, CellCoverage};
 use super::plan::{Node, NodeKind};
-use super::{Evaluator, Found, PatternSet, Within};
+use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
 use crate::layout::BURNED;
@@ -20,8 +20,8 @@ impl Evaluator<'_> {
     }
 
     /// Returns the matches as whole patterns and individual rows.
-    pub(crate) fn found(&self, expr: &Expr) -> Result<Found, SegmentError> {
-        self.eval(&self.plan(expr)?, Within::All)
+    pub(crate) fn found(&self, expr: &Expr) -> Result<MatchSet, SegmentError> {
+        self.eval(&self.plan(expr)?, RowRestriction::All)
     }
 
     /// Returns the number of matching rows.
@@ -64,44 +64,44 @@ impl Evaluator<'_> {
                 if let [one, other] = parts.as_slice() {
                     for (one, other) in [(one, other), (other, one)] {
                         if let (Some(posting), None) = (self.long_posting(one)?, self.long_posting(other)?) {
-                            let found = self.eval(other, Within::All)?;
+                            let found = self.eval(other, RowRestriction::All)?;
                             if found.rows.is_empty() {
                                 return Ok(found.count(self.reader)? + posting.len() - self.count_posting(&posting, &found.patterns)?);
                             }
                         }
                     }
                 }
-                self.eval(node, Within::All)?.count(self.reader)
+                self.eval(node, RowRestriction::All)?.count(self.reader)
             }
-            _ => self.eval(node, Within::All)?.count(self.reader),
+            _ => self.eval(node, RowRestriction::All)?.count(self.reader),
         }
     }
 
     /// Returns the size of the intersection.
-    fn count_and(&self, left: &Found, right: &Found) -> Result<u64, SegmentError> {
+    fn count_and(&self, left: &MatchSet, right: &MatchSet) -> Result<u64, SegmentError> {
         match (left.patterns.is_empty(), right.patterns.is_empty()) {
             (true, true) => Ok(left.rows.and_count(&right.rows)),
-            (false, true) if left.rows.is_empty() => super::found::count_common(&right.rows, &left.patterns, self.reader),
-            (true, false) if right.rows.is_empty() => super::found::count_common(&left.rows, &right.patterns, self.reader),
+            (false, true) if left.rows.is_empty() => super::match_set::count_common(&right.rows, &left.patterns, self.reader),
+            (true, false) if right.rows.is_empty() => super::match_set::count_common(&left.rows, &right.patterns, self.reader),
             _ => left.and(right, self.reader)?.count(self.reader),
         }
     }
 
     /// Evaluates a node. Rows outside `limits` may or may not be included, so the caller must intersect.
-    pub(super) fn eval(&self, node: &Node<'_>, limits: Within<'_>) -> Result<Found, SegmentError> {
+    pub(super) fn eval(&self, node: &Node<'_>, limits: RowRestriction<'_>) -> Result<MatchSet, SegmentError> {
         match &node.kind {
-            NodeKind::Nothing => Ok(Found::nothing(self.reader)),
+            NodeKind::Nothing => Ok(MatchSet::nothing(self.reader)),
             NodeKind::All => Ok(self.all()),
             NodeKind::Keys(entries) => self.eval_keys(entries, limits),
             NodeKind::Phrase(words, entries) => self.eval_phrase(words, entries, limits),
-            NodeKind::Prose(phrase) => Ok(Found::of_rows(self.eval_prose(phrase, limits)?, self.reader)),
-            NodeKind::Time(range) => Ok(Found::of_rows(self.eval_time(range, limits)?, self.reader)),
-            NodeKind::Patterns(patterns) => Ok(Found::of_patterns(patterns.clone())),
+            NodeKind::Prose(phrase) => Ok(MatchSet::of_rows(self.eval_prose(phrase, limits)?, self.reader)),
+            NodeKind::Time(range) => Ok(MatchSet::of_rows(self.eval_time(range, limits)?, self.reader)),
+            NodeKind::Patterns(patterns) => Ok(MatchSet::of_patterns(patterns.clone())),
             NodeKind::Body(body) => self.eval_body(body, limits),
             NodeKind::Contained(text) => Ok(text.found.clone()),
             NodeKind::And(parts) => self.eval_and(parts),
             NodeKind::Or(parts) => {
-                let mut found = Found::nothing(self.reader);
+                let mut found = MatchSet::nothing(self.reader);
                 let mut rows = Vec::new();
                 for part in parts {
                     let part = self.eval(part, limits)?;
@@ -115,16 +115,16 @@ impl Evaluator<'_> {
         }
     }
 
-    fn all(&self) -> Found {
-        Found::of_patterns(PatternSet::full(self.reader.patterns.len()))
+    fn all(&self) -> MatchSet {
+        MatchSet::of_patterns(PatternSet::full(self.reader.patterns.len()))
     }
 
     /// The parts are ordered by cardinality, with exclusions last.
-    fn eval_and(&self, parts: &[Node<'_>]) -> Result<Found, SegmentError> {
-        let mut found: Option<Found> = None;
+    fn eval_and(&self, parts: &[Node<'_>]) -> Result<MatchSet, SegmentError> {
+        let mut found: Option<MatchSet> = None;
         for part in parts {
             let Some(so_far) = &found else {
-                found = Some(self.eval(part, Within::All)?);
+                found = Some(self.eval(part, RowRestriction::All)?);
                 continue;
             };
             if so_far.is_empty() {
@@ -138,7 +138,7 @@ impl Evaluator<'_> {
         Ok(found.unwrap_or_else(|| self.all()))
     }
 
-    fn eval_keys(&self, entries: &[KeyEntry], limits: Within<'_>) -> Result<Found, SegmentError> {
+    fn eval_keys(&self, entries: &[KeyEntry], limits: RowRestriction<'_>) -> Result<MatchSet, SegmentError> {
         let mut patterns = Vec::new();
         for entry in entries {
             patterns.extend(self.reader.word_patterns(&entry.words)?.into_iter().map(|(pattern, _)| pattern));
@@ -148,10 +148,10 @@ impl Evaluator<'_> {
             patterns.dedup();
         }
         let rows = if entries.len() > UNITED_KEYS_MAX { self.unite_many(entries)? } else { self.unite_few(entries, limits)? };
-        Ok(Found { patterns: PatternSet::from_sorted(patterns, self.reader.patterns.len()), rows })
+        Ok(MatchSet { patterns: PatternSet::from_sorted(patterns, self.reader.patterns.len()), rows })
     }
 
-    pub(super) fn unite_few(&self, entries: &[KeyEntry], limits: Within<'_>) -> Result<RowSet, SegmentError> {
+    pub(super) fn unite_few(&self, entries: &[KeyEntry], limits: RowRestriction<'_>) -> Result<RowSet, SegmentError> {
         let mut sets = entries
             .iter()
             .filter(|entry| entry.rows != RowsRef::None)
@@ -199,7 +199,7 @@ impl Evaluator<'_> {
     }
 
     /// Returns a key's rows, excluding matches in pattern words. Chunks with no rows in `limits` may be omitted.
-    pub(super) fn row_set(&self, rows: &RowsRef, limits: Within<'_>) -> Result<RowSet, SegmentError> {
+    pub(super) fn row_set(&self, rows: &RowsRef, limits: RowRestriction<'_>) -> Result<RowSet, SegmentError> {
         match rows {
             RowsRef::None => Ok(RowSet::new()),
             RowsRef::One { row, .. } => self.reader.row_set_of_one(*row),
@@ -219,10 +219,10 @@ impl Evaluator<'_> {
         let mut count = 0;
         let mut is_chosen = Vec::new();
         for group in posting.groups()? {
-            count += match super::found::choose(group.chunk, patterns, self.reader, &mut is_chosen) {
-                Share::None => 0,
-                Share::All => u64::from(group.rows),
-                Share::Some if group.rows <= LOOKUP_ROWS_MAX => {
+            count += match super::match_set::choose(group.chunk, patterns, self.reader, &mut is_chosen) {
+                CellCoverage::None => 0,
+                CellCoverage::All => u64::from(group.rows),
+                CellCoverage::Some if group.rows <= LOOKUP_ROWS_MAX => {
                     let column = self.reader.layout.cell_of_offset(group.chunk)?;
                     let mut chosen = 0;
                     group.for_each(&self.reader.layout, |offset| {
@@ -231,7 +231,7 @@ impl Evaluator<'_> {
                     })?;
                     chosen
                 }
-                Share::Some => {
+                CellCoverage::Some => {
                     let chosen = self.reader.layout.rows_of_cells(group.chunk, &is_chosen)?;
                     let rows = group.block(&self.reader.layout)?;
                     u64::from(kernels::active().and_count(&chosen, &rows))
@@ -243,10 +243,10 @@ impl Evaluator<'_> {
 }
 
 /// Returns the restriction that these matches impose on the remaining parts.
-fn within(found: &Found) -> Within<'_> {
+fn within(found: &MatchSet) -> RowRestriction<'_> {
     match (found.patterns.is_empty(), found.rows.is_empty()) {
-        (true, _) => Within::Rows(&found.rows),
-        (false, true) => Within::Patterns(&found.patterns),
-        (false, false) => Within::Found(found),
+        (true, _) => RowRestriction::Rows(&found.rows),
+        (false, true) => RowRestriction::Patterns(&found.patterns),
+        (false, false) => RowRestriction::Found(found),
     }
 }

@@ -1,12 +1,12 @@
 //! Grouped counts, computed per chunk from the postings of a column's values and from the field values in patterns. Rows are not read.
 
-use super::{Evaluator, Found};
+use super::{Evaluator, MatchSet};
 use crate::body_field::BodyField;
 use crate::dictionary::{KeyEntry, RowsRef};
 use crate::error::SegmentError;
 use crate::key;
 use crate::postings::GroupRef;
-use crate::source::{Column, GroupCounts, Grouper, Parts, text_of};
+use crate::source::{GroupColumn, GroupCounts, Grouper, Parts, text_of};
 use rustc_hash::FxHashMap;
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::address::CHUNK_ROWS_BITS;
@@ -25,7 +25,7 @@ const BITMAP_COST_ROWS: usize = 16;
 const RARE_ROWS_MAX: u64 = 64;
 
 /// The source of a column's values.
-pub(super) enum Opened<'a> {
+pub(super) enum OpenedColumn<'a> {
     /// All rows have the same value.
     Fixed,
     /// The rows of each value, by chunk.
@@ -123,35 +123,35 @@ impl<'a> Evaluator<'a> {
         Ok(())
     }
 
-    pub(super) fn open_columns(&self, columns: &[Column], found: &Found, grouper: &mut Grouper<'_>) -> Result<Vec<Opened<'a>>, SegmentError> {
+    pub(super) fn open_columns(&self, columns: &[GroupColumn], found: &MatchSet, grouper: &mut Grouper<'_>) -> Result<Vec<OpenedColumn<'a>>, SegmentError> {
         columns.iter().enumerate().map(|(index, column)| self.open_column(index, column, found, grouper)).collect()
     }
 
     /// Passes the value numbers of some rows of a chunk, in all columns, to the grouper.
-    pub(super) fn number_chunk(&self, opened: &mut [Opened<'a>], chunk: u32, among: &Block, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
+    pub(super) fn number_chunk(&self, opened: &mut [OpenedColumn<'a>], chunk: u32, among: &Block, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
         grouper.begin();
         opened.iter_mut().enumerate().try_for_each(|(index, column)| self.number_rows(index, column, chunk, among, grouper))
     }
 
-    fn open_column(&self, index: usize, column: &Column, found: &Found, grouper: &mut Grouper<'_>) -> Result<Opened<'a>, SegmentError> {
+    fn open_column(&self, index: usize, column: &GroupColumn, found: &MatchSet, grouper: &mut Grouper<'_>) -> Result<OpenedColumn<'a>, SegmentError> {
         let prefix = match column {
-            Column::Deployment => key::field(&Field::Deployment),
-            Column::Pod => key::field(&Field::Pod),
-            Column::Container => key::field(&Field::Container),
-            Column::Severity => vec![key::SEVERITY],
-            Column::Attribute(name) => key::attribute(name),
-            Column::Pattern => return Ok(Opened::Patterns(vec![0; self.reader.patterns.len()])),
-            Column::InBody(name) => {
+            GroupColumn::Deployment => key::field(&Field::Deployment),
+            GroupColumn::Pod => key::field(&Field::Pod),
+            GroupColumn::Container => key::field(&Field::Container),
+            GroupColumn::Severity => vec![key::SEVERITY],
+            GroupColumn::Attribute(name) => key::attribute(name),
+            GroupColumn::Pattern => return Ok(OpenedColumn::Patterns(vec![0; self.reader.patterns.len()])),
+            GroupColumn::InBody(name) => {
                 let field = self.body_field(name)?;
                 if field.constants.is_empty() && field.varying.is_empty() {
                     grouper.fix(index, 0);
-                    return Ok(Opened::Fixed);
+                    return Ok(OpenedColumn::Fixed);
                 }
                 let numbers = field.values.iter().map(|value| grouper.number(index, &text_of(value))).collect();
-                return Ok(Opened::InBody(field, numbers));
+                return Ok(OpenedColumn::InBody(field, numbers));
             }
         };
-        let values = self.values_with(&prefix, *column == Column::Severity, found, grouper)?;
+        let values = self.values_with(&prefix, *column == GroupColumn::Severity, found, grouper)?;
         let mut lengths = Vec::with_capacity(values.len());
         for (_, entry) in &values {
             lengths.push(self.reader.rows_len(&entry.rows)?);
@@ -161,7 +161,7 @@ impl<'a> Evaluator<'a> {
         if let Some(place) = lengths.iter().position(is_all).or_else(|| values.is_empty().then_some(0)) {
             let number = values.get(place).map_or(0, |(value, _)| grouper.number(index, value));
             grouper.fix(index, number);
-            return Ok(Opened::Fixed);
+            return Ok(OpenedColumn::Fixed);
         }
         let mut rows = Vec::new();
         for (value, entry) in &values {
@@ -172,7 +172,7 @@ impl<'a> Evaluator<'a> {
             self.add_rows_of(&entry.rows, number, &mut rows)?;
         }
         rows.sort_by_key(|rows| rows.chunk);
-        Ok(Opened::Rows(rows))
+        Ok(OpenedColumn::Rows(rows))
     }
 
     /// Returns the values and entries of the keys with a prefix. If any rows are NaN, that comes first; its entry covers all rows that have the
@@ -181,7 +181,7 @@ impl<'a> Evaluator<'a> {
         &self,
         prefix: &[u8],
         is_severity: bool,
-        found: &Found,
+        found: &MatchSet,
         grouper: &mut Grouper<'_>,
     ) -> Result<Vec<(String, KeyEntry)>, SegmentError> {
         let (mut values, mut all, mut rows, mut blocks) = (Vec::new(), None, 0, FxHashMap::default());
@@ -213,7 +213,7 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Returns false only if none of these rows matched. `blocks` caches the matches per chunk.
-    fn may_match(&self, rows: &RowsRef, found: &Found, blocks: &mut FxHashMap<u32, Option<Block>>) -> Result<bool, SegmentError> {
+    fn may_match(&self, rows: &RowsRef, found: &MatchSet, blocks: &mut FxHashMap<u32, Option<Block>>) -> Result<bool, SegmentError> {
         let mut listed = Vec::new();
         self.add_rows_of(rows, 0, &mut listed)?;
         for ValueRows { chunk, rows, .. } in listed.into_iter().filter(|rows| (rows.chunk as usize) < self.reader.chunks().len()) {
@@ -251,11 +251,11 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Passes the value numbers of some rows of a chunk, in one column, to the grouper.
-    fn number_rows(&self, index: usize, column: &mut Opened<'a>, chunk: u32, among: &Block, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
+    fn number_rows(&self, index: usize, column: &mut OpenedColumn<'a>, chunk: u32, among: &Block, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
         let layout = &self.reader.layout;
         match column {
-            Opened::Fixed => {}
-            Opened::Rows(values) => {
+            OpenedColumn::Fixed => {}
+            OpenedColumn::Rows(values) => {
                 let values = values_in(values, chunk);
                 // Whole cells of all values are numbered in one pass over the rows. NaN covers all rows that have a value, so it goes first and
                 // separately.
@@ -273,7 +273,7 @@ impl<'a> Evaluator<'a> {
                     self.number_cells(index, &of_cell, chunk, grouper)?;
                 }
             }
-            Opened::InBody(field, numbers) => {
+            OpenedColumn::InBody(field, numbers) => {
                 let (patterns, mut of_cell, mut varies) = (layout.cells.patterns(chunk), Vec::new(), false);
                 for pattern in patterns {
                     let constant = field.constants.binary_search_by_key(pattern, |(pattern, _)| *pattern);
@@ -291,7 +291,7 @@ impl<'a> Evaluator<'a> {
                     });
                 }
             }
-            Opened::Patterns(numbers) => {
+            OpenedColumn::Patterns(numbers) => {
                 let mut of_cell = Vec::new();
                 for pattern in layout.cells.patterns(chunk) {
                     let number = &mut numbers[*pattern as usize];
@@ -315,11 +315,11 @@ impl<'a> Evaluator<'a> {
 }
 
 /// Returns the values in a chunk if at most one column varies and that column comes from postings.
-fn only_values<'o, 'a>(opened: &'o [Opened<'a>], chunk: u32) -> Option<&'o [ValueRows<'a>]> {
-    let mut varying = opened.iter().filter(|column| !matches!(column, Opened::Fixed));
+fn only_values<'o, 'a>(opened: &'o [OpenedColumn<'a>], chunk: u32) -> Option<&'o [ValueRows<'a>]> {
+    let mut varying = opened.iter().filter(|column| !matches!(column, OpenedColumn::Fixed));
     match (varying.next(), varying.next()) {
         (None, _) => Some(&[]),
-        (Some(Opened::Rows(values)), None) => Some(values_in(values, chunk)),
+        (Some(OpenedColumn::Rows(values)), None) => Some(values_in(values, chunk)),
         _ => None,
     }
 }

@@ -7,7 +7,7 @@ mod chunk_rows;
 mod contained;
 mod eval;
 mod field;
-mod found;
+mod match_set;
 mod groups;
 mod names;
 mod pattern_set;
@@ -21,9 +21,9 @@ mod time;
 mod top_k;
 
 pub(crate) use field::{equal_int, int_range};
-pub(crate) use found::Found;
+pub(crate) use match_set::MatchSet;
 pub(crate) use pattern_set::PatternSet;
-use time::Within;
+use time::RowRestriction;
 pub(crate) use time::{Overlap, overlap};
 
 use crate::error::SegmentError;

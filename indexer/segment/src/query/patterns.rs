@@ -1,7 +1,7 @@
 //! Groups the matching rows by pattern. Cells hold each pattern's row count per chunk, so whole patterns and whole chunks are counted without
 //! reading rows. Timestamps and examples are looked up only for the patterns that the caller requests.
 
-use super::{Evaluator, Found};
+use super::{Evaluator, MatchSet};
 use crate::error::SegmentError;
 use crate::layout::BURNED;
 use crate::source::{PatternCount, PatternLookup, PatternRows, SourcePatterns, TimeOrder};
@@ -24,7 +24,7 @@ struct Tally {
 struct FoundPatterns<'a> {
     evaluator: Evaluator<'a>,
     /// Whole patterns, and individual rows of other patterns.
-    found: Found,
+    found: MatchSet,
     /// One element per pattern of the segment.
     tallies: Vec<Tally>,
 }
@@ -33,7 +33,7 @@ impl<'a> Evaluator<'a> {
     pub(crate) fn patterns(self, expr: &Expr) -> Result<SourcePatterns<'a>, SegmentError> {
         let mut found = self.found(expr)?;
         if !found.patterns.is_empty() && !found.rows.is_empty() {
-            found.rows = super::found::filter(&found.rows, &found.patterns, false, self.reader)?;
+            found.rows = super::match_set::filter(&found.rows, &found.patterns, false, self.reader)?;
         }
         let tallies = self.tally(&found)?;
         let count = tallies.iter().filter(|tally| tally.rows > 0).count();
@@ -55,7 +55,7 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Counts the matches per pattern. No individual row may belong to a pattern that matched as a whole.
-    fn tally(&self, found: &Found) -> Result<Vec<Tally>, SegmentError> {
+    fn tally(&self, found: &MatchSet) -> Result<Vec<Tally>, SegmentError> {
         let reader = self.reader;
         let mut tallies = vec![Tally { rows: 0, latest_ns: i64::MIN }; reader.patterns.len()];
         for pattern in found.patterns.iter() {

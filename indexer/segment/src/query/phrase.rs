@@ -7,7 +7,7 @@
 //! their pattern's words already contain the phrase.
 
 use super::alignment::Alignments;
-use super::{Evaluator, Found, PatternSet, Within};
+use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::dictionary::KeyEntry;
 use crate::error::SegmentError;
 use crate::pattern_tokens::is_slot_token;
@@ -25,7 +25,7 @@ struct Candidate {
 }
 
 impl Evaluator<'_> {
-    pub(super) fn eval_phrase(&self, words: &[String], entries: &[KeyEntry], limits: Within<'_>) -> Result<Found, SegmentError> {
+    pub(super) fn eval_phrase(&self, words: &[String], entries: &[KeyEntry], limits: RowRestriction<'_>) -> Result<MatchSet, SegmentError> {
         let slot_tokens: Vec<usize> = (0..words.len()).filter(|index| is_slot_token(&words[*index])).collect();
         let mut patterns: Option<PatternSet> = None;
         for (_, entry) in words.iter().zip(entries).filter(|(word, _)| !is_slot_token(word)) {
@@ -36,7 +36,7 @@ impl Evaluator<'_> {
             });
         }
         let patterns = patterns.unwrap_or_else(|| PatternSet::full(self.reader.patterns.len()));
-        let mut found = Found::nothing(self.reader);
+        let mut found = MatchSet::nothing(self.reader);
         let mut alignments = Alignments::new(words, patterns);
         if slot_tokens.is_empty() {
             found.patterns = alignments.patterns_with_words(self.reader)?;
@@ -66,7 +66,7 @@ impl Evaluator<'_> {
         entries: &[KeyEntry],
         slot_tokens: &[usize],
         alignments: &mut Alignments<'_>,
-        limits: Within<'_>,
+        limits: RowRestriction<'_>,
     ) -> Result<RowSet, SegmentError> {
         // The rarest token produces the candidates; the others filter them.
         let mut order: Vec<(u64, usize)> = Vec::new();
@@ -84,16 +84,16 @@ impl Evaluator<'_> {
         let mut candidates = Vec::new();
         let mut rows = Vec::new();
         for chunk in first.chunks() {
-            let is_limited_out = matches!(limits, Within::Rows(rows) if rows.offsets(chunk).is_none());
+            let is_limited_out = matches!(limits, RowRestriction::Rows(rows) if rows.offsets(chunk).is_none());
             if is_limited_out || !layout.cells.patterns(chunk).iter().any(|pattern| alignments.may_have(*pattern)) {
                 continue;
             }
             first.read(chunk, layout, &mut token_chunk)?;
-            self.name_candidates(chunk, &token_chunk, *first_place, alignments, &mut candidates)?;
+            self.collect_phrase_candidates(chunk, &token_chunk, *first_place, alignments, &mut candidates)?;
             for (place, token) in others {
                 if !candidates.is_empty() {
                     token.read(chunk, layout, &mut token_chunk)?;
-                    self.strike_out(chunk, &token_chunk, *place, alignments, &mut candidates)?;
+                    self.filter_phrase_candidates(chunk, &token_chunk, *place, alignments, &mut candidates)?;
                 }
             }
             candidates.sort_unstable_by_key(|candidate| candidate.offset);
@@ -104,7 +104,7 @@ impl Evaluator<'_> {
     }
 
     /// Collects the rows of a chunk in which the token at `place` is in a slot that fits an alignment.
-    fn name_candidates(
+    fn collect_phrase_candidates(
         &self,
         chunk: u32,
         token: &TokenChunk,
@@ -135,7 +135,7 @@ impl Evaluator<'_> {
     }
 
     /// Keeps the candidates in which the token at `place` also fits one of the remaining alignments.
-    fn strike_out(
+    fn filter_phrase_candidates(
         &self,
         chunk: u32,
         token: &TokenChunk,
@@ -157,21 +157,21 @@ impl Evaluator<'_> {
         Ok(())
     }
 
-    /// Returns the irregular rows that contain the phrase. Rows with all its tokens are read, except those of `found` patterns, which all match.
-    fn irregular_rows(&self, words: &[String], entries: &[KeyEntry], found: &PatternSet, limits: Within<'_>) -> Result<RowSet, SegmentError> {
-        let mut candidates = Found::of_rows(self.reader.irregular_set.clone(), self.reader);
-        if let Within::Rows(rows) = limits {
+    /// Returns the irregular rows that contain the phrase. Rows with all its tokens are read, except those of `match_set` patterns, which all match.
+    fn irregular_rows(&self, words: &[String], entries: &[KeyEntry], found: &PatternSet, limits: RowRestriction<'_>) -> Result<RowSet, SegmentError> {
+        let mut candidates = MatchSet::of_rows(self.reader.irregular_set.clone(), self.reader);
+        if let RowRestriction::Rows(rows) = limits {
             candidates.rows = candidates.rows.and(rows);
         }
         for entry in entries {
             if candidates.is_empty() {
                 return Ok(RowSet::new());
             }
-            let with_token = Found { patterns: self.patterns_with(entry)?, rows: self.row_set(&entry.rows, Within::Rows(&candidates.rows))? };
+            let with_token = MatchSet { patterns: self.patterns_with(entry)?, rows: self.row_set(&entry.rows, RowRestriction::Rows(&candidates.rows))? };
             candidates = candidates.and(&with_token, self.reader)?;
         }
         if !found.is_empty() {
-            candidates.rows = super::found::filter(&candidates.rows, found, false, self.reader)?;
+            candidates.rows = super::match_set::filter(&candidates.rows, found, false, self.reader)?;
         }
         let mut kept = Vec::new();
         let mut text = RowText::default();

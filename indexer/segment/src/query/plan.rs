@@ -7,8 +7,8 @@ use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
 use crate::key;
 use crate::scan::prose::text_within;
-use crate::source::Plan;
-use crate::texts::FoundText;
+use crate::source::SourcePlan;
+use crate::needle_cache::NeedleMatches;
 use siltstone_query::{Expr, Field, Text, TimeRange};
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ pub(crate) enum NodeKind<'e> {
     /// A field of the body.
     Body(BodyMatch<'e>),
     /// A substring of bodies, already evaluated.
-    Contained(Arc<FoundText>),
+    Contained(Arc<NeedleMatches>),
     And(Vec<Node<'e>>),
     Or(Vec<Node<'e>>),
     Not(Box<Node<'e>>),
@@ -207,7 +207,7 @@ impl Node<'_> {
     }
 
     /// Describes the plan for users.
-    pub(crate) fn explain(&self) -> Plan {
+    pub(crate) fn explain(&self) -> SourcePlan {
         let parts = match &self.kind {
             NodeKind::And(parts) | NodeKind::Or(parts) => parts.iter().map(Node::explain).collect(),
             NodeKind::Not(part) => vec![part.explain()],
@@ -231,6 +231,6 @@ impl Node<'_> {
             NodeKind::Or(_) => "unite".to_owned(),
             NodeKind::Not(_) => "all rows except".to_owned(),
         };
-        Plan { action, rows: self.rows, is_exact: self.is_exact, parts }
+        SourcePlan { action, rows: self.rows, is_exact: self.is_exact, parts }
     }
 }

@@ -1,7 +1,7 @@
 //! Word search in prose attributes, with one key per word and attribute. A phrase is verified against the attributes of rows that have all its words.
 
 use super::plan::{Node, NodeKind};
-use super::{Evaluator, Within, field};
+use super::{Evaluator, RowRestriction, field};
 use crate::dictionary::KeyEntry;
 use crate::error::SegmentError;
 use crate::key;
@@ -69,7 +69,7 @@ impl<'e> Evaluator<'_> {
     }
 
     /// The rows that have the phrase.
-    pub(super) fn eval_prose(&self, phrase: &ProsePhrase<'_>, limits: Within<'_>) -> Result<RowSet, SegmentError> {
+    pub(super) fn eval_prose(&self, phrase: &ProsePhrase<'_>, limits: RowRestriction<'_>) -> Result<RowSet, SegmentError> {
         let mut candidates: Option<RowSet> = None;
         for entries in &phrase.words {
             let with_word = self.unite_few(entries, limits)?;

@@ -3,11 +3,11 @@
 //! Every matching row is scored in exactly one of three passes: irregular rows; rows that have a scoring token in their variables or matched
 //! individually; and the remaining rows of patterns that matched as a whole.
 
-use super::{Evaluator, Found};
+use super::{Evaluator, MatchSet};
 use crate::error::SegmentError;
 use crate::postings::{TokenChunk, TokenRows};
-use crate::rank::{Bm25, Top};
-use crate::source::{Position, ScoredRow, TextStatistics, TimeOrder};
+use crate::rank::{Bm25, TopKHeap};
+use crate::source::{RowPosition, ScoredRow, TextStatistics, TimeOrder};
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::Block;
 use siltstone_core::{CHUNK_ROWS_MAX, RowAddress};
@@ -33,7 +33,7 @@ pub(super) struct Ranker<'a> {
     evaluator: Evaluator<'a>,
     scorer: Bm25,
     terms: Vec<Term<'a>>,
-    top: Top<ScoredRow>,
+    top: TopKHeap<ScoredRow>,
     counts: Vec<u32>,
     times: Option<(u32, Arc<[i64]>)>,
     /// The variables of the most recently loaded chunk.
@@ -55,7 +55,7 @@ impl<'a> Ranker<'a> {
             evaluator,
             scorer: Bm25::new(statistics),
             terms,
-            top: Top::new(limit),
+            top: TopKHeap::new(limit),
             counts: Vec::new(),
             times: None,
             variables: VariablesOfChunk::default(),
@@ -96,12 +96,12 @@ impl<'a> Ranker<'a> {
         let Some((_, times)) = &self.times else { return Ok(()) };
         let timestamp_ns = self.evaluator.time_of(chunk, offset, times)?;
         let id = self.evaluator.reader.chunks()[chunk as usize].id;
-        self.top.push(ScoredRow { score, position: Position { timestamp_ns, address: RowAddress::new(id, usize::from(offset)) } });
+        self.top.push(ScoredRow { score, position: RowPosition { timestamp_ns, address: RowAddress::new(id, usize::from(offset)) } });
         Ok(())
     }
 
     /// Scores the irregular rows individually, because each has its own length.
-    pub(super) fn irregular_rows(&mut self, found: &Found) -> Result<(), SegmentError> {
+    pub(super) fn irregular_rows(&mut self, found: &MatchSet) -> Result<(), SegmentError> {
         let reader = self.evaluator.reader;
         for (row, extra_tokens) in reader.irregular.rows.iter().zip(&reader.irregular.extra_tokens) {
             let (chunk, offset) = (row >> CHUNK_ROWS_BITS, (row & (CHUNK_ROWS_MAX as u32 - 1)) as u16);
@@ -125,7 +125,7 @@ impl<'a> Ranker<'a> {
     }
 
     /// Scores the regular rows that have a term in their variables or matched individually.
-    pub(super) fn single_rows(&mut self, found: &Found) -> Result<(), SegmentError> {
+    pub(super) fn single_rows(&mut self, found: &MatchSet) -> Result<(), SegmentError> {
         if found.rows.is_empty() && self.terms.iter().all(|term| term.rows.is_empty()) {
             return Ok(());
         }
@@ -141,7 +141,7 @@ impl<'a> Ranker<'a> {
             }
             self.load_variables(chunk)?;
             if !self.variables.rows.is_empty() {
-                self.hopeful_cells(chunk, &mut hopeful);
+                self.candidate_cells(chunk, &mut hopeful);
                 if !hopeful.is_empty() {
                     let mut rows = self.evaluator.block_of(found, chunk, &mut is_chosen)?.unwrap_or(Block::EMPTY);
                     self.remove_irregular(chunk, &mut rows);
@@ -162,7 +162,7 @@ impl<'a> Ranker<'a> {
     }
 
     /// Scores a chunk's rows individually if there are too few to be worth grouping by cell. Returns whether it did.
-    fn score_few(&mut self, chunk: u32, found: &Found) -> Result<bool, SegmentError> {
+    fn score_few(&mut self, chunk: u32, found: &MatchSet) -> Result<bool, SegmentError> {
         let mut rows: Vec<(u16, usize, u32)> = Vec::new();
         for (number, term) in self.terms.iter().enumerate() {
             if !term.rows.few_of_chunk(chunk, FEW_ROWS as usize, |offset, times| rows.push((offset, number, times)))? {
@@ -196,7 +196,7 @@ impl<'a> Ranker<'a> {
     }
 
     /// Finds the cells of the current chunk whose rows could enter the top k, each with its pattern's term frequencies.
-    fn hopeful_cells(&mut self, chunk: u32, hopeful: &mut Vec<(usize, Box<[u32]>)>) {
+    fn candidate_cells(&mut self, chunk: u32, hopeful: &mut Vec<(usize, Box<[u32]>)>) {
         hopeful.clear();
         let patterns = self.evaluator.reader.layout.cells.patterns(chunk);
         let mut bounds = Vec::new();
@@ -240,7 +240,7 @@ impl<'a> Ranker<'a> {
     }
 
     /// Scores rows that have no term in their variables. Only pattern words count, so all rows of a cell score the same.
-    fn score_by_words(&mut self, chunk: u32, rows: &Block, found: &Found) -> Result<(), SegmentError> {
+    fn score_by_words(&mut self, chunk: u32, rows: &Block, found: &MatchSet) -> Result<(), SegmentError> {
         if rows.is_empty() {
             return Ok(());
         }
@@ -269,7 +269,7 @@ impl<'a> Ranker<'a> {
 
     /// Scores the regular rows of whole patterns that have no term in their variables. Goes best pattern first and stops when none can enter the
     /// top k.
-    pub(super) fn whole_patterns(&mut self, found: &Found) -> Result<(), SegmentError> {
+    pub(super) fn whole_patterns(&mut self, found: &MatchSet) -> Result<(), SegmentError> {
         let mut patterns = self.scored_patterns(found);
         let best_first = |left: &(f32, u32), right: &(f32, u32)| right.0.total_cmp(&left.0);
         // The first few patterns usually have enough rows, so the rest need not be sorted yet.
@@ -294,7 +294,7 @@ impl<'a> Ranker<'a> {
     }
 
     /// Scores each matching pattern by its words, omitting those that can no longer enter the top k.
-    fn scored_patterns(&mut self, found: &Found) -> Vec<(f32, u32)> {
+    fn scored_patterns(&mut self, found: &MatchSet) -> Vec<(f32, u32)> {
         let mut scored = Vec::with_capacity(found.patterns.len());
         let mut next = vec![0; self.terms.len()];
         for pattern in found.patterns.iter() {

@@ -2,11 +2,11 @@
 
 use super::Evaluator;
 use crate::error::SegmentError;
-use crate::field_column::{ChunkField, FieldColumn, Places};
+use crate::field_column::{ChunkField, FieldColumn, FieldLocations};
 use crate::key;
 use crate::layout::BURNED;
 use crate::parsed_column::ColumnParser;
-use crate::source::{Collector, Column};
+use crate::source::{SelectedRowsCollector, GroupColumn};
 use siltstone_core::bitmap::Block;
 use siltstone_core::{CHUNK_ROWS_MAX, RowAddress};
 use siltstone_query::Expr;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 impl Evaluator<'_> {
     /// Adds the matching rows, if there is room for them.
-    pub(crate) fn select(&self, expr: &Expr, columns: &[Column], collector: &mut Collector<'_>) -> Result<(), SegmentError> {
+    pub(crate) fn select(&self, expr: &Expr, columns: &[GroupColumn], collector: &mut SelectedRowsCollector<'_>) -> Result<(), SegmentError> {
         let found = self.found(expr)?;
         let (mut blocks, mut is_chosen) = (Vec::new(), Vec::new());
         for (ordinal, chunk) in (0_u32..).zip(self.reader.chunks()) {
@@ -44,10 +44,10 @@ impl Evaluator<'_> {
     }
 
     /// Returns whether the attribute columns have more than `values_max` values in total.
-    fn has_more_values(&self, columns: &[Column], values_max: usize) -> Result<bool, SegmentError> {
+    fn has_more_values(&self, columns: &[GroupColumn], values_max: usize) -> Result<bool, SegmentError> {
         let mut values = 0;
         for column in columns {
-            let Column::Attribute(name) = column else { continue };
+            let GroupColumn::Attribute(name) = column else { continue };
             let prefix = key::attribute(name);
             let mut entries = self.reader.dictionary.from(&prefix)?;
             while values <= values_max && entries.next()?.is_some_and(|(key, _)| key.starts_with(&prefix)) {
@@ -67,6 +67,6 @@ impl Evaluator<'_> {
                 places.push((row, self.reader.patterns.bytes(pattern)?));
             }
         }
-        self.fetch_column(ordinal, &ChunkField { name: &parser.key, places: Places::Parsed(parser, places) })
+        self.fetch_column(ordinal, &ChunkField { name: &parser.key, places: FieldLocations::Parsed(parser, places) })
     }
 }

@@ -1,6 +1,6 @@
 //! Time range filtering: first by chunk bounds, then by timestamp for only those chunks that overlap the range partially.
 
-use super::{Evaluator, Found, PatternSet};
+use super::{Evaluator, MatchSet, PatternSet};
 use crate::error::SegmentError;
 use crate::reader::ChunkSummary;
 use siltstone_core::bitmap::{Block, RowSet, RowSetBuilder};
@@ -17,11 +17,11 @@ pub(crate) enum Overlap {
 
 /// The rows that the caller is still interested in. A chunk with none of them needs no timestamps.
 #[derive(Clone, Copy)]
-pub(crate) enum Within<'a> {
+pub(crate) enum RowRestriction<'a> {
     All,
     Rows(&'a RowSet),
     Patterns(&'a PatternSet),
-    Found(&'a Found),
+    Found(&'a MatchSet),
 }
 
 pub(crate) fn overlap(chunk: &ChunkSummary, range: &TimeRange) -> Overlap {
@@ -50,7 +50,7 @@ impl Evaluator<'_> {
     }
 
     /// Returns the rows in the range. Rows outside `within` may be omitted.
-    pub(super) fn eval_time(&self, range: &TimeRange, within: Within<'_>) -> Result<RowSet, SegmentError> {
+    pub(super) fn eval_time(&self, range: &TimeRange, within: RowRestriction<'_>) -> Result<RowSet, SegmentError> {
         let mut out = RowSetBuilder::new();
         for (ordinal, chunk) in (0_u32..).zip(self.reader.chunks()) {
             let overlap = overlap(chunk, range);
@@ -64,12 +64,12 @@ impl Evaluator<'_> {
     }
 
     /// Whether a chunk may have rows in `within`.
-    pub(super) fn is_wanted(&self, chunk: u32, within: Within<'_>) -> bool {
+    pub(super) fn is_wanted(&self, chunk: u32, within: RowRestriction<'_>) -> bool {
         match within {
-            Within::All => true,
-            Within::Rows(rows) => rows.offsets(chunk).is_some(),
-            Within::Found(found) => self.is_wanted(chunk, Within::Rows(&found.rows)) || self.is_wanted(chunk, Within::Patterns(&found.patterns)),
-            Within::Patterns(patterns) => self.reader.layout.cells.patterns(chunk).iter().any(|pattern| patterns.contains(*pattern)),
+            RowRestriction::All => true,
+            RowRestriction::Rows(rows) => rows.offsets(chunk).is_some(),
+            RowRestriction::Found(found) => self.is_wanted(chunk, RowRestriction::Rows(&found.rows)) || self.is_wanted(chunk, RowRestriction::Patterns(&found.patterns)),
+            RowRestriction::Patterns(patterns) => self.reader.layout.cells.patterns(chunk).iter().any(|pattern| patterns.contains(*pattern)),
         }
     }
 

@@ -5,4 +5,4 @@ mod top;
 
 pub(crate) use bm25::Bm25;
 pub use bm25::words_bound;
-pub(crate) use top::Top;
+pub(crate) use top::TopKHeap;

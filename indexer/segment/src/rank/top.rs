@@ -4,12 +4,12 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 /// Keeps the `limit` greatest items pushed to it.
-pub(crate) struct Top<T> {
+pub(crate) struct TopKHeap<T> {
     limit: usize,
     heap: BinaryHeap<Reverse<T>>,
 }
 
-impl<T> Top<T>
+impl<T> TopKHeap<T>
 where
     T: Ord,
 {

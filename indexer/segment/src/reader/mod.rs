@@ -1,15 +1,15 @@
 //! The segment reader.
 
-use crate::body_field::BodyFields;
+use crate::body_field::BodyFieldCache;
 use crate::dictionary::{Dictionary, KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
 use crate::irregular::IrregularRows;
-use crate::layout::{Cells, ChunkTable, Forward, Layout};
+use crate::layout::{Cells, ChunkTable, ForwardColumn, Layout};
 use crate::pattern_tokens::PatternTokens;
 use crate::patterns::PatternTable;
 use crate::postings::{PostingView, SlotsView};
 use crate::source::TimeOrder;
-use crate::texts::FoundTexts;
+use crate::needle_cache::NeedleCache;
 use crate::wire::{BlockKind, Cursor, Envelope, Pages};
 use bytes::Bytes;
 use siltstone_core::NamespaceId;
@@ -33,8 +33,8 @@ pub struct SegmentReader {
     /// Chunk ordinals by latest timestamp, descending, and by earliest timestamp, ascending.
     newest_first: Vec<u32>,
     oldest_first: Vec<u32>,
-    pub(crate) body_fields: BodyFields,
-    pub(crate) texts: FoundTexts,
+    pub(crate) body_fields: BodyFieldCache,
+    pub(crate) texts: NeedleCache,
     /// The attribute names, loaded on first use; `None` if there are too many.
     pub(crate) attribute_names: OnceLock<Option<BTreeSet<String>>>,
     /// The names of attributes and body fields, cached because autocompletion requests them constantly.
@@ -71,7 +71,7 @@ impl SegmentReader {
         let chunks = ChunkTable::decode(block(BlockKind::Chunks))?;
         let patterns = PatternTable::open(block(BlockKind::Patterns), block(BlockKind::PatternMeta))?;
         let cells = Cells::decode(block(BlockKind::Cells), &chunks, patterns.len())?;
-        let forward = Forward::open(block(BlockKind::Forward), &chunks, &cells)?;
+        let forward = ForwardColumn::open(block(BlockKind::Forward), &chunks, &cells)?;
         if chunks.summaries.iter().map(|chunk| u64::from(chunk.rows)).sum::<u64>() != row_count {
             return Err(SegmentError::corrupt(BlockKind::Meta.name(), "row count does not match the chunks"));
         }
@@ -84,8 +84,8 @@ impl SegmentReader {
             namespace: envelope.namespace,
             newest_first,
             oldest_first,
-            body_fields: BodyFields::default(),
-            texts: FoundTexts::default(),
+            body_fields: BodyFieldCache::default(),
+            texts: NeedleCache::default(),
             attribute_names: OnceLock::new(),
             field_names: OnceLock::new(),
             has_prose: OnceLock::new(),

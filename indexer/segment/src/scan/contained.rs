@@ -1,6 +1,6 @@
 //! Exact substring search in the bodies of scanned rows.
 
-use crate::needle::{Finder, Parts, has_special};
+use crate::needle::{NeedleFinder, NeedleParts, has_special};
 use siltstone_core::bitmap::Block;
 use siltstone_format::Rows;
 use siltstone_query::Needle;
@@ -8,12 +8,12 @@ use siltstone_query::Needle;
 /// Returns the rows of `among` whose body contains the needle. Each pattern is checked once, and bodies are reconstructed only if variables may
 /// contain part of the needle.
 pub(super) fn matching(rows: &Rows, needle: &Needle, among: &Block) -> Block {
-    let (mut finder, is_readable) = (Finder::new(needle), !has_special(needle));
-    let has_part = |part: &crate::needle::Part| part.finder().is_in(&rows.variable_bytes);
+    let (mut finder, is_readable) = (NeedleFinder::new(needle), !has_special(needle));
+    let has_part = |part: &crate::needle::NeedlePart| part.finder().is_in(&rows.variable_bytes);
     let may_vary = !is_readable
-        || match Parts::of(needle) {
-            Parts::All(parts) => parts.iter().all(has_part),
-            Parts::Any(parts) => parts.iter().any(has_part),
+        || match NeedleParts::of(needle) {
+            NeedleParts::All(parts) => parts.iter().all(has_part),
+            NeedleParts::Any(parts) => parts.iter().any(has_part),
         };
     let is_whole: Vec<bool> = rows.patterns.iter().map(|pattern| is_readable && finder.is_in(&pattern.bytes)).collect();
     let mut body = Vec::new();

@@ -1,23 +1,23 @@
 //! The grouping column values of live rows.
 
-use crate::source::{Column, Grouper, text_of};
+use crate::source::{GroupColumn, Grouper, text_of};
 use siltstone_core::bitmap::Block;
 use siltstone_format::{AttributeValues, Rows, TagColumn};
 use siltstone_line::{FieldName, PatternField};
 
 /// Passes the values of the rows of `among` in a column to the grouper.
-pub(crate) fn number_rows(rows: &Rows, among: &Block, index: usize, column: &Column, grouper: &mut Grouper<'_>) {
+pub(crate) fn number_rows(rows: &Rows, among: &Block, index: usize, column: &GroupColumn, grouper: &mut Grouper<'_>) {
     match column {
-        Column::Deployment => number_tags(&rows.deployment, among, index, grouper),
-        Column::Pod => number_tags(&rows.pod, among, index, grouper),
-        Column::Container => number_tags(&rows.container, among, index, grouper),
-        Column::Severity => {
+        GroupColumn::Deployment => number_tags(&rows.deployment, among, index, grouper),
+        GroupColumn::Pod => number_tags(&rows.pod, among, index, grouper),
+        GroupColumn::Container => number_tags(&rows.container, among, index, grouper),
+        GroupColumn::Severity => {
             for row in among {
                 let number = grouper.number(index, &rows.severities[usize::from(row)].to_string());
                 grouper.set(index, row, number);
             }
         }
-        Column::Attribute(name) => {
+        GroupColumn::Attribute(name) => {
             for column in rows.attributes.iter().filter(|column| column.name == *name) {
                 let mut of_text = match &column.values {
                     AttributeValues::Str(tags) => vec![None; tags.values.len()],
@@ -35,8 +35,8 @@ pub(crate) fn number_rows(rows: &Rows, among: &Block, index: usize, column: &Col
                 }
             }
         }
-        Column::InBody(name) => number_fields(rows, among, index, name, grouper),
-        Column::Pattern => {
+        GroupColumn::InBody(name) => number_fields(rows, among, index, name, grouper),
+        GroupColumn::Pattern => {
             let of_pattern: Vec<u32> = rows.patterns.iter().map(|pattern| grouper.number(index, &pattern.hash.to_string())).collect();
             among.iter().for_each(|row| grouper.set(index, row, of_pattern[rows.pattern_ids[usize::from(row)] as usize]));
         }

@@ -1,7 +1,7 @@
-//! Word search in prose attributes, such as exception messages. `siltstone_core::analyze::Prose` defines which attributes those are.
+//! Word search in prose attributes, such as exception messages. `siltstone_core::analyze::AttributeTextPolicy` defines which attributes those are.
 
 use super::text::{is_phrase, number};
-use siltstone_core::analyze::{Prose, tokens};
+use siltstone_core::analyze::{AttributeTextPolicy, tokens};
 use siltstone_core::bitmap::Block;
 use siltstone_format::{AttributeValues, Rows};
 use siltstone_query::{Predicate, Text};
@@ -29,7 +29,7 @@ pub(crate) fn matching(rows: &Rows, text: &Text, name: Option<&str>, among: &Blo
     let (mut scratch, mut numbers) = (String::new(), Vec::new());
     for column in rows.attributes.iter().filter(|column| name.is_none_or(|name| name == column.name)) {
         let AttributeValues::Str(tags) = &column.values else { continue };
-        let prose = Prose::of(&column.name);
+        let prose = AttributeTextPolicy::of(&column.name);
         // Each distinct value is evaluated once.
         let mut is_matching: Vec<Option<bool>> = vec![None; tags.values.len()];
         for (row, id) in column.rows.iter().zip(&tags.ids) {

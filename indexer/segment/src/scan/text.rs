@@ -1,6 +1,6 @@
 //! Word and phrase matching in the bodies of scanned rows.
 
-use siltstone_core::analyze::{PatternToken, Slots, tokens_of_pattern, tokens_of_row};
+use siltstone_core::analyze::{PatternToken, SlotContexts, tokens_of_pattern, tokens_of_row};
 use siltstone_core::bitmap::Block;
 use siltstone_format::Rows;
 use siltstone_query::Text;
@@ -16,11 +16,11 @@ pub(crate) struct RowText {
 const OTHER: u32 = u32::MAX;
 
 /// The result of searching a pattern for a word.
-enum Decided {
+enum PatternWordMatch {
     /// It is among the pattern's own words.
     Found,
     /// It may be in variables.
-    Open(Slots),
+    Open(SlotContexts),
 }
 
 impl RowText {
@@ -35,7 +35,7 @@ impl RowText {
 
     fn matching_tokens(&mut self, rows: &Rows, among: &Block, wanted: &str, is_prefix: bool) -> Block {
         let is_wanted = |token: &str| if is_prefix { token.starts_with(wanted) } else { token == wanted };
-        let mut of_pattern: Vec<Option<Decided>> = (0..rows.patterns.len()).map(|_| None).collect();
+        let mut of_pattern: Vec<Option<PatternWordMatch>> = (0..rows.patterns.len()).map(|_| None).collect();
         let mut found = Block::EMPTY;
         for row in among {
             let index = usize::from(row);
@@ -46,11 +46,11 @@ impl RowText {
                 tokens_of_pattern(bytes, &mut self.scratch, |token| {
                     is_found |= matches!(token, PatternToken::Word(word) if is_wanted(word));
                 });
-                if is_found { Decided::Found } else { Decided::Open(Slots::of(bytes)) }
+                if is_found { PatternWordMatch::Found } else { PatternWordMatch::Open(SlotContexts::of(bytes)) }
             });
             let is_found = match decided {
-                Decided::Found => true,
-                Decided::Open(slots) => has_token(rows.variables(index), slots, wanted, is_prefix, &mut self.scratch),
+                PatternWordMatch::Found => true,
+                PatternWordMatch::Open(slots) => has_token(rows.variables(index), slots, wanted, is_prefix, &mut self.scratch),
             };
             if is_found {
                 found.insert(row);
@@ -105,7 +105,7 @@ pub(super) fn is_phrase(tokens: &[u32], words: &[String]) -> bool {
 }
 
 /// Returns whether one of a row's variables has a token that equals `wanted` or, for a prefix, starts with it.
-fn has_token<'r, V>(mut variables: V, slots: &Slots, wanted: &str, is_prefix: bool, scratch: &mut String) -> bool
+fn has_token<'r, V>(mut variables: V, slots: &SlotContexts, wanted: &str, is_prefix: bool, scratch: &mut String) -> bool
 where
     V: Iterator<Item = &'r [u8]>,
 {
@@ -133,7 +133,7 @@ pub(crate) fn count_tokens(rows: &Rows) -> u64 {
     for pattern in &rows.patterns {
         let mut words = 0_u64;
         tokens_of_pattern(&pattern.bytes, &mut scratch, |token| words += u64::from(matches!(token, PatternToken::Word(_))));
-        let slots = Slots::of(&pattern.bytes);
+        let slots = SlotContexts::of(&pattern.bytes);
         is_plain &= slots.are_plain();
         of_pattern.push((words, slots));
     }

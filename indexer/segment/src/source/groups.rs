@@ -16,7 +16,7 @@ const VALUE_BYTES: usize = 96;
 
 /// What tells rows apart. All values are told as text.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub enum Column {
+pub enum GroupColumn {
     /// The workload.
     Deployment,
     /// The pod.
@@ -41,7 +41,7 @@ pub type GroupValues = Vec<Option<Arc<str>>>;
 /// It holds a number for each group and part, and gives up where there are too many.
 #[derive(Clone)]
 pub struct GroupCounts {
-    columns: Vec<Column>,
+    columns: Vec<GroupColumn>,
     cuts_ns: Vec<i64>,
     cells_max: usize,
     places: FxHashMap<GroupValues, usize>,
@@ -65,7 +65,7 @@ impl GroupCounts {
     /// No rows yet. Each part of time begins at one of `cuts_ns`, which ascend, and ends before the next; times outside are not counted. The last
     /// nanosecond of 64 bits ends nothing.
     #[must_use]
-    pub fn new(columns: Vec<Column>, cuts_ns: Vec<i64>, cells_max: usize) -> Self {
+    pub fn new(columns: Vec<GroupColumn>, cuts_ns: Vec<i64>, cells_max: usize) -> Self {
         debug_assert!(cuts_ns.is_sorted_by(|left, right| left < right), "cuts ascend");
         Self {
             columns,
@@ -88,7 +88,7 @@ impl GroupCounts {
 
     /// What groups are told apart by.
     #[must_use]
-    pub fn columns(&self) -> &[Column] {
+    pub fn columns(&self) -> &[GroupColumn] {
         &self.columns
     }
 
@@ -108,7 +108,7 @@ impl GroupCounts {
 
     /// What [`new`](Self::new) takes for counts that can be merged into these.
     #[must_use]
-    pub fn shape(&self) -> (Vec<Column>, Vec<i64>, usize) {
+    pub fn shape(&self) -> (Vec<GroupColumn>, Vec<i64>, usize) {
         (self.columns.clone(), self.cuts_ns.clone(), self.cells_max)
     }
 
@@ -407,7 +407,7 @@ mod tests {
 
     #[test]
     fn groups_are_by_all_columns_until_there_are_too_many() {
-        let columns = vec![Column::Pod, Column::Severity, Column::Container];
+        let columns = vec![GroupColumn::Pod, GroupColumn::Severity, GroupColumn::Container];
         let mut counts = GroupCounts::new(columns, vec![0, 10, 20], 8);
         let mut grouper = Grouper::new(&mut counts);
         let (a, b, error) = (grouper.number(0, "a"), grouper.number(0, "b"), grouper.number(1, "17"));

@@ -3,7 +3,7 @@
 //! Both give the same answers to the same expression (the meanings stand at [`siltstone_query::Expr`]). What is not here: which sources a query
 //! has, how their answers are put together over a view, and rows as people read them.
 
-mod answer;
+mod results;
 mod buckets;
 mod groups;
 mod matches;
@@ -14,9 +14,9 @@ mod scan;
 mod segment;
 mod select;
 
-pub use answer::{PatternCount, Plan, Position, ScoredRow, ScoringTerms, TextStatistics, TimeOrder};
+pub use results::{PatternCount, SourcePlan, RowPosition, ScoredRow, ScoringTerms, TextStatistics, TimeOrder};
 pub use buckets::TimeBuckets;
-pub use groups::{Column, GroupCounts, GroupValues};
+pub use groups::{GroupColumn, GroupCounts, GroupValues};
 pub(crate) use groups::{Grouper, Parts, text_of};
 pub use matches::Matches;
 pub use memory::MemoryBudget;
@@ -24,8 +24,8 @@ pub use outdated::OutdatedSegment;
 pub use patterns::{PatternLookup, PatternRows, SourcePatterns};
 pub use scan::{ScanSlice, ScanSource};
 pub use segment::SegmentSource;
-pub(crate) use select::Collector;
-pub use select::{SelectedRow, SelectedRows, Selection};
+pub(crate) use select::SelectedRowsCollector;
+pub use select::{SelectedRow, SelectedRows, ColumnSelection};
 
 use crate::error::SegmentError;
 use siltstone_core::pattern::PatternHash;
@@ -37,7 +37,7 @@ use std::collections::BTreeSet;
 ///
 /// Every method is synchronous and may block on a fetcher. An expression with [`Expr::Namespace`] in it is refused: the planner folds it away.
 /// Sources of one view hold disjoint rows, so that answers add up.
-pub trait Source: Send + Sync {
+pub trait RowSource: Send + Sync {
     /// The namespace of every row.
     fn namespace(&self) -> NamespaceId;
 
@@ -63,7 +63,7 @@ pub trait Source: Send + Sync {
     fn top_k(&self, expr: &Expr, terms: &ScoringTerms, statistics: &TextStatistics, limit: usize) -> Result<Vec<ScoredRow>, SegmentError>;
 
     /// The first `limit` matching rows of an order by time; with `after`, of those that stand behind it.
-    fn by_time(&self, expr: &Expr, order: TimeOrder, limit: usize, after: Option<Position>) -> Result<Vec<Position>, SegmentError>;
+    fn by_time(&self, expr: &Expr, order: TimeOrder, limit: usize, after: Option<RowPosition>) -> Result<Vec<RowPosition>, SegmentError>;
 
     /// The patterns of the matching rows.
     fn patterns(&self, expr: &Expr) -> Result<SourcePatterns<'_>, SegmentError>;
@@ -83,7 +83,7 @@ pub trait Source: Send + Sync {
     fn count_groups(&self, expr: &Expr, counts: &mut GroupCounts) -> Result<(), SegmentError>;
 
     /// Some columns of the matching rows; `None` where they are too many, or can't be had but by reading each.
-    fn select(&self, _expr: &Expr, _selection: &Selection) -> Result<Option<SelectedRows>, SegmentError> {
+    fn select(&self, _expr: &Expr, _selection: &ColumnSelection) -> Result<Option<SelectedRows>, SegmentError> {
         Ok(None)
     }
 
@@ -94,7 +94,7 @@ pub trait Source: Send + Sync {
     fn field_names(&self) -> Result<BTreeSet<String>, SegmentError>;
 
     /// How the expression would be answered, with what each part costs.
-    fn explain(&self, expr: &Expr) -> Result<Plan, SegmentError>;
+    fn explain(&self, expr: &Expr) -> Result<SourcePlan, SegmentError>;
 
     /// Whether no row can lie in a time range, by what is known without looking at rows.
     fn is_outside(&self, range: &TimeRange) -> bool {

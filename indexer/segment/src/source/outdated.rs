@@ -2,13 +2,13 @@
 //! chunk, so that answers are those of today's rules. What does not depend on words is answered by the segment.
 
 use super::{
-    Column, GroupCounts, Matches, PatternCount, Plan, Position, ScanSlice, ScanSource, ScoredRow, ScoringTerms, SegmentSource, SelectedRows,
-    Selection, Source, SourcePatterns, TextStatistics, TimeBuckets, TimeOrder,
+    GroupColumn, GroupCounts, Matches, PatternCount, SourcePlan, RowPosition, ScanSlice, ScanSource, ScoredRow, ScoringTerms, SegmentSource, SelectedRows,
+    ColumnSelection, RowSource, SourcePatterns, TextStatistics, TimeBuckets, TimeOrder,
 };
 use crate::error::SegmentError;
 use crate::fetch::ChunkFetcher;
 use crate::query::{Evaluator, Overlap, overlap};
-use crate::rank::Top;
+use crate::rank::TopKHeap;
 use crate::reader::{ChunkSummary, SegmentReader};
 use rustc_hash::FxHashMap;
 use siltstone_core::pattern::PatternHash;
@@ -36,8 +36,8 @@ impl ScannedChunk {
         RowAddress::new(scanned.chunk(), usize::from(self.offsets[scanned.offset()]))
     }
 
-    fn position(&self, scanned: Position) -> Position {
-        Position { address: self.address(scanned.address), ..scanned }
+    fn position(&self, scanned: RowPosition) -> RowPosition {
+        RowPosition { address: self.address(scanned.address), ..scanned }
     }
 }
 
@@ -97,7 +97,7 @@ fn time_of(expr: &Expr) -> TimeRange {
     }
 }
 
-impl Source for OutdatedSegment {
+impl RowSource for OutdatedSegment {
     fn namespace(&self) -> NamespaceId {
         self.segment.namespace()
     }
@@ -150,7 +150,7 @@ impl Source for OutdatedSegment {
             let newest = self.by_time(expr, TimeOrder::Newest, limit, None)?;
             return Ok(newest.into_iter().map(|position| ScoredRow { score: 0.0, position }).collect());
         }
-        let mut top = Top::new(limit);
+        let mut top = TopKHeap::new(limit);
         self.scan_all(expr, |chunk| {
             let best = chunk.scan.top_k(expr, terms, statistics, limit)?;
             best.into_iter().for_each(|row| top.push(ScoredRow { position: chunk.position(row.position), ..row }));
@@ -159,12 +159,12 @@ impl Source for OutdatedSegment {
         Ok(top.into_sorted())
     }
 
-    fn by_time(&self, expr: &Expr, order: TimeOrder, limit: usize, after: Option<Position>) -> Result<Vec<Position>, SegmentError> {
+    fn by_time(&self, expr: &Expr, order: TimeOrder, limit: usize, after: Option<RowPosition>) -> Result<Vec<RowPosition>, SegmentError> {
         if is_wordless(expr) {
             return self.segment.by_time(expr, order, limit, after);
         }
         let after = after.map(|after| order.turn(after));
-        let mut top: Top<Position> = Top::new(limit);
+        let mut top: TopKHeap<RowPosition> = TopKHeap::new(limit);
         self.scan(expr, order, |summary, open| {
             let (last, first) = order.turn_bounds((summary.first_ns, summary.last_ns));
             if top.least().is_some_and(|least| first < least.timestamp_ns) {
@@ -210,14 +210,14 @@ impl Source for OutdatedSegment {
 
     fn count_groups(&self, expr: &Expr, counts: &mut GroupCounts) -> Result<(), SegmentError> {
         // Fields of bodies are found by their words.
-        if is_wordless(expr) && !counts.columns().iter().any(|column| matches!(column, Column::InBody(_))) {
+        if is_wordless(expr) && !counts.columns().iter().any(|column| matches!(column, GroupColumn::InBody(_))) {
             return self.segment.count_groups(expr, counts);
         }
         self.scan_all(expr, |chunk| chunk.scan.count_groups(expr, counts))
     }
 
-    fn select(&self, expr: &Expr, selection: &Selection) -> Result<Option<SelectedRows>, SegmentError> {
-        if is_wordless(expr) && !selection.columns.iter().any(|column| matches!(column, Column::InBody(_))) {
+    fn select(&self, expr: &Expr, selection: &ColumnSelection) -> Result<Option<SelectedRows>, SegmentError> {
+        if is_wordless(expr) && !selection.columns.iter().any(|column| matches!(column, GroupColumn::InBody(_))) {
             return self.segment.select(expr, selection);
         }
         selection.collect(|collector| self.scan_all(expr, |chunk| chunk.scan.collect(expr, collector, |scanned| chunk.address(scanned))))
@@ -231,12 +231,12 @@ impl Source for OutdatedSegment {
         self.segment.field_names()
     }
 
-    fn explain(&self, expr: &Expr) -> Result<Plan, SegmentError> {
+    fn explain(&self, expr: &Expr) -> Result<SourcePlan, SegmentError> {
         if is_wordless(expr) {
             return self.segment.explain(expr);
         }
         let chunks = self.reader.chunks().len();
         let action = format!("scan {chunks} chunks for {expr}: they were indexed by an older analyzer version and are being reindexed");
-        Ok(Plan { action, rows: self.row_count(), is_exact: false, parts: Vec::new() })
+        Ok(SourcePlan { action, rows: self.row_count(), is_exact: false, parts: Vec::new() })
     }
 }

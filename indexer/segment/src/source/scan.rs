@@ -1,11 +1,11 @@
 //! Evaluates queries on live rows by scanning them.
 
 use super::{
-    Collector, GroupCounts, Grouper, Matches, PatternCount, Plan, Position, ScoredRow, ScoringTerms, SelectedRows, Selection, Source, SourcePatterns,
+    SelectedRowsCollector, GroupCounts, Grouper, Matches, PatternCount, SourcePlan, RowPosition, ScoredRow, ScoringTerms, SelectedRows, ColumnSelection, RowSource, SourcePatterns,
     TextStatistics, TimeBuckets, TimeOrder,
 };
 use crate::error::SegmentError;
-use crate::rank::{Bm25, Top};
+use crate::rank::{Bm25, TopKHeap};
 use crate::scan::{NAMES_MAX, RowText, add_field_names, count_bodies, count_tokens, number_rows, scan_matches};
 use rustc_hash::FxHashMap;
 use siltstone_core::bitmap::Block;
@@ -28,9 +28,9 @@ pub struct ScanSlice {
 }
 
 impl ScanSlice {
-    fn position(&self, row: u16) -> Position {
+    fn position(&self, row: u16) -> RowPosition {
         let address = RowAddress::new(self.chunk, usize::from(self.first_offset) + usize::from(row));
-        Position { timestamp_ns: self.rows.timestamps_ns[usize::from(row)], address }
+        RowPosition { timestamp_ns: self.rows.timestamps_ns[usize::from(row)], address }
     }
 }
 
@@ -70,7 +70,7 @@ impl ScanSource {
     }
 
     /// Adds the matching rows while there is room, mapping their addresses through `moved`.
-    pub(super) fn collect(&self, expr: &Expr, collector: &mut Collector<'_>, moved: impl Fn(RowAddress) -> RowAddress) -> Result<(), SegmentError> {
+    pub(super) fn collect(&self, expr: &Expr, collector: &mut SelectedRowsCollector<'_>, moved: impl Fn(RowAddress) -> RowAddress) -> Result<(), SegmentError> {
         self.for_each_match(expr, |slice, found| {
             if collector.reserve(found.count() as usize) {
                 collector.scan(&slice.rows, found, |row| moved(slice.position(row as u16).address));
@@ -83,7 +83,7 @@ impl ScanSource {
         let mut by_hash: FxHashMap<PatternHash, PatternCount> = FxHashMap::default();
         self.for_each_match(expr, |slice, found| {
             for row in found {
-                let Position { timestamp_ns, address } = slice.position(row);
+                let RowPosition { timestamp_ns, address } = slice.position(row);
                 let pattern = slice.rows.pattern(usize::from(row));
                 let one = || PatternCount {
                     hash: pattern.hash,
@@ -100,7 +100,7 @@ impl ScanSource {
     }
 }
 
-impl Source for ScanSource {
+impl RowSource for ScanSource {
     fn namespace(&self) -> NamespaceId {
         self.namespace
     }
@@ -139,7 +139,7 @@ impl Source for ScanSource {
 
     fn top_k(&self, expr: &Expr, terms: &ScoringTerms, statistics: &TextStatistics, limit: usize) -> Result<Vec<ScoredRow>, SegmentError> {
         let scorer = Bm25::new(statistics);
-        let mut top = Top::new(limit);
+        let mut top = TopKHeap::new(limit);
         let (mut text, mut counts) = (RowText::default(), Vec::new());
         self.for_each_match(expr, |slice, found| {
             for row in found {
@@ -150,9 +150,9 @@ impl Source for ScanSource {
         Ok(top.into_sorted())
     }
 
-    fn by_time(&self, expr: &Expr, order: TimeOrder, limit: usize, after: Option<Position>) -> Result<Vec<Position>, SegmentError> {
+    fn by_time(&self, expr: &Expr, order: TimeOrder, limit: usize, after: Option<RowPosition>) -> Result<Vec<RowPosition>, SegmentError> {
         let after = after.map(|after| order.turn(after));
-        let mut top = Top::new(limit);
+        let mut top = TopKHeap::new(limit);
         self.for_each_match(expr, |slice, found| {
             let positions = found.iter().map(|row| order.turn(slice.position(row)));
             positions.filter(|position| after.is_none_or(|after| *position < after)).for_each(|position| top.push(position));
@@ -194,7 +194,7 @@ impl Source for ScanSource {
         })
     }
 
-    fn select(&self, expr: &Expr, selection: &Selection) -> Result<Option<SelectedRows>, SegmentError> {
+    fn select(&self, expr: &Expr, selection: &ColumnSelection) -> Result<Option<SelectedRows>, SegmentError> {
         selection.collect(|collector| self.collect(expr, collector, |address| address))
     }
 
@@ -218,8 +218,8 @@ impl Source for ScanSource {
         Ok(names)
     }
 
-    fn explain(&self, expr: &Expr) -> Result<Plan, SegmentError> {
+    fn explain(&self, expr: &Expr) -> Result<SourcePlan, SegmentError> {
         let action = format!("scan {} live slices for {expr}", self.slices.len());
-        Ok(Plan { action, rows: self.row_count(), is_exact: false, parts: Vec::new() })
+        Ok(SourcePlan { action, rows: self.row_count(), is_exact: false, parts: Vec::new() })
     }
 }

@@ -1,7 +1,7 @@
 //! A query source backed by a segment and a chunk fetcher.
 
 use super::{
-    GroupCounts, Matches, Plan, Position, ScoredRow, ScoringTerms, SelectedRows, Selection, Source, SourcePatterns, TextStatistics, TimeBuckets,
+    GroupCounts, Matches, SourcePlan, RowPosition, ScoredRow, ScoringTerms, SelectedRows, ColumnSelection, RowSource, SourcePatterns, TextStatistics, TimeBuckets,
     TimeOrder,
 };
 use crate::error::SegmentError;
@@ -32,7 +32,7 @@ impl SegmentSource {
     }
 }
 
-impl Source for SegmentSource {
+impl RowSource for SegmentSource {
     fn namespace(&self) -> NamespaceId {
         self.reader.namespace()
     }
@@ -69,7 +69,7 @@ impl Source for SegmentSource {
         self.evaluator().top_k(expr, terms, statistics, limit)
     }
 
-    fn by_time(&self, expr: &Expr, order: TimeOrder, limit: usize, after: Option<Position>) -> Result<Vec<Position>, SegmentError> {
+    fn by_time(&self, expr: &Expr, order: TimeOrder, limit: usize, after: Option<RowPosition>) -> Result<Vec<RowPosition>, SegmentError> {
         self.evaluator().by_time(expr, order, limit, after)
     }
 
@@ -94,7 +94,7 @@ impl Source for SegmentSource {
         self.evaluator().count_groups(expr, counts)
     }
 
-    fn select(&self, expr: &Expr, selection: &Selection) -> Result<Option<SelectedRows>, SegmentError> {
+    fn select(&self, expr: &Expr, selection: &ColumnSelection) -> Result<Option<SelectedRows>, SegmentError> {
         selection.collect(|collector| self.evaluator().select(expr, &selection.columns, collector))
     }
 
@@ -106,7 +106,7 @@ impl Source for SegmentSource {
         self.evaluator().field_names()
     }
 
-    fn explain(&self, expr: &Expr) -> Result<Plan, SegmentError> {
+    fn explain(&self, expr: &Expr) -> Result<SourcePlan, SegmentError> {
         Ok(self.evaluator().plan(expr)?.explain())
     }
 }

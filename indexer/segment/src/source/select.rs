@@ -1,6 +1,6 @@
 //! Selects columns of all matching rows, for callers that compute with values and do not need the lines.
 
-use super::{Column, GroupCounts, Grouper, Position};
+use super::{GroupColumn, GroupCounts, Grouper, RowPosition};
 use crate::error::SegmentError;
 use crate::parsed_column::{ColumnParser, ParsedColumn};
 use crate::scan::number_rows;
@@ -12,9 +12,9 @@ use siltstone_logql::{RecordId, Records, WantedLabels};
 
 /// The data to select for each row.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Selection {
+pub struct ColumnSelection {
     /// The columns that determine its group.
-    pub columns: Vec<Column>,
+    pub columns: Vec<GroupColumn>,
     /// The labels to parse into its record.
     pub labels: WantedLabels,
     /// If more rows match, nothing is selected.
@@ -48,7 +48,7 @@ impl SelectedRows {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SelectedRow {
     /// Its time and address.
-    pub position: Position,
+    pub position: RowPosition,
     /// The index of its group.
     pub group: u32,
     /// `None` if the labels can only be determined by reading the body.
@@ -56,31 +56,31 @@ pub struct SelectedRow {
 }
 
 /// Collects selected rows, chunk by chunk.
-pub(crate) struct Collector<'c> {
-    selection: &'c Selection,
+pub(crate) struct SelectedRowsCollector<'c> {
+    selection: &'c ColumnSelection,
     pub(crate) grouper: Grouper<'c>,
     pub(crate) parser: ColumnParser,
     selected: SelectedRows,
     matching_rows: usize,
 }
 
-impl Selection {
+impl ColumnSelection {
     /// Returns the rows that `fill` adds, or `None` if there were too many.
     pub(crate) fn collect<F>(&self, fill: F) -> Result<Option<SelectedRows>, SegmentError>
     where
-        F: FnOnce(&mut Collector<'_>) -> Result<(), SegmentError>,
+        F: FnOnce(&mut SelectedRowsCollector<'_>) -> Result<(), SegmentError>,
     {
         // Without time intervals it counts nothing and has no limit on groups.
         let mut groups = GroupCounts::new(self.columns.clone(), Vec::new(), 0);
         let (grouper, parser) = (Grouper::new(&mut groups), ColumnParser::new(&self.labels)?);
-        let mut collector = Collector { selection: self, grouper, parser, selected: SelectedRows::default(), matching_rows: 0 };
+        let mut collector = SelectedRowsCollector { selection: self, grouper, parser, selected: SelectedRows::default(), matching_rows: 0 };
         fill(&mut collector)?;
-        let Collector { selected, matching_rows, .. } = collector;
+        let SelectedRowsCollector { selected, matching_rows, .. } = collector;
         Ok((matching_rows <= self.rows_max).then(|| SelectedRows { groups: groups.into_groups(), ..selected }))
     }
 }
 
-impl Collector<'_> {
+impl SelectedRowsCollector<'_> {
     /// Reserves room for the next rows. Returns `false` if the limit is exceeded.
     pub(crate) fn reserve(&mut self, rows: usize) -> bool {
         self.matching_rows += rows;
@@ -115,7 +115,7 @@ impl Collector<'_> {
                 *copy = copy.or_else(|| records.copy(&parsed.records, record, width));
                 *copy
             });
-            rows.push(SelectedRow { position: Position { timestamp_ns, address }, group: group as u32, record });
+            rows.push(SelectedRow { position: RowPosition { timestamp_ns, address }, group: group as u32, record });
         }
     }
 }

@@ -2,12 +2,12 @@
 
 use super::{Memory, NAMESPACE};
 use proptest::prelude::*;
-use siltstone_core::analyze::{self, Slots};
+use siltstone_core::analyze::{self, SlotContexts};
 use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_core::{ChunkId, EntryFlags, Severity, Value};
 use siltstone_format::{EntryRef, Rows, RowsBuilder};
 use siltstone_query::{Expr, Field, Literal, Needle, Number, Predicate, Text, TimeRange};
-use siltstone_segment::{Position, ScanSlice, ScanSource};
+use siltstone_segment::{RowPosition, ScanSlice, ScanSource};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ pub(crate) struct Case {
     pub chunks: Vec<ChunkOfEntries>,
     pub expr: Expr,
     pub limit: usize,
-    pub before: Option<Position>,
+    pub before: Option<RowPosition>,
     pub step_ns: u64,
     pub buckets_max: usize,
 }
@@ -64,7 +64,7 @@ impl ChunkOfEntries {
     pub(crate) fn has_irregular_rows(&self) -> bool {
         let rows = rows_of(self.rows.iter().map(|(_, row)| row));
         (0..rows.len()).any(|row| {
-            let slots = Slots::of(&rows.pattern(row).bytes);
+            let slots = SlotContexts::of(&rows.pattern(row).bytes);
             let mut reader = slots.reader();
             rows.variables(row).any(|variable| {
                 let mut count = 0;
@@ -448,7 +448,7 @@ fn expr() -> impl Strategy<Value = Expr> {
 pub(crate) fn case() -> impl Strategy<Value = Case> {
     let before = prop::option::of(
         (time(), 5_u64..12, 0_usize..30)
-            .prop_map(|(timestamp_ns, chunk, offset)| Position { timestamp_ns, address: siltstone_core::RowAddress::new(ChunkId(chunk), offset) }),
+            .prop_map(|(timestamp_ns, chunk, offset)| RowPosition { timestamp_ns, address: siltstone_core::RowAddress::new(ChunkId(chunk), offset) }),
     );
     let step = prop::sample::select(vec![1, SECOND as u64, 3 * SECOND as u64, u64::MAX]);
     (chunks(), expr(), 1_usize..12, before, step, 4_usize..20).prop_map(|(chunks, expr, limit, before, step_ns, buckets_max)| Case {

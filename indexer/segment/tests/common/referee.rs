@@ -1,18 +1,18 @@
 //! The test oracle: evaluates an expression on whole entries, one by one, without patterns, postings or chunks.
 
 use super::generate::{Case, Row};
-use siltstone_core::analyze::Prose;
+use siltstone_core::analyze::AttributeTextPolicy;
 use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_core::{ChunkId, RowAddress, Value};
 use siltstone_query::{Expr, Field, Needle, Number, Predicate, Text};
-use siltstone_segment::{PatternCount, Position, ScoringTerms, TextStatistics};
+use siltstone_segment::{PatternCount, RowPosition, ScoringTerms, TextStatistics};
 use siltstone_testkit::words;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
 /// A matching row.
 pub(crate) struct Match<'a> {
-    pub position: Position,
+    pub position: RowPosition,
     pub row: &'a Row,
 }
 
@@ -21,7 +21,7 @@ pub(crate) fn all(case: &Case) -> Vec<Match<'_>> {
     for chunk in &case.chunks {
         for (offset, row) in &chunk.rows {
             let address = RowAddress::new(ChunkId(chunk.id), usize::from(*offset));
-            all.push(Match { position: Position { timestamp_ns: row.timestamp_ns, address }, row });
+            all.push(Match { position: RowPosition { timestamp_ns: row.timestamp_ns, address }, row });
         }
     }
     all
@@ -49,7 +49,7 @@ fn attribute<'a>(row: &'a Row, name: &str) -> Option<&'a Value> {
 
 /// Returns whether an attribute is prose and contains the words.
 fn has_text_within(row: &Row, name: &str, wanted: &Text) -> bool {
-    matches!(attribute(row, name), Some(Value::Str(text)) if Prose::of(name).has(text) && has_text(text.as_bytes(), wanted))
+    matches!(attribute(row, name), Some(Value::Str(text)) if AttributeTextPolicy::of(name).has(text) && has_text(text.as_bytes(), wanted))
 }
 
 /// Returns the text search that an attribute comparison implies for longer values.
@@ -177,7 +177,7 @@ pub(crate) fn statistics(case: &Case, terms: &ScoringTerms) -> TextStatistics {
     }
 }
 
-pub(crate) fn score(case: &Case, position: Position, terms: &ScoringTerms, statistics: &TextStatistics) -> f64 {
+pub(crate) fn score(case: &Case, position: RowPosition, terms: &ScoringTerms, statistics: &TextStatistics) -> f64 {
     let all = all(case);
     let found = all.iter().find(|found| found.position == position).expect("a row that exists");
     let tokens = words(&found.row.body);

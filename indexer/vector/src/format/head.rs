@@ -41,7 +41,7 @@ pub(crate) struct BlockRecord {
 
 /// The graph parameters in the header.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct GraphHead {
+pub(crate) struct GraphHeader {
     pub(crate) degree: usize,
     pub(crate) levels: usize,
     pub(crate) entry: u32,
@@ -49,14 +49,14 @@ pub(crate) struct GraphHead {
 
 /// A decoded header.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Head {
+pub(crate) struct VectorIndexHeader {
     pub(crate) space: VectorSpace,
     pub(crate) precision: Precision,
     pub(crate) rows: u32,
     pub(crate) code_block_rows: u32,
     pub(crate) full_block_rows: u32,
     /// `None` for an exact index.
-    pub(crate) graph: Option<GraphHead>,
+    pub(crate) graph: Option<GraphHeader>,
     /// Codes, full vectors, levels from 1 up, lists of level 0.
     pub(crate) blocks: Vec<BlockRecord>,
 }
@@ -85,11 +85,11 @@ pub(crate) fn head_length(bytes: &[u8]) -> Result<u64, VectorError> {
     Ok(u64::from(length))
 }
 
-impl Head {
+impl VectorIndexHeader {
     pub(super) fn to_bytes(&self) -> Vec<u8> {
         let source = self.space.source().as_bytes();
         let length = PREFIX_BYTES + FIXED_BYTES + source.len() + BLOCK_BYTES * self.blocks.len() + 4;
-        let graph = self.graph.unwrap_or(GraphHead { degree: 0, levels: 0, entry: 0 });
+        let graph = self.graph.unwrap_or(GraphHeader { degree: 0, levels: 0, entry: 0 });
         let kind = if self.graph.is_some() { IndexKind::Hnsw } else { IndexKind::Exact };
         let mut bytes = Vec::with_capacity(length);
         bytes.extend_from_slice(&MAGIC);
@@ -142,7 +142,7 @@ impl Head {
         let dimension = cursor.u32()? as usize;
         let rows = cursor.u32()?;
         let (code_block_rows, full_block_rows) = (cursor.u32()?, cursor.u32()?);
-        let graph = GraphHead { degree: cursor.u32()? as usize, levels: cursor.u32()? as usize, entry: cursor.u32()? };
+        let graph = GraphHeader { degree: cursor.u32()? as usize, levels: cursor.u32()? as usize, entry: cursor.u32()? };
         let source = std::str::from_utf8(cursor.take(source_bytes)?).map_err(|_| corrupt("source name is not valid UTF-8"))?;
         let space = VectorSpace::new(namespace, source, dimension, metric).map_err(|_| corrupt("invalid vector space"))?;
         if u64::from(rows) > ROWS_MAX || code_block_rows == 0 || full_block_rows == 0 {

@@ -1,6 +1,6 @@
 //! Block locations, derived from the header, and verification of fetched blocks.
 
-use super::head::{BlockRecord, Head};
+use super::head::{BlockRecord, VectorIndexHeader};
 use super::{ByteRange, GRAPH_BLOCK_ROWS};
 use crate::codes::{TERM_BYTES, lanes};
 use crate::error::VectorError;
@@ -26,7 +26,7 @@ pub(super) fn code_row_bytes(dimension: usize) -> usize {
 
 impl Layout {
     /// Computes the block locations for an object of `length` bytes.
-    pub(crate) fn new(head: &Head, head_bytes: u64, length: u64) -> Result<Self, VectorError> {
+    pub(crate) fn new(head: &VectorIndexHeader, head_bytes: u64, length: u64) -> Result<Self, VectorError> {
         let corrupt = |reason| VectorError::corrupt("head", reason);
         let (levels, graph_blocks) = head.graph.map_or((0, 0), |graph| (graph.levels - 1, head.rows.div_ceil(GRAPH_BLOCK_ROWS) as usize));
         let counts = [head.rows.div_ceil(head.code_block_rows) as usize, head.rows.div_ceil(head.full_block_rows) as usize, levels, graph_blocks];

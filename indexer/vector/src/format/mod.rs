@@ -8,7 +8,7 @@ mod write;
 
 pub(crate) use graph::{decode_base, decode_level};
 pub use head::IndexKind;
-pub(crate) use head::{HEAD_GUESS, Head, head_length};
+pub(crate) use head::{HEAD_GUESS, VectorIndexHeader, head_length};
 pub(crate) use layout::Layout;
 pub(crate) use write::write;
 

@@ -1,7 +1,7 @@
 //! Serializes the header and blocks.
 
 use super::graph::{encode_level, encode_lists};
-use super::head::{BlockRecord, GraphHead, Head};
+use super::head::{BlockRecord, GraphHeader, VectorIndexHeader};
 use super::layout::code_row_bytes;
 use super::{CODE_BLOCK_BYTES, FULL_BLOCK_BYTES, GRAPH_BLOCK_ROWS, rows_for};
 use crate::full;
@@ -50,8 +50,8 @@ pub(crate) fn write(set: &Vectors, graph: Option<&Graph>) -> Vec<u8> {
             close(&body, start);
         }
     }
-    let graph = graph.map(|graph| GraphHead { degree: graph.layers[0].degree / 2, levels: graph.layers.len(), entry: graph.entry });
-    let head = Head { space: set.space().clone(), precision: set.precision(), rows, code_block_rows, full_block_rows, graph, blocks };
+    let graph = graph.map(|graph| GraphHeader { degree: graph.layers[0].degree / 2, levels: graph.layers.len(), entry: graph.entry });
+    let head = VectorIndexHeader { space: set.space().clone(), precision: set.precision(), rows, code_block_rows, full_block_rows, graph, blocks };
     let mut bytes = head.to_bytes();
     bytes.append(&mut body);
     bytes

@@ -3,9 +3,9 @@
 use super::Layer;
 use super::scratch::Scratch;
 use crate::codes::Codes;
-use crate::filter::Selection;
+use crate::filter::ResolvedFilter;
 use crate::kernels::prefetch;
-use crate::top::{Scored, Top};
+use crate::top::{Scored, TopScoredRows};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -95,7 +95,7 @@ pub(super) fn filtered<K>(
     key: &K,
     start: u32,
     effort: usize,
-    selection: &Selection,
+    selection: &ResolvedFilter,
     scratch: &mut Scratch,
 ) -> Vec<Scored>
 where
@@ -104,7 +104,7 @@ where
     scratch.begin(layer.slots());
     scratch.see(start);
     scratch.visited += 1;
-    let mut best = Top::new(effort);
+    let mut best = TopScoredRows::new(effort);
     let first = Scored { key: key(start), row: start };
     if selection.contains(start) {
         best.offer(first);

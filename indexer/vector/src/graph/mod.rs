@@ -17,7 +17,7 @@ pub(crate) use build::build;
 pub(crate) use scratch::Scratch;
 
 use crate::codes::{CodedQuery, Codes};
-use crate::filter::Selection;
+use crate::filter::ResolvedFilter;
 use crate::kernels::Kernels;
 use crate::top::Scored;
 
@@ -94,7 +94,7 @@ impl Graph {
         kernels: &Kernels,
         query: &CodedQuery,
         effort: usize,
-        selection: Option<&Selection>,
+        selection: Option<&ResolvedFilter>,
         scratch: &mut Scratch,
     ) -> Vec<Scored> {
         let key = |row: u32| codes.estimate(kernels, query, row);
@@ -102,7 +102,7 @@ impl Graph {
         match selection {
             // A sorted list is faster than two heaps only while it is short.
             None if effort > LIST_EFFORT_MAX => {
-                let all = Selection::All { rows: self.layers[0].slots() as u32 };
+                let all = ResolvedFilter::All { rows: self.layers[0].slots() as u32 };
                 beam::filtered(&self.layers[0], codes, &key, start, effort, &all, scratch)
             }
             None => {

@@ -4,13 +4,13 @@ use crate::top::Scored;
 
 /// A candidate in the search pool.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Found {
+pub(crate) struct BeamCandidate {
     pub(crate) key: f32,
     pub(crate) slot: u32,
     pub(crate) is_expanded: bool,
 }
 
-impl Found {
+impl BeamCandidate {
     pub(crate) const fn scored(self) -> Scored {
         Scored { key: self.key, row: self.slot }
     }
@@ -24,7 +24,7 @@ pub(crate) struct Scratch {
     /// The non-zero words of `seen`.
     touched: Vec<u32>,
     /// The best so far, best first.
-    pub(crate) pool: Vec<Found>,
+    pub(crate) pool: Vec<BeamCandidate>,
     /// The neighbors to visit.
     pub(crate) fresh: Vec<u32>,
     /// The number of slots visited.
@@ -65,7 +65,7 @@ impl Scratch {
             self.pool.pop();
         }
         let at = self.pool.partition_point(|found| found.key <= key);
-        self.pool.insert(at, Found { key, slot, is_expanded: false });
+        self.pool.insert(at, BeamCandidate { key, slot, is_expanded: false });
         Some(at)
     }
 }

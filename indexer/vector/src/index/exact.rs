@@ -1,11 +1,11 @@
 //! An index without a graph.
 
 use super::VectorIndex;
-use super::parts::Parts;
+use super::parts::VectorStorage;
 use crate::error::VectorError;
 use crate::format::{ByteRange, IndexKind};
 use crate::full::Precision;
-use crate::request::Request;
+use crate::request::VectorIndexRequest;
 use crate::search::{self, CodeTable, Search};
 use crate::space::VectorSpace;
 use bytes::Bytes;
@@ -13,7 +13,7 @@ use bytes::Bytes;
 /// An index that is searched by scanning all vectors.
 #[derive(Debug)]
 pub struct ExactIndex {
-    pub(super) parts: Parts,
+    pub(super) parts: VectorStorage,
 }
 
 impl VectorIndex for ExactIndex {
@@ -41,7 +41,7 @@ impl VectorIndex for ExactIndex {
         self.parts.codes.as_ref().map(CodeTable)
     }
 
-    fn search<'a>(&'a self, request: &Request<'_>) -> Result<Box<dyn Search + 'a>, VectorError> {
+    fn search<'a>(&'a self, request: &VectorIndexRequest<'_>) -> Result<Box<dyn Search + 'a>, VectorError> {
         search::begin(self.parts.view(), None, request)
     }
 

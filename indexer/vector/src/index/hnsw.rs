@@ -1,22 +1,22 @@
 //! An index with a graph. The graph and the codes are in memory; full vectors need not be.
 
 use super::VectorIndex;
-use super::parts::Parts;
+use super::parts::VectorStorage;
 use crate::error::VectorError;
 use crate::format::{ByteRange, IndexKind};
 use crate::full::Precision;
 use crate::graph::Graph;
-use crate::request::Request;
-use crate::search::{self, CodeTable, GraphView, Scratches, Search};
+use crate::request::VectorIndexRequest;
+use crate::search::{self, CodeTable, GraphView, ScratchPool, Search};
 use crate::space::VectorSpace;
 use bytes::Bytes;
 
 /// Vectors with a navigable graph over their codes.
 #[derive(Debug)]
 pub struct HnswIndex {
-    pub(super) parts: Parts,
+    pub(super) parts: VectorStorage,
     pub(super) graph: Graph,
-    pub(super) scratches: Scratches,
+    pub(super) scratches: ScratchPool,
 }
 
 impl VectorIndex for HnswIndex {
@@ -44,7 +44,7 @@ impl VectorIndex for HnswIndex {
         self.parts.codes.as_ref().map(CodeTable)
     }
 
-    fn search<'a>(&'a self, request: &Request<'_>) -> Result<Box<dyn Search + 'a>, VectorError> {
+    fn search<'a>(&'a self, request: &VectorIndexRequest<'_>) -> Result<Box<dyn Search + 'a>, VectorError> {
         let graph = self.parts.codes.as_ref().map(|codes| GraphView { graph: &self.graph, codes, scratches: &self.scratches });
         search::begin(self.parts.view(), graph, request)
     }

@@ -4,7 +4,7 @@
 
 use super::VectorIndex;
 use crate::error::VectorError;
-use crate::filter::{Filter, Selection};
+use crate::filter::{Filter, ResolvedFilter};
 use crate::format::ByteRange;
 use crate::vectors::Vectors;
 use bytes::Bytes;
@@ -37,7 +37,7 @@ where
     let mut set = Vectors::new(space.clone());
     for (number, input) in inputs.iter().enumerate() {
         let mut block: Option<(ByteRange, Bytes)> = None;
-        for row in Selection::new(input.rows, input.index.rows()).iter() {
+        for row in ResolvedFilter::new(input.rows, input.index.rows()).iter() {
             if let Some(range) = input.index.vector_range(row)
                 && block.as_ref().is_none_or(|(of, _)| *of != range)
             {

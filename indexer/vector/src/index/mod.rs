@@ -9,17 +9,17 @@ mod parts;
 pub use exact::ExactIndex;
 pub use hnsw::HnswIndex;
 pub use merge::{MergeInput, merge};
-pub use open::{Open, OpenStep, Residence, open_bytes};
+pub use open::{IndexOpener, OpenStep, Residency, open_bytes};
 
 use crate::error::VectorError;
 use crate::format::{self, ByteRange, IndexKind};
 use crate::full::Precision;
 use crate::graph::{self, BuildOptions};
-use crate::request::{Answer, Request};
+use crate::request::{VectorSearchResult, VectorIndexRequest};
 use crate::search::{self, CodeTable, Search};
 use crate::space::VectorSpace;
 use crate::vectors::Vectors;
-use crate::view::View;
+use crate::view::VectorsView;
 use bytes::Bytes;
 
 /// An opened vector index that is searched in steps: a search requests the byte ranges it needs and continues once it has them. Data in memory is
@@ -55,7 +55,7 @@ pub trait VectorIndex: Send + Sync {
     ///
     /// # Errors
     /// [`VectorError::Query`] for an invalid query vector, [`VectorError::Request`] for a request that this index cannot serve.
-    fn search<'a>(&'a self, request: &Request<'_>) -> Result<Box<dyn Search + 'a>, VectorError>;
+    fn search<'a>(&'a self, request: &VectorIndexRequest<'_>) -> Result<Box<dyn Search + 'a>, VectorError>;
 
     /// Returns the byte range that holds a row's vector, if it must be fetched.
     fn vector_range(&self, row: u32) -> Option<ByteRange>;
@@ -102,8 +102,8 @@ impl Vectors {
     ///
     /// # Errors
     /// The same as [`VectorIndex::search`].
-    pub fn search(&self, request: &Request<'_>) -> Result<Answer, VectorError> {
-        let mut search = search::begin(View::of_vectors(self), None, request)?;
+    pub fn search(&self, request: &VectorIndexRequest<'_>) -> Result<VectorSearchResult, VectorError> {
+        let mut search = search::begin(VectorsView::of_vectors(self), None, request)?;
         search::run(search.as_mut(), |_| Err(VectorError::Fetched { reason: "all vectors are in memory" }))
     }
 }

@@ -1,25 +1,25 @@
 //! Opens an index in steps, like a search: first the header, then the parts that stay in memory.
 
-use super::parts::Parts;
+use super::parts::VectorStorage;
 use super::{ExactIndex, HnswIndex, VectorIndex};
 use crate::codes::Codes;
 use crate::error::VectorError;
-use crate::format::{ByteRange, HEAD_GUESS, Head, Layout, decode_base, decode_level, head_length};
+use crate::format::{ByteRange, HEAD_GUESS, VectorIndexHeader, Layout, decode_base, decode_level, head_length};
 use crate::graph::{Graph, Layer};
-use crate::search::{STEP_BYTES_MAX, Scratches, append_codes};
+use crate::search::{STEP_BYTES_MAX, ScratchPool, append_codes};
 use crate::view::check_fetched;
 use bytes::Bytes;
 
 /// The parts of an index to keep in memory in addition to the header. If there is a graph, it and the codes are always loaded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Residence {
+pub struct Residency {
     /// Codes: about 1.03 bytes per element.
     pub codes: bool,
     /// Full vectors: 2 or 4 bytes per element.
     pub full: bool,
 }
 
-impl Residence {
+impl Residency {
     /// Everything in memory.
     pub const ALL: Self = Self { codes: true, full: true };
     /// Full vectors are fetched for the rows that are scored.
@@ -37,9 +37,9 @@ pub enum OpenStep {
 }
 
 /// An index that is being opened.
-pub struct Open {
+pub struct IndexOpener {
     length: u64,
-    residence: Residence,
+    residence: Residency,
     named: Vec<ByteRange>,
     state: State,
 }
@@ -61,7 +61,7 @@ enum Block {
 
 /// The state of loading blocks.
 struct Loading {
-    head: Head,
+    head: VectorIndexHeader,
     layout: Layout,
     codes: Option<Codes>,
     full: Option<Vec<Bytes>>,
@@ -72,10 +72,10 @@ struct Loading {
     until: usize,
 }
 
-impl Open {
+impl IndexOpener {
     /// Opens an index whose object has `length` bytes.
     #[must_use]
-    pub const fn new(length: u64, residence: Residence) -> Self {
+    pub const fn new(length: u64, residence: Residency) -> Self {
         Self { length, residence, named: Vec::new(), state: State::Begin }
     }
 
@@ -96,7 +96,7 @@ impl Open {
                 if head_bytes > bytes.len() as u64 {
                     return Ok(self.fetch_head(head_bytes));
                 }
-                let head = Head::from_bytes(&bytes[..head_bytes as usize])?;
+                let head = VectorIndexHeader::from_bytes(&bytes[..head_bytes as usize])?;
                 let layout = Layout::new(&head, head_bytes, self.length)?;
                 self.load(Loading::new(head, layout, self.residence))
             }
@@ -125,7 +125,7 @@ impl Open {
 }
 
 impl Loading {
-    fn new(head: Head, layout: Layout, residence: Residence) -> Self {
+    fn new(head: VectorIndexHeader, layout: Layout, residence: Residency) -> Self {
         let has_graph = head.graph.is_some();
         let mut blocks = Vec::new();
         let codes = (residence.codes || has_graph).then(|| {
@@ -199,24 +199,24 @@ impl Loading {
     }
 
     fn finish(self) -> Result<Box<dyn VectorIndex>, VectorError> {
-        let Head { space, precision, rows, graph, .. } = self.head;
-        let parts = Parts { space, rows, precision, layout: self.layout, codes: self.codes, full: self.full };
+        let VectorIndexHeader { space, precision, rows, graph, .. } = self.head;
+        let parts = VectorStorage { space, rows, precision, layout: self.layout, codes: self.codes, full: self.full };
         let Some(head) = graph else { return Ok(Box::new(ExactIndex { parts })) };
         let graph = Graph { layers: self.layers, entry: head.entry };
         // A search descends from the entry point through every level.
         if graph.layers.iter().any(|layer| layer.slot(head.entry).is_none()) {
             return Err(VectorError::corrupt("head", "graph entry point is not on every level"));
         }
-        Ok(Box::new(HnswIndex { parts, graph, scratches: Scratches::default() }))
+        Ok(Box::new(HnswIndex { parts, graph, scratches: ScratchPool::default() }))
     }
 }
 
 /// Opens an index from bytes that are all in memory.
 ///
 /// # Errors
-/// The same as [`Open::advance`].
-pub fn open_bytes(bytes: &Bytes, residence: Residence) -> Result<Box<dyn VectorIndex>, VectorError> {
-    let mut open = Open::new(bytes.len() as u64, residence);
+/// The same as [`IndexOpener::advance`].
+pub fn open_bytes(bytes: &Bytes, residence: Residency) -> Result<Box<dyn VectorIndex>, VectorError> {
+    let mut open = IndexOpener::new(bytes.len() as u64, residence);
     let mut fetched = Vec::new();
     loop {
         match open.advance(&fetched)? {

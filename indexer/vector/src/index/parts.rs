@@ -5,11 +5,11 @@ use crate::error::VectorError;
 use crate::format::{ByteRange, Layout};
 use crate::full::{self, Precision};
 use crate::space::VectorSpace;
-use crate::view::{FullView, View, check_fetched};
+use crate::view::{FullView, VectorsView, check_fetched};
 use bytes::Bytes;
 
 #[derive(Debug)]
-pub(super) struct Parts {
+pub(super) struct VectorStorage {
     pub(super) space: VectorSpace,
     pub(super) rows: u32,
     pub(super) precision: Precision,
@@ -18,9 +18,9 @@ pub(super) struct Parts {
     pub(super) full: Option<Vec<Bytes>>,
 }
 
-impl Parts {
-    pub(super) fn view(&self) -> View<'_> {
-        View {
+impl VectorStorage {
+    pub(super) fn view(&self) -> VectorsView<'_> {
+        VectorsView {
             space: &self.space,
             rows: self.rows,
             precision: self.precision,

@@ -1,11 +1,11 @@
 //! Kernels for AVX-512. The lanes of a sum span four registers; with VNNI, a register holds 64 codes.
 
-use super::{Kernels, LANES, Lanes, Level, reduce};
+use super::{Kernels, LANES, Lanes, KernelLevel, reduce};
 use std::arch::x86_64::*;
 
-pub(super) static KERNELS: Kernels = Kernels { level: Level::Avx512, dot_codes, dot_f32, dot_f16, l2_f32, l2_f16 };
+pub(super) static KERNELS: Kernels = Kernels { level: KernelLevel::Avx512, dot_codes, dot_f32, dot_f16, l2_f32, l2_f16 };
 
-pub(super) static KERNELS_VNNI: Kernels = Kernels { level: Level::Avx512Vnni, dot_codes: dot_codes_vnni, dot_f32, dot_f16, l2_f32, l2_f16 };
+pub(super) static KERNELS_VNNI: Kernels = Kernels { level: KernelLevel::Avx512Vnni, dot_codes: dot_codes_vnni, dot_f32, dot_f16, l2_f32, l2_f16 };
 
 /// Elements per register.
 const WIDTH: usize = 16;

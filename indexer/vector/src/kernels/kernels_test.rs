@@ -1,17 +1,17 @@
 //! Tests every SIMD kernel against its scalar counterpart.
 
-use super::{CODE_LANES, Kernels, Lanes, Level, force_level, half_of};
+use super::{CODE_LANES, Kernels, Lanes, KernelLevel, force_level, half_of};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
 type Sum = fn(&Kernels, &[f32], &[u8]) -> f32;
 
 fn plain() -> &'static Kernels {
-    Kernels::at(Level::Scalar).expect("plain kernels run anywhere")
+    Kernels::at(KernelLevel::Scalar).expect("plain kernels run anywhere")
 }
 
 fn every() -> impl Iterator<Item = &'static Kernels> {
-    Level::available().filter_map(Kernels::at)
+    KernelLevel::available().filter_map(Kernels::at)
 }
 
 fn dimension() -> impl Strategy<Value = usize> {
@@ -26,15 +26,15 @@ fn pair() -> impl Strategy<Value = (Vec<f32>, Vec<f32>)> {
 
 #[test]
 fn the_levels_that_ran_are_printed() {
-    let names: Vec<_> = Level::available().map(Level::as_str).collect();
-    let absent: Vec<_> = Level::ALL.iter().filter(|level| !level.is_available()).map(|level| level.as_str()).collect();
+    let names: Vec<_> = KernelLevel::available().map(KernelLevel::as_str).collect();
+    let absent: Vec<_> = KernelLevel::ALL.iter().filter(|level| !level.is_available()).map(|level| level.as_str()).collect();
     println!("kernels: ran at {names:?}, absent on this CPU {absent:?}");
     assert!(!names.is_empty());
 }
 
 #[test]
 fn a_level_that_the_cpu_lacks_is_refused() {
-    for level in Level::ALL {
+    for level in KernelLevel::ALL {
         assert_eq!(force_level(Some(level)).is_ok(), level.is_available());
     }
     force_level(None).unwrap();

@@ -41,7 +41,7 @@ pub const LANES: usize = 64;
 /// An instruction set with kernels, ordered from the most basic to the best.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[repr(u8)]
-pub enum Level {
+pub enum KernelLevel {
     /// Plain Rust: any CPU.
     Scalar = 1,
     /// AVX2, FMA and F16C.
@@ -52,7 +52,7 @@ pub enum Level {
     Avx512Vnni = 4,
 }
 
-impl Level {
+impl KernelLevel {
     /// All levels, the most basic first.
     pub const ALL: [Self; 4] = [Self::Scalar, Self::Avx2, Self::Avx512, Self::Avx512Vnni];
 
@@ -110,7 +110,7 @@ impl Level {
 
 /// The kernels for one instruction set. Only available through [`Kernels::at`] and [`active`], which check the CPU.
 pub struct Kernels {
-    level: Level,
+    level: KernelLevel,
     dot_codes: unsafe fn(&[Lanes], &[Lanes]) -> i32,
     dot_f32: unsafe fn(&[f32], &[u8]) -> f32,
     dot_f16: unsafe fn(&[f32], &[u8]) -> f32,
@@ -128,13 +128,13 @@ pub fn active() -> &'static Kernels {
     // Relaxed: all tables give the same results, so it does not matter when another thread sees a change.
     match ACTIVE.load(Ordering::Relaxed) {
         0 => choose(),
-        level => Level::ALL[usize::from(level) - 1].kernels(),
+        level => KernelLevel::ALL[usize::from(level) - 1].kernels(),
     }
 }
 
 #[cold]
 fn choose() -> &'static Kernels {
-    let best = Level::available().last().unwrap_or(Level::Scalar);
+    let best = KernelLevel::available().last().unwrap_or(KernelLevel::Scalar);
     ACTIVE.store(best as u8, Ordering::Relaxed);
     best.kernels()
 }
@@ -143,7 +143,7 @@ fn choose() -> &'static Kernels {
 ///
 /// # Errors
 /// [`VectorError::LevelMissing`] when this CPU lacks the instructions.
-pub fn force_level(level: Option<Level>) -> Result<(), VectorError> {
+pub fn force_level(level: Option<KernelLevel>) -> Result<(), VectorError> {
     if let Some(level) = level.filter(|level| !level.is_available()) {
         return Err(VectorError::LevelMissing { level: level.as_str() });
     }
@@ -154,13 +154,13 @@ pub fn force_level(level: Option<Level>) -> Result<(), VectorError> {
 impl Kernels {
     /// The kernels of `level`, when this CPU has the instructions.
     #[must_use]
-    pub fn at(level: Level) -> Option<&'static Self> {
+    pub fn at(level: KernelLevel) -> Option<&'static Self> {
         level.is_available().then(|| level.kernels())
     }
 
     /// Returns the instruction set of these kernels.
     #[must_use]
-    pub fn level(&self) -> Level {
+    pub fn level(&self) -> KernelLevel {
         self.level
     }
 

@@ -1,8 +1,8 @@
 //! Kernels in plain Rust. Every other level must match them bit for bit.
 
-use super::{Kernels, LANES, Lanes, Level, reduce, single_of};
+use super::{Kernels, LANES, Lanes, KernelLevel, reduce, single_of};
 
-pub(super) static KERNELS: Kernels = Kernels { level: Level::Scalar, dot_codes, dot_f32, dot_f16, l2_f32, l2_f16 };
+pub(super) static KERNELS: Kernels = Kernels { level: KernelLevel::Scalar, dot_codes, dot_f32, dot_f16, l2_f32, l2_f16 };
 
 pub(super) fn dot_codes(a: &[Lanes], b: &[Lanes]) -> i32 {
     a.iter().zip(b).flat_map(|(a, b)| a.0.iter().zip(&b.0)).map(|(a, b)| i32::from(*a) * i32::from(*b)).sum()

@@ -3,9 +3,9 @@
 //! Codes give an estimated key and an error bound. A row whose key is certainly above the n-th smallest upper bound is dropped. A row that is
 //! certainly within the requested distance is counted without reading its full vector. The rest are scored.
 
-use crate::codes::{CodedQuery, Term};
+use crate::codes::{CodedQuery, QuantizationParams};
 use crate::space::Metric;
-use crate::top::{Scored, Top};
+use crate::top::{Scored, TopScoredRows};
 
 /// A row whose full vector must be scored.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -19,13 +19,13 @@ pub(super) struct Candidate {
 
 /// The requested distance threshold, as a key with a margin.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Within {
+pub(super) struct DistanceThreshold {
     pub(super) distance: f32,
     surely: f32,
     never: f32,
 }
 
-impl Within {
+impl DistanceThreshold {
     pub(super) fn new(metric: Metric, distance: f32) -> Self {
         let key = metric.key(distance);
         // Allows for rounding in the key and in the final distance.
@@ -42,12 +42,12 @@ impl Within {
 
 /// Collects candidates.
 #[derive(Clone, Debug)]
-pub(super) struct Bounds {
-    within: Option<Within>,
+pub(super) struct CandidateCollector {
+    within: Option<DistanceThreshold>,
     count: bool,
     limit: usize,
     /// The smallest upper bounds.
-    highs: Top,
+    highs: TopScoredRows,
     candidates: Vec<Candidate>,
     /// The candidate count above which the list is pruned.
     thin_above: usize,
@@ -58,14 +58,14 @@ pub(super) struct Bounds {
 /// The list is never pruned below this size.
 const CANDIDATES_MIN: usize = 4_096;
 
-impl Bounds {
-    pub(super) fn new(within: Option<Within>, count: bool, limit: usize) -> Self {
-        Self { within, count, limit, highs: Top::new(limit), candidates: Vec::new(), thin_above: CANDIDATES_MIN, certain: 0 }
+impl CandidateCollector {
+    pub(super) fn new(within: Option<DistanceThreshold>, count: bool, limit: usize) -> Self {
+        Self { within, count, limit, highs: TopScoredRows::new(limit), candidates: Vec::new(), thin_above: CANDIDATES_MIN, certain: 0 }
     }
 
     /// Offers a row with the dot product of its codes.
     #[inline]
-    pub(super) fn offer(&mut self, query: &CodedQuery, row: u32, dot: i32, term: &Term) {
+    pub(super) fn offer(&mut self, query: &CodedQuery, row: u32, dot: i32, term: &QuantizationParams) {
         let (key, slack) = (query.estimate(dot, term), query.slack(term));
         let (low, high) = (key - slack, key + slack);
         let mut is_open = false;

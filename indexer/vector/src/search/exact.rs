@@ -1,16 +1,16 @@
 //! Exact search: codes rule out most rows, and full vectors decide the rest. The result is the same as with full vectors alone.
 
-use super::bounds::{Bounds, Candidate, Within};
+use super::bounds::{CandidateCollector, Candidate, DistanceThreshold};
 use super::rescore::Rescore;
-use super::{STEP_BYTES_MAX, Search, Step};
-use crate::codes::{CodedQuery, Codes, TERM_BYTES, Term};
+use super::{STEP_BYTES_MAX, Search, VectorSearchStep};
+use crate::codes::{CodedQuery, Codes, TERM_BYTES, QuantizationParams};
 use crate::error::VectorError;
-use crate::filter::Selection;
+use crate::filter::ResolvedFilter;
 use crate::format::ByteRange;
 use crate::kernels;
-use crate::plan::Plan;
-use crate::request::{Answer, Request, Work};
-use crate::view::{View, check_fetched};
+use crate::plan::VectorPlan;
+use crate::request::{VectorSearchResult, VectorIndexRequest, VectorSearchStats};
+use crate::view::{VectorsView, check_fetched};
 use bytes::Bytes;
 
 /// Up to this many rows, codes do not help and the full vectors are compared directly.
@@ -18,33 +18,33 @@ const DIRECT_ROWS_MAX: u64 = 64;
 
 /// An exact search.
 pub(crate) struct ExactSearch<'a> {
-    view: View<'a>,
+    view: VectorsView<'a>,
     query: CodedQuery,
-    selection: Selection,
+    selection: ResolvedFilter,
     limit: usize,
     /// Whether the count is simply the size of the filter.
     counts_all: bool,
     count: bool,
-    within: Option<Within>,
-    plan: Plan,
-    work: Work,
+    within: Option<DistanceThreshold>,
+    plan: VectorPlan,
+    work: VectorSearchStats,
     phase: Phase,
 }
 
 enum Phase {
     Start,
     /// Code blocks are being fetched. The last field is the next block to request.
-    Scan(Box<Bounds>, Vec<u32>, Vec<ByteRange>, u32),
+    Scan(Box<CandidateCollector>, Vec<u32>, Vec<ByteRange>, u32),
     Rescore(Box<Rescore>, u64),
     Over,
 }
 
 impl<'a> ExactSearch<'a> {
-    pub(crate) fn new(view: View<'a>, query: CodedQuery, selection: Selection, request: &Request<'_>, plan: Plan) -> Self {
-        let within = request.within.map(|distance| Within::new(query.metric, distance));
+    pub(crate) fn new(view: VectorsView<'a>, query: CodedQuery, selection: ResolvedFilter, request: &VectorIndexRequest<'_>, plan: VectorPlan) -> Self {
+        let within = request.within.map(|distance| DistanceThreshold::new(query.metric, distance));
         let counts_all = request.count && within.is_none();
         let count = request.count && within.is_some();
-        Self { view, query, selection, limit: request.limit, counts_all, count, within, plan, work: Work::default(), phase: Phase::Start }
+        Self { view, query, selection, limit: request.limit, counts_all, count, within, plan, work: VectorSearchStats::default(), phase: Phase::Start }
     }
 
     fn start(&mut self) -> Result<Phase, VectorError> {
@@ -56,20 +56,20 @@ impl<'a> ExactSearch<'a> {
             let candidates = self.selection.iter().map(|row| Candidate { row, low: f32::NEG_INFINITY, is_open: self.count }).collect();
             return Ok(Phase::Rescore(Box::new(Rescore::new(candidates, self.within, self.limit)), 0));
         }
-        let mut bounds = Bounds::new(self.within, self.count, self.limit);
+        let mut bounds = CandidateCollector::new(self.within, self.count, self.limit);
         let Some(codes) = self.view.codes else { return Ok(Phase::Scan(Box::new(bounds), Vec::new(), Vec::new(), 0)) };
         let kernels = kernels::active();
         let mut offer = |row: u32| bounds.offer(&self.query, row, kernels.dot_codes(&self.query.codes, codes.row(row)), codes.term(row));
         match &self.selection {
             // Separate from the general case, so that the loop contains only the comparison.
-            Selection::All { rows } => (0..*rows).for_each(&mut offer),
+            ResolvedFilter::All { rows } => (0..*rows).for_each(&mut offer),
             selection => selection.iter().for_each(&mut offer),
         }
         self.work.rows_scanned = self.selection.count();
         Ok(self.rescore(bounds))
     }
 
-    fn rescore(&self, bounds: Bounds) -> Phase {
+    fn rescore(&self, bounds: CandidateCollector) -> Phase {
         let (candidates, certain) = bounds.finish();
         Phase::Rescore(Box::new(Rescore::new(candidates, self.within, self.limit)), certain)
     }
@@ -113,7 +113,7 @@ impl<'a> ExactSearch<'a> {
         Ok((blocks, ranges, next))
     }
 
-    fn scan_block(&mut self, bounds: &mut Bounds, block: u32, bytes: &[u8], scratch: &mut Codes) -> Result<(), VectorError> {
+    fn scan_block(&mut self, bounds: &mut CandidateCollector, block: u32, bytes: &[u8], scratch: &mut Codes) -> Result<(), VectorError> {
         let layout = self.view.layout()?;
         layout.check_codes(block, bytes)?;
         read_codes(&self.view, block, bytes, scratch)?;
@@ -129,7 +129,7 @@ impl<'a> ExactSearch<'a> {
 }
 
 /// Decodes a code block whose checksum has been verified.
-pub(crate) fn read_codes(view: &View<'_>, block: u32, bytes: &[u8], codes: &mut Codes) -> Result<(), VectorError> {
+pub(crate) fn read_codes(view: &VectorsView<'_>, block: u32, bytes: &[u8], codes: &mut Codes) -> Result<(), VectorError> {
     let rows = view.layout()?.code_rows(block);
     let rows = (rows.end - rows.start) as usize;
     codes.clear();
@@ -145,14 +145,14 @@ pub(crate) fn append_codes(metric: crate::Metric, rows: usize, block: u32, bytes
         return Ok(());
     }
     for (row, term) in rows_of_codes.chunks_exact(rows_of_codes.len() / rows).zip(terms.as_chunks::<TERM_BYTES>().0) {
-        let term = Term::from_bytes(term, metric).ok_or_else(|| corrupt("invalid scale or length"))?;
+        let term = QuantizationParams::from_bytes(term, metric).ok_or_else(|| corrupt("invalid scale or length"))?;
         codes.push_stored(row, term);
     }
     Ok(())
 }
 
 impl Search for ExactSearch<'_> {
-    fn advance(&mut self, fetched: &[Bytes]) -> Result<Step, VectorError> {
+    fn advance(&mut self, fetched: &[Bytes]) -> Result<VectorSearchStep, VectorError> {
         let mut fetched = fetched;
         let mut phase = std::mem::replace(&mut self.phase, Phase::Over);
         loop {
@@ -174,19 +174,19 @@ impl Search for ExactSearch<'_> {
                         continue;
                     }
                     self.phase = Phase::Scan(bounds, blocks, ranges.clone(), next);
-                    return Ok(Step::Fetch(ranges));
+                    return Ok(VectorSearchStep::Fetch(ranges));
                 }
                 Phase::Rescore(mut rescore, certain) => {
                     let ranges = rescore.advance(&self.view, &self.query, fetched)?;
                     if !ranges.is_empty() {
                         self.phase = Phase::Rescore(rescore, certain);
-                        return Ok(Step::Fetch(ranges));
+                        return Ok(VectorSearchStep::Fetch(ranges));
                     }
                     self.work.rows_scored = rescore.rows_scored;
                     self.work.bytes_fetched += rescore.bytes_fetched;
                     let counted = self.count.then_some(certain + rescore.counted);
                     let count = counted.or(self.counts_all.then(|| self.selection.count()));
-                    return Ok(Step::Done(Answer { hits: rescore.finish(&self.query), count, plan: self.plan.clone(), work: self.work }));
+                    return Ok(VectorSearchStep::Done(VectorSearchResult { hits: rescore.finish(&self.query), count, plan: self.plan.clone(), work: self.work }));
                 }
                 Phase::Over => return Err(VectorError::Fetched { reason: "the search has already finished" }),
             }

@@ -1,25 +1,25 @@
 //! Graph search: candidates are found by their codes and ranked by their full vectors.
 
-use super::bounds::{Candidate, Within};
+use super::bounds::{Candidate, DistanceThreshold};
 use super::rescore::Rescore;
-use super::{ExactSearch, Search, Step};
+use super::{ExactSearch, Search, VectorSearchStep};
 use crate::codes::{CodedQuery, Codes};
 use crate::error::VectorError;
-use crate::filter::Selection;
+use crate::filter::ResolvedFilter;
 use crate::graph::{Graph, Scratch};
 use crate::kernels;
-use crate::plan::{Plan, Strategy};
-use crate::request::{Answer, Request, Work};
+use crate::plan::{VectorPlan, Strategy};
+use crate::request::{VectorSearchResult, VectorIndexRequest, VectorSearchStats};
 use crate::top::Scored;
-use crate::view::{View, check_fetched};
+use crate::view::{VectorsView, check_fetched};
 use bytes::Bytes;
 use std::sync::Mutex;
 
 /// A pool of scratch buffers shared by a graph's searches. It grows to the peak number of concurrent searches.
 #[derive(Debug, Default)]
-pub(crate) struct Scratches(Mutex<Vec<Scratch>>);
+pub(crate) struct ScratchPool(Mutex<Vec<Scratch>>);
 
-impl Scratches {
+impl ScratchPool {
     fn with<T, F>(&self, run: F) -> T
     where
         F: FnOnce(&mut Scratch) -> T,
@@ -34,11 +34,11 @@ impl Scratches {
 
 /// A graph search.
 pub(crate) struct HnswSearch<'a> {
-    view: View<'a>,
+    view: VectorsView<'a>,
     query: CodedQuery,
-    within: Option<Within>,
-    plan: Plan,
-    work: Work,
+    within: Option<DistanceThreshold>,
+    plan: VectorPlan,
+    work: VectorSearchStats,
     rescore: Option<Rescore>,
     has_begun: bool,
 }
@@ -48,27 +48,27 @@ pub(crate) struct HnswSearch<'a> {
 pub(crate) struct GraphView<'a> {
     pub(crate) graph: &'a Graph,
     pub(crate) codes: &'a Codes,
-    pub(crate) scratches: &'a Scratches,
+    pub(crate) scratches: &'a ScratchPool,
 }
 
 impl<'a> HnswSearch<'a> {
     /// Traverses the graph immediately, since it is in memory. `effort_before_check` applies to [`Strategy::GraphThenCheck`].
     pub(crate) fn new(
-        view: View<'a>,
+        view: VectorsView<'a>,
         graph: GraphView<'a>,
         query: CodedQuery,
-        selection: &Selection,
-        request: &Request<'_>,
-        plan: Plan,
+        selection: &ResolvedFilter,
+        request: &VectorIndexRequest<'_>,
+        plan: VectorPlan,
         efforts: (usize, usize),
     ) -> Self {
-        let within = request.within.map(|distance| Within::new(query.metric, distance));
+        let within = request.within.map(|distance| DistanceThreshold::new(query.metric, distance));
         let (effort, effort_before_check) = efforts;
         let kernels = kernels::active();
         let wanted = (request.limit as u64).min(selection.count()) as usize;
         let (found, visited) = graph.scratches.with(|scratch| {
             let mut walk = |effort, selection| graph.graph.search(graph.codes, kernels, &query, effort, selection, scratch);
-            let is_all = matches!(selection, Selection::All { .. });
+            let is_all = matches!(selection, ResolvedFilter::All { .. });
             let mut found = Vec::new();
             if is_all || plan.strategy == Strategy::GraphThenCheck {
                 found = walk(effort_before_check, None);
@@ -86,12 +86,12 @@ impl<'a> HnswSearch<'a> {
             .filter(|candidate| within.is_none_or(|within| !within.excludes(candidate.low)))
             .collect();
         let rescore = Some(Rescore::new(candidates, within, request.limit));
-        Self { view, query, within, plan, work: Work { rows_visited: visited, ..Work::default() }, rescore, has_begun: false }
+        Self { view, query, within, plan, work: VectorSearchStats { rows_visited: visited, ..VectorSearchStats::default() }, rescore, has_begun: false }
     }
 }
 
 impl Search for HnswSearch<'_> {
-    fn advance(&mut self, fetched: &[Bytes]) -> Result<Step, VectorError> {
+    fn advance(&mut self, fetched: &[Bytes]) -> Result<VectorSearchStep, VectorError> {
         let Some(mut rescore) = self.rescore.take() else { return Err(VectorError::Fetched { reason: "the search has already finished" }) };
         if !self.has_begun {
             check_fetched(&[], fetched)?;
@@ -100,23 +100,23 @@ impl Search for HnswSearch<'_> {
         let ranges = rescore.advance(&self.view, &self.query, fetched)?;
         if !ranges.is_empty() {
             self.rescore = Some(rescore);
-            return Ok(Step::Fetch(ranges));
+            return Ok(VectorSearchStep::Fetch(ranges));
         }
         self.work.rows_scored = rescore.rows_scored;
         self.work.bytes_fetched = rescore.bytes_fetched;
         debug_assert!(self.within.is_none() || rescore.counted == 0);
-        Ok(Step::Done(Answer { hits: rescore.finish(&self.query), count: None, plan: self.plan.clone(), work: self.work }))
+        Ok(VectorSearchStep::Done(VectorSearchResult { hits: rescore.finish(&self.query), count: None, plan: self.plan.clone(), work: self.work }))
     }
 }
 
 /// Plans a request and starts the chosen search.
-pub(crate) fn begin<'a>(view: View<'a>, graph: Option<GraphView<'a>>, request: &Request<'_>) -> Result<Box<dyn Search + 'a>, VectorError> {
+pub(crate) fn begin<'a>(view: VectorsView<'a>, graph: Option<GraphView<'a>>, request: &VectorIndexRequest<'_>) -> Result<Box<dyn Search + 'a>, VectorError> {
     use crate::plan::{PlanInput, effort, effort_before_check, plan};
     let query = crate::vectors::coded_query(view.space, request.vector)?;
     if request.within.is_some_and(f32::is_nan) {
         return Err(VectorError::Request { reason: "the distance threshold is NaN" });
     }
-    let selection = Selection::new(request.filter, view.rows);
+    let selection = ResolvedFilter::new(request.filter, view.rows);
     let input = PlanInput {
         rows: u64::from(view.rows),
         selected: selection.count(),

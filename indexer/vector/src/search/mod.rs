@@ -8,12 +8,12 @@ mod shortlist;
 
 use exact::ExactSearch;
 pub(crate) use exact::append_codes;
-pub(crate) use hnsw::{GraphView, Scratches, begin};
+pub(crate) use hnsw::{GraphView, ScratchPool, begin};
 pub use shortlist::{CodeTable, Cutoff, Shortlist};
 
 use crate::error::VectorError;
 use crate::format::ByteRange;
-use crate::request::Answer;
+use crate::request::VectorSearchResult;
 use bytes::Bytes;
 
 /// The maximum number of bytes that one step requests, unless a single block is larger. This bounds a search's memory.
@@ -21,11 +21,11 @@ pub(crate) const STEP_BYTES_MAX: u64 = 8 << 20;
 
 /// The next step of a search.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Step {
+pub enum VectorSearchStep {
     /// Fetch these ranges of the index's object, one buffer per range, in this order. They are ascending, and adjacent where their blocks are.
     Fetch(Vec<ByteRange>),
     /// The final result.
-    Done(Answer),
+    Done(VectorSearchResult),
 }
 
 /// A search in progress.
@@ -34,14 +34,14 @@ pub trait Search: Send {
     ///
     /// # Errors
     /// [`VectorError::Corrupt`] on a checksum mismatch; [`VectorError::Fetched`] if the bytes are not those requested or the search has finished.
-    fn advance(&mut self, fetched: &[Bytes]) -> Result<Step, VectorError>;
+    fn advance(&mut self, fetched: &[Bytes]) -> Result<VectorSearchStep, VectorError>;
 }
 
 /// Runs a search, fetching with `fetch`.
 ///
 /// # Errors
 /// Any error from the search or from `fetch`.
-pub fn run<E, F>(search: &mut dyn Search, mut fetch: F) -> Result<Answer, E>
+pub fn run<E, F>(search: &mut dyn Search, mut fetch: F) -> Result<VectorSearchResult, E>
 where
     F: FnMut(&ByteRange) -> Result<Bytes, E>,
     E: From<VectorError>,
@@ -49,8 +49,8 @@ where
     let mut fetched = Vec::new();
     loop {
         match search.advance(&fetched)? {
-            Step::Fetch(ranges) => fetched = ranges.iter().map(&mut fetch).collect::<Result<_, E>>()?,
-            Step::Done(answer) => return Ok(answer),
+            VectorSearchStep::Fetch(ranges) => fetched = ranges.iter().map(&mut fetch).collect::<Result<_, E>>()?,
+            VectorSearchStep::Done(answer) => return Ok(answer),
         }
     }
 }

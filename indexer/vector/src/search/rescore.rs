@@ -1,15 +1,15 @@
 //! Scores candidates by their full vectors, most promising first, until no other can enter the result.
 
 use super::STEP_BYTES_MAX;
-use super::bounds::{Candidate, Within};
+use super::bounds::{Candidate, DistanceThreshold};
 use crate::codes::CodedQuery;
 use crate::error::VectorError;
 use crate::format::ByteRange;
 use crate::full;
 use crate::kernels;
 use crate::request::Hit;
-use crate::top::{Scored, Top};
-use crate::view::{View, check_fetched};
+use crate::top::{Scored, TopScoredRows};
+use crate::view::{VectorsView, check_fetched};
 use bytes::Bytes;
 
 /// The maximum number of candidates fetched per step. Scoring them may rule out others.
@@ -26,15 +26,15 @@ pub(super) struct Rescore {
     until: usize,
     blocks: Vec<u32>,
     named: Vec<ByteRange>,
-    within: Option<Within>,
-    top: Top,
+    within: Option<DistanceThreshold>,
+    top: TopScoredRows,
     pub(super) counted: u64,
     pub(super) rows_scored: u64,
     pub(super) bytes_fetched: u64,
 }
 
 impl Rescore {
-    pub(super) fn new(mut candidates: Vec<Candidate>, within: Option<Within>, limit: usize) -> Self {
+    pub(super) fn new(mut candidates: Vec<Candidate>, within: Option<DistanceThreshold>, limit: usize) -> Self {
         candidates.sort_unstable_by(|a, b| a.low.total_cmp(&b.low));
         Self {
             candidates,
@@ -43,7 +43,7 @@ impl Rescore {
             blocks: Vec::new(),
             named: Vec::new(),
             within,
-            top: Top::new(limit),
+            top: TopScoredRows::new(limit),
             counted: 0,
             rows_scored: 0,
             bytes_fetched: 0,
@@ -51,7 +51,7 @@ impl Rescore {
     }
 
     /// Scores the fetched rows and returns the next ranges to fetch; empty when done.
-    pub(super) fn advance(&mut self, view: &View<'_>, query: &CodedQuery, fetched: &[Bytes]) -> Result<Vec<ByteRange>, VectorError> {
+    pub(super) fn advance(&mut self, view: &VectorsView<'_>, query: &CodedQuery, fetched: &[Bytes]) -> Result<Vec<ByteRange>, VectorError> {
         self.bytes_fetched += check_fetched(&self.named, fetched)?;
         if view.has_full() {
             self.until = self.candidates.len();
@@ -80,7 +80,7 @@ impl Rescore {
         candidate.is_open || candidate.low <= self.top.bound()
     }
 
-    fn score<'b, F>(&mut self, query: &CodedQuery, view: &View<'_>, row_of: F) -> Result<(), VectorError>
+    fn score<'b, F>(&mut self, query: &CodedQuery, view: &VectorsView<'_>, row_of: F) -> Result<(), VectorError>
     where
         F: Fn(u32) -> Result<&'b [u8], VectorError>,
     {
@@ -105,7 +105,7 @@ impl Rescore {
     }
 
     /// Chooses what to fetch next.
-    fn name(&mut self, view: &View<'_>) -> Result<(), VectorError> {
+    fn name(&mut self, view: &VectorsView<'_>) -> Result<(), VectorError> {
         let layout = view.layout()?;
         let mut blocks = std::collections::BTreeSet::new();
         let mut bytes = 0;

@@ -2,7 +2,7 @@
 //!
 //! The result does not depend on the order in which rows are offered, or on whether rows beyond the [`Cutoff`] are offered.
 
-use super::bounds::{Bounds, Within};
+use super::bounds::{CandidateCollector, DistanceThreshold};
 use crate::codes::{CodedQuery, Codes};
 use crate::error::VectorError;
 use crate::kernels::{self, Lanes};
@@ -53,7 +53,7 @@ pub struct Cutoff {
 pub struct Shortlist {
     query: CodedQuery,
     filter: Option<Vec<u8>>,
-    bounds: Bounds,
+    bounds: CandidateCollector,
 }
 
 impl Shortlist {
@@ -66,7 +66,7 @@ impl Shortlist {
         if space.metric() != Metric::Cosine {
             return Err(VectorError::Request { reason: "batch search only supports the cosine metric" });
         }
-        let bounds = Bounds::new(within.map(|distance| Within::new(Metric::Cosine, distance)), false, limit);
+        let bounds = CandidateCollector::new(within.map(|distance| DistanceThreshold::new(Metric::Cosine, distance)), false, limit);
         Ok(Self { query: crate::vectors::coded_query(space, vector)?, filter, bounds })
     }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use siltstone_core::NamespaceId;
-use siltstone_vector::{Answer, ByteRange, Filter, Metric, Request, VectorError, VectorIndex, VectorSpace, Vectors, run};
+use siltstone_vector::{VectorSearchResult, ByteRange, Filter, Metric, VectorIndexRequest, VectorError, VectorIndex, VectorSpace, Vectors, run};
 
 pub(crate) fn space(dimension: usize, metric: Metric) -> VectorSpace {
     VectorSpace::new(NamespaceId(7), "test-model+p1", dimension, metric).expect("a space")
@@ -58,7 +58,7 @@ pub(crate) fn distance(metric: Metric, a: &[f32], b: &[f32]) -> f64 {
 }
 
 /// Runs a search over the object's bytes.
-pub(crate) fn ask(index: &dyn VectorIndex, bytes: &Bytes, request: &Request<'_>) -> Result<Answer, VectorError> {
+pub(crate) fn ask(index: &dyn VectorIndex, bytes: &Bytes, request: &VectorIndexRequest<'_>) -> Result<VectorSearchResult, VectorError> {
     run(index.search(request)?.as_mut(), |range: &ByteRange| Ok(bytes.slice(range.start as usize..range.end as usize)))
 }
 

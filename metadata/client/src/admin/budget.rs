@@ -1,7 +1,7 @@
 //! Reads and updates the GPU pool budget with compare-and-swap (BG-1).
 
 use crate::admin::error::AdminError;
-use crate::admin::group::Group;
+use crate::admin::group::GroupAdmin;
 use siltstone_core::CommitIndex;
 use siltstone_cost::budget::{BUDGET_KEY, Budget};
 use siltstone_format::command::{CommandBody, Rejection, Reply};
@@ -11,7 +11,7 @@ use tonic::Status;
 /// An attempt only fails when another client's write succeeds, and writes are rare.
 const ATTEMPTS: usize = 20;
 
-impl Group {
+impl GroupAdmin {
     /// Applies `change` to the budget and writes the result if it differs. Retries `change` on a concurrent update.
     ///
     /// # Errors

@@ -10,7 +10,7 @@ use tonic::{Code, Status};
 pub enum AdminError {
     /// No member was reachable.
     #[error("failed to reach the metadata group: {}", away(.0))]
-    Unreachable(Vec<Away>),
+    Unreachable(Vec<MemberConnectFailure>),
     /// A member rejected the call.
     #[error("{}", text_with_causes(.0.message().to_owned(), Error::source(.0)))]
     Refused(Box<Status>),
@@ -26,20 +26,20 @@ pub enum AdminError {
 
 /// A member that could not be reached.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Away {
+pub struct MemberConnectFailure {
     /// The address that was tried.
     pub address: String,
     /// The cause, as far as it is known.
     pub reason: String,
 }
 
-impl fmt::Display for Away {
+impl fmt::Display for MemberConnectFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.address, self.reason)
     }
 }
 
-fn away(members: &[Away]) -> String {
+fn away(members: &[MemberConnectFailure]) -> String {
     if members.is_empty() { "no member address is configured".to_owned() } else { members.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ") }
 }
 

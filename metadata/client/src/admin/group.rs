@@ -1,7 +1,7 @@
 //! Connects to members and finds the leader.
 
-use crate::admin::error::{AdminError, Away};
-use crate::admin::said::Said;
+use crate::admin::error::{AdminError, MemberConnectFailure};
+use crate::admin::call_failure::CallFailure;
 use siltstone_core::{text_with_causes, with_causes};
 use siltstone_proto::metadata::LEADER_TRAILER;
 use siltstone_proto::metadata::v1::{self as pb, group_client::GroupClient};
@@ -30,13 +30,13 @@ pub type Client = GroupClient<Channel>;
 
 /// An admin client for a metadata group.
 #[derive(Clone, Debug)]
-pub struct Group {
+pub struct GroupAdmin {
     members: Vec<String>,
     tls: Option<ClientTls>,
     reached_at: BTreeMap<String, String>,
 }
 
-impl Group {
+impl GroupAdmin {
     /// Creates a client from member addresses (HOST:PORT). Any reachable member is sufficient.
     #[must_use]
     pub const fn new(members: Vec<String>, tls: Option<ClientTls>) -> Self {
@@ -97,7 +97,7 @@ impl Group {
         }
     }
 
-    async fn leader_once<T, F, Fut>(&self, call: &F) -> Result<T, Said>
+    async fn leader_once<T, F, Fut>(&self, call: &F) -> Result<T, CallFailure>
     where
         F: Fn(Client) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
@@ -105,7 +105,7 @@ impl Group {
         let mut tried = Vec::new();
         let mut waiting: Vec<String> = self.members.iter().rev().cloned().collect();
         let mut away = Vec::new();
-        let mut said: Option<Said> = None;
+        let mut said: Option<CallFailure> = None;
         while let Some(address) = waiting.pop() {
             if tried.contains(&address) {
                 continue;
@@ -117,25 +117,25 @@ impl Group {
                     Err(status) if status.code() == Code::Unavailable => {
                         let leader = status.metadata().get(LEADER_TRAILER).and_then(|address| address.to_str().ok());
                         waiting.extend(leader.map(|leader| self.reached_at.get(leader).map_or(leader, String::as_str).to_owned()));
-                        Said::by_member(&member, status)
+                        CallFailure::by_member(&member, status)
                     }
-                    Err(status) => return Err(Said::by_member(&member, status)),
+                    Err(status) => return Err(CallFailure::by_member(&member, status)),
                 },
                 Err(AdminError::Unreachable(members)) => {
                     away.extend(members);
                     continue;
                 }
-                Err(error) => Said::by_nobody(error),
+                Err(error) => CallFailure::by_nobody(error),
             };
             said = Some(match said {
                 Some(earlier) => earlier.or(new),
                 None => new,
             });
         }
-        Err(said.unwrap_or_else(|| Said::by_nobody(AdminError::Unreachable(away))))
+        Err(said.unwrap_or_else(|| CallFailure::by_nobody(AdminError::Unreachable(away))))
     }
 }
 
 fn unreachable(address: &str, reason: String) -> AdminError {
-    AdminError::Unreachable(vec![Away { address: address.to_owned(), reason }])
+    AdminError::Unreachable(vec![MemberConnectFailure { address: address.to_owned(), reason }])
 }

@@ -1,5 +1,5 @@
-//! Admin client for the metadata group, used by the CLI and the operator. It reads a member's status ([`Group::ask`]) and calls the leader
-//! ([`Group::leader`], plus one function per call).
+//! Admin client for the metadata group, used by the CLI and the operator. It reads a member's status ([`GroupAdmin::ask`]) and calls the leader
+//! ([`GroupAdmin::leader`], plus one function per call).
 //!
 //! Not handled here: following the group's state (`siltstone-metadata-remote`), loading certificates, and presenting errors to users.
 
@@ -7,8 +7,8 @@ mod budget;
 mod error;
 mod group;
 mod requests;
-mod said;
+mod call_failure;
 
-pub use error::{AdminError, Away};
-pub use group::{Client, Group};
+pub use error::{AdminError, MemberConnectFailure};
+pub use group::{Client, GroupAdmin};
 pub use requests::Setting;

@@ -1,7 +1,7 @@
 //! One function per leader RPC.
 
 use crate::admin::error::AdminError;
-use crate::admin::group::Group;
+use crate::admin::group::GroupAdmin;
 use siltstone_format::command::{CommandBody, Reply};
 use siltstone_proto::metadata::v1 as pb;
 
@@ -14,7 +14,7 @@ pub struct Setting {
     pub value: Vec<u8>,
 }
 
-impl Group {
+impl GroupAdmin {
     /// Adds a learner (a non-voting member).
     pub async fn add_learner(&self, id: u64, address: &str) -> Result<pb::MembershipResponse, AdminError> {
         let request = pb::AddLearnerRequest { id, address: address.to_owned() };
@@ -69,7 +69,7 @@ impl Group {
         Ok(answer.await?.index)
     }
 
-    /// Requests a backup. Poll [`Group::backups`] to see when it is complete.
+    /// Requests a backup. Poll [`GroupAdmin::backups`] to see when it is complete.
     pub async fn take_backup(&self, name: &str) -> Result<(), AdminError> {
         let request = pb::TakeBackupRequest { name: name.to_owned() };
         self.leader(|mut client| {

@@ -8,13 +8,13 @@ use siltstone_machine::Machine;
 use siltstone_proto::metadata::v1 as pb;
 
 #[derive(Default)]
-pub(crate) struct Applier {
+pub(crate) struct DeltaApplier {
     machine: Machine,
     /// A partially received snapshot.
     incoming: Option<(CommitToken, BytesMut)>,
 }
 
-impl Applier {
+impl DeltaApplier {
     pub(crate) const fn manifest(&self) -> &Manifest {
         self.machine.manifest()
     }

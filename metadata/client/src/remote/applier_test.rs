@@ -20,8 +20,8 @@ fn delta(index: u64, command: Bytes) -> pb::Delta {
     pb::Delta { index, command }
 }
 
-fn applier() -> Applier {
-    let mut applier = Applier::default();
+fn applier() -> DeltaApplier {
+    let mut applier = DeltaApplier::default();
     applier.deltas(&[delta(1, Bytes::new()), delta(2, found(7)), delta(3, name("a"))]).unwrap();
     applier
 }
@@ -72,7 +72,7 @@ fn a_state_comes_in_pieces_and_never_takes_a_follower_back_or_into_another_life(
         bytes: bytes[range].to_vec().into(),
         is_last,
     };
-    let mut fresh = Applier::default();
+    let mut fresh = DeltaApplier::default();
     assert!(fresh.piece(&piece(0..10, false)).unwrap().is_none());
     let (of, whole) = fresh.piece(&piece(10..bytes.len(), true)).unwrap().unwrap();
     fresh.install(of, Machine::restore(&whole)).unwrap();
@@ -81,7 +81,7 @@ fn a_state_comes_in_pieces_and_never_takes_a_follower_back_or_into_another_life(
     fresh.install(of, Machine::restore(&whole)).unwrap();
     assert_eq!(fresh.manifest().version, CommitIndex(4), "an older state is passed over");
 
-    let mut other = Applier::default();
+    let mut other = DeltaApplier::default();
     other.deltas(&[delta(1, found(8))]).unwrap();
     let error = other.install(of, Machine::restore(&whole)).unwrap_err();
     assert!(matches!(error, FollowError::OtherIncarnation { .. }) && error.is_final());

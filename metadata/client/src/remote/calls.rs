@@ -1,9 +1,9 @@
 //! Calls to the leader, and classification of their failures.
 
-use crate::remote::lag::Wanted;
-use crate::remote::members::{Lane, Members};
+use crate::remote::lag::WantedIndex;
+use crate::remote::members::{ConnectionKind, MemberConnections};
 use crate::remote::reason::reason_of;
-use crate::{ClientError, Renewal};
+use crate::{ClientError, LeaseRenewal};
 use siltstone_core::{CommitIndex, CommitToken, Epoch, Incarnation};
 use siltstone_format::command::{CommandBody, Reply};
 use siltstone_proto::metadata::v1 as pb;
@@ -21,7 +21,7 @@ use tonic::{Code, Status};
 const ROUND_PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// The classification of a failed call.
-enum Failure {
+enum LeaderCallFailure {
     /// The member did not accept the call.
     Refused { reason: String, leader: Option<String> },
     /// The command is too large for any leader.
@@ -32,13 +32,13 @@ enum Failure {
 
 /// Whether a call can be retried on another member after a lost response.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Effect {
+enum CallEffect {
     /// Read-only or idempotent.
     Read,
     Change,
 }
 
-impl Failure {
+impl LeaderCallFailure {
     fn reason(self) -> String {
         match self {
             Self::Refused { reason, .. } | Self::TooLong { reason } | Self::Unknown { reason } => reason,
@@ -48,13 +48,13 @@ impl Failure {
 
 /// Calls to the leader. Clones share the cached leader address.
 #[derive(Clone)]
-pub(crate) struct Calls {
-    members: Arc<Members>,
-    wanted: Wanted,
+pub(crate) struct LeaderCalls {
+    members: Arc<MemberConnections>,
+    wanted: WantedIndex,
 }
 
-impl Calls {
-    pub(crate) const fn new(members: Arc<Members>, wanted: Wanted) -> Self {
+impl LeaderCalls {
+    pub(crate) const fn new(members: Arc<MemberConnections>, wanted: WantedIndex) -> Self {
         Self { members, wanted }
     }
 
@@ -62,15 +62,15 @@ impl Calls {
         let unknown = |reason: String| ClientError::UnknownOutcome { reason };
         let name = body.name();
         let command: bytes::Bytes = body.encode().map_err(|error| ClientError::Unavailable { reason: error.to_string() })?.into();
-        let answer = self.at_leader(Effect::Change, |mut client| {
+        let answer = self.at_leader(CallEffect::Change, |mut client| {
             let request = pb::ProposeRequest { command: command.clone() };
             async move { client.propose(request).await }
         });
         let answer = match answer.await {
             Ok(answer) => answer,
-            Err(Failure::Refused { reason, .. }) => return Err(ClientError::Unavailable { reason }),
-            Err(Failure::TooLong { reason }) => return Err(ClientError::TooLong { reason }),
-            Err(Failure::Unknown { reason }) => return Err(unknown(format!("{name}: {reason}"))),
+            Err(LeaderCallFailure::Refused { reason, .. }) => return Err(ClientError::Unavailable { reason }),
+            Err(LeaderCallFailure::TooLong { reason }) => return Err(ClientError::TooLong { reason }),
+            Err(LeaderCallFailure::Unknown { reason }) => return Err(unknown(format!("{name}: {reason}"))),
         };
         let token = answer.token.ok_or_else(|| unknown(format!("{name}: the response has no log position")))?;
         let reply = Reply::decode(&answer.reply).map_err(|error| unknown(format!("{name}: {error}")))?;
@@ -79,25 +79,25 @@ impl Calls {
     }
 
     pub(crate) async fn read_index(&self) -> Result<CommitIndex, ClientError> {
-        let answer = self.at_leader(Effect::Read, |mut client| async move { client.read_index(pb::ReadIndexRequest {}).await }).await;
+        let answer = self.at_leader(CallEffect::Read, |mut client| async move { client.read_index(pb::ReadIndexRequest {}).await }).await;
         let index = CommitIndex(answer.map_err(|failure| ClientError::Unavailable { reason: failure.reason() })?.index);
         self.wanted.raise(index);
         Ok(index)
     }
 
     /// A renewal is idempotent, so it can be retried on another member.
-    pub(crate) async fn renew(&self, epochs: &[Epoch]) -> Result<Renewal, ClientError> {
+    pub(crate) async fn renew(&self, epochs: &[Epoch]) -> Result<LeaseRenewal, ClientError> {
         let request = pb::RenewLeasesRequest { epochs: epochs.iter().map(|epoch| epoch.0).collect() };
-        let answer = self.at_leader(Effect::Read, |mut client| {
+        let answer = self.at_leader(CallEffect::Read, |mut client| {
             let request = request.clone();
             async move { client.renew_leases(request).await }
         });
         let pb::RenewLeasesResponse { over, lease_ms } = answer.await.map_err(|failure| ClientError::Unavailable { reason: failure.reason() })?;
-        Ok(Renewal { over: over.into_iter().map(Epoch).collect(), lease: Duration::from_millis(lease_ms) })
+        Ok(LeaseRenewal { over: over.into_iter().map(Epoch).collect(), lease: Duration::from_millis(lease_ms) })
     }
 
     /// Tries members until one accepts the call. Stops as soon as one may have accepted a change.
-    async fn at_leader<C, F, T>(&self, effect: Effect, call: C) -> Result<T, Failure>
+    async fn at_leader<C, F, T>(&self, effect: CallEffect, call: C) -> Result<T, LeaderCallFailure>
     where
         C: Fn(GroupClient<Channel>) -> F,
         F: Future<Output = Result<tonic::Response<T>, Status>>,
@@ -106,42 +106,42 @@ impl Calls {
         let deadline = Instant::now() + Duration::from_millis(config.leader_ms_max);
         let mut failures = 0;
         loop {
-            let mut waiting: VecDeque<String> = self.members.order(Lane::Calls).into();
+            let mut waiting: VecDeque<String> = self.members.order(ConnectionKind::Calls).into();
             let mut tried: Vec<(String, String)> = Vec::new();
             while let Some(address) = waiting.pop_front() {
                 if tried.iter().any(|(known, _)| *known == address) {
                     continue;
                 }
-                let failure = match self.members.client(&address, Lane::Calls) {
+                let failure = match self.members.client(&address, ConnectionKind::Calls) {
                     // The leader's address is invalid, so the call was never sent.
-                    Err(error) => Failure::Refused { reason: error.to_string(), leader: None },
+                    Err(error) => LeaderCallFailure::Refused { reason: error.to_string(), leader: None },
                     Ok(client) => match timeout(config.call_timeout(), call(client)).await {
                         Ok(Ok(answer)) => {
                             self.members.note_leader(&address);
                             return Ok(answer.into_inner());
                         }
                         Ok(Err(status)) => failure(&status),
-                        Err(_) => Failure::Unknown { reason: format!("no response within {} ms", config.call_ms_max) },
+                        Err(_) => LeaderCallFailure::Unknown { reason: format!("no response within {} ms", config.call_ms_max) },
                     },
                 };
                 self.members.note_no_leader(&address);
                 let reason = match failure {
-                    Failure::Refused { reason, leader } => {
+                    LeaderCallFailure::Refused { reason, leader } => {
                         if let Some(leader) = leader {
                             self.members.note_leader(&leader);
                             waiting.push_front(leader);
                         }
                         reason
                     }
-                    Failure::TooLong { reason } => return Err(Failure::TooLong { reason }),
-                    Failure::Unknown { reason } if effect == Effect::Read => reason,
-                    Failure::Unknown { reason } => return Err(Failure::Unknown { reason: format!("{address}: {reason}") }),
+                    LeaderCallFailure::TooLong { reason } => return Err(LeaderCallFailure::TooLong { reason }),
+                    LeaderCallFailure::Unknown { reason } if effect == CallEffect::Read => reason,
+                    LeaderCallFailure::Unknown { reason } => return Err(LeaderCallFailure::Unknown { reason: format!("{address}: {reason}") }),
                 };
                 tried.push((address, reason));
             }
             if Instant::now() >= deadline {
                 let reasons: Vec<String> = tried.into_iter().map(|(address, reason)| format!("{address}: {reason}")).collect();
-                return Err(Failure::Refused { reason: reasons.join("; "), leader: None });
+                return Err(LeaderCallFailure::Refused { reason: reasons.join("; "), leader: None });
             }
             sleep(self.members.backoff(failures).min(ROUND_PAUSE_MAX)).await;
             failures += 1;
@@ -151,20 +151,20 @@ impl Calls {
 
 /// A failure is only definite if the call was never sent because no connection was established, or if the member itself rejected it. A status
 /// generated locally during a call leaves the outcome unknown.
-fn failure(status: &Status) -> Failure {
+fn failure(status: &Status) -> LeaderCallFailure {
     let reason = reason_of(status);
     if is_unsent(status) {
-        return Failure::Refused { reason, leader: None };
+        return LeaderCallFailure::Refused { reason, leader: None };
     }
     let is_members_word = status.source().is_none();
     let leader = status.metadata().get(LEADER_TRAILER).and_then(|address| address.to_str().ok()).map(str::to_owned);
     let is_refusal = status.metadata().get(OUTCOME_TRAILER).is_some_and(|outcome| outcome == OUTCOME_REFUSED);
     match status.code() {
-        Code::Unavailable if is_refusal => Failure::Refused { reason, leader },
-        Code::OutOfRange if is_refusal => Failure::TooLong { reason },
+        Code::Unavailable if is_refusal => LeaderCallFailure::Refused { reason, leader },
+        Code::OutOfRange if is_refusal => LeaderCallFailure::TooLong { reason },
         // An older binary that cannot decode the command, or one without this service.
-        Code::InvalidArgument | Code::Unimplemented if is_members_word => Failure::Refused { reason, leader },
-        code => Failure::Unknown { reason: format!("{code:?}: {reason}") },
+        Code::InvalidArgument | Code::Unimplemented if is_members_word => LeaderCallFailure::Refused { reason, leader },
+        code => LeaderCallFailure::Unknown { reason: format!("{code:?}: {reason}") },
     }
 }
 

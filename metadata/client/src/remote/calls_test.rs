@@ -3,10 +3,10 @@ use tonic::metadata::MetadataValue;
 
 fn outcome(status: &Status) -> &'static str {
     match failure(status) {
-        Failure::Refused { leader: Some(_), .. } => "refused, and the leader is named",
-        Failure::Refused { leader: None, .. } => "refused",
-        Failure::TooLong { .. } => "refused for good",
-        Failure::Unknown { .. } => "unknown",
+        LeaderCallFailure::Refused { leader: Some(_), .. } => "refused, and the leader is named",
+        LeaderCallFailure::Refused { leader: None, .. } => "refused",
+        LeaderCallFailure::TooLong { .. } => "refused for good",
+        LeaderCallFailure::Unknown { .. } => "unknown",
     }
 }
 

@@ -1,15 +1,15 @@
 //! The remote metadata client.
 
-use crate::remote::applier::Applier;
-use crate::remote::calls::Calls;
+use crate::remote::applier::DeltaApplier;
+use crate::remote::calls::LeaderCalls;
 use crate::remote::config::RemoteConfig;
 use crate::remote::error::FollowError;
-use crate::remote::follower::Follower;
-use crate::remote::lag::Wanted;
-use crate::remote::members::{Lane, Members};
-use crate::remote::metrics::{Counts, FollowMetrics};
+use crate::remote::follower::WatchTask;
+use crate::remote::lag::WantedIndex;
+use crate::remote::members::{ConnectionKind, MemberConnections};
+use crate::remote::metrics::{FollowCounters, FollowMetrics};
 use crate::remote::reason::reason_of;
-use crate::{ClientError, MetadataClient, Renewal};
+use crate::{ClientError, MetadataClient, LeaseRenewal};
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use siltstone_core::{CommitIndex, CommitToken, Epoch, Incarnation};
@@ -30,11 +30,11 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// A client for a metadata group in other processes. It replicates the manifest by applying the group's commands to a local state machine.
 /// Dropping it stops the replication.
 pub struct RemoteMetadata {
-    members: Arc<Members>,
-    calls: Calls,
+    members: Arc<MemberConnections>,
+    calls: LeaderCalls,
     call_timeout: Duration,
     manifests: watch::Receiver<Manifest>,
-    counts: Arc<Mutex<Counts>>,
+    counts: Arc<Mutex<FollowCounters>>,
     end: watch::Receiver<Option<FollowError>>,
     task: JoinHandle<()>,
 }
@@ -44,20 +44,20 @@ impl RemoteMetadata {
     /// an outage. Must be called within a tokio runtime.
     pub fn start(config: RemoteConfig, seed: u64) -> Result<Self, FollowError> {
         let call_timeout = config.call_timeout();
-        let members = Arc::new(Members::new(config, seed)?);
+        let members = Arc::new(MemberConnections::new(config, seed)?);
         let (sender, manifests) = watch::channel(Manifest::default());
         let (end_sender, end) = watch::channel(None);
-        let (counts, wanted) = (Arc::new(Mutex::new(Counts::new())), Wanted::new());
-        let follower = Follower {
+        let (counts, wanted) = (Arc::new(Mutex::new(FollowCounters::new())), WantedIndex::new());
+        let follower = WatchTask {
             members: members.clone(),
             wanted: wanted.clone(),
-            applier: Applier::default(),
+            applier: DeltaApplier::default(),
             manifests: sender,
             counts: counts.clone(),
             end: end_sender,
         };
         let task = tokio::spawn(follower.run());
-        Ok(Self { calls: Calls::new(members.clone(), wanted), members, call_timeout, manifests, counts, end, task })
+        Ok(Self { calls: LeaderCalls::new(members.clone(), wanted), members, call_timeout, manifests, counts, end, task })
     }
 
     /// Waits until a manifest is available.
@@ -82,7 +82,7 @@ impl RemoteMetadata {
 
     /// Returns the reason why a member has provided no manifest.
     async fn ask(&self, address: &str) -> String {
-        let mut client = match self.members.client(address, Lane::Calls) {
+        let mut client = match self.members.client(address, ConnectionKind::Calls) {
             Ok(client) => client,
             Err(error) => return error.to_string(),
         };
@@ -165,7 +165,7 @@ impl MetadataClient for RemoteMetadata {
         self.manifests.clone()
     }
 
-    async fn renew(&self, epochs: &[Epoch]) -> Result<Renewal, ClientError> {
+    async fn renew(&self, epochs: &[Epoch]) -> Result<LeaseRenewal, ClientError> {
         self.check_end()?;
         self.calls.renew(epochs).await
     }

@@ -1,10 +1,10 @@
 //! The task that watches one member at a time and fails over to the next.
 
-use crate::remote::applier::Applier;
+use crate::remote::applier::DeltaApplier;
 use crate::remote::error::FollowError;
-use crate::remote::lag::Wanted;
-use crate::remote::members::{Lane, Members};
-use crate::remote::metrics::Counts;
+use crate::remote::lag::WantedIndex;
+use crate::remote::members::{ConnectionKind, MemberConnections};
+use crate::remote::metrics::FollowCounters;
 use crate::remote::reason::reason_of;
 use parking_lot::Mutex;
 use siltstone_core::CommitIndex;
@@ -19,24 +19,24 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-pub(crate) struct Follower {
-    pub(crate) members: Arc<Members>,
-    pub(crate) wanted: Wanted,
-    pub(crate) applier: Applier,
+pub(crate) struct WatchTask {
+    pub(crate) members: Arc<MemberConnections>,
+    pub(crate) wanted: WantedIndex,
+    pub(crate) applier: DeltaApplier,
     pub(crate) manifests: watch::Sender<Manifest>,
-    pub(crate) counts: Arc<Mutex<Counts>>,
+    pub(crate) counts: Arc<Mutex<FollowCounters>>,
     /// The error that permanently stopped following.
     pub(crate) end: watch::Sender<Option<FollowError>>,
 }
 
-impl Follower {
+impl WatchTask {
     /// Runs until it is aborted or hits a permanent error.
     pub(crate) async fn run(mut self) {
         let mut failures = 0;
         let mut next = VecDeque::new();
         loop {
             let Some(address) = next.pop_front() else {
-                next.extend(self.members.order(Lane::Watch));
+                next.extend(self.members.order(ConnectionKind::Watch));
                 continue;
             };
             let before = self.applier.manifest().version;
@@ -66,7 +66,7 @@ impl Follower {
         self.applier.reconnect();
         let token = self.applier.manifest().token();
         let from = Some(pb::CommitToken { incarnation: token.incarnation.0, index: token.index.0 });
-        let mut client = self.members.client(address, Lane::Watch)?;
+        let mut client = self.members.client(address, ConnectionKind::Watch)?;
         let mut limit = Duration::from_millis(config.greeting_ms_max);
         let stream = timeout(limit, client.watch(pb::WatchRequest { from })).await.map_err(|_| lost("it does not respond".to_owned()))?;
         let mut stream = stream.map_err(|status| lost(reason_of(&status)))?.into_inner();

@@ -10,19 +10,19 @@ use tokio::time::{Instant, sleep_until};
 
 /// The highest log index that the leader has returned to this client. Clones share it.
 #[derive(Clone)]
-pub(crate) struct Wanted {
+pub(crate) struct WantedIndex {
     index: watch::Sender<CommitIndex>,
 }
 
 /// Tracks how long a member has lacked the wanted index.
-pub(crate) struct Lag {
+pub(crate) struct LagTimer {
     wanted: watch::Receiver<CommitIndex>,
     limit: Duration,
     /// An index that the member lacks, and the deadline for it.
     lacking: Option<(CommitIndex, Instant)>,
 }
 
-impl Wanted {
+impl WantedIndex {
     pub(crate) fn new() -> Self {
         Self { index: watch::Sender::new(CommitIndex(0)) }
     }
@@ -31,12 +31,12 @@ impl Wanted {
         self.index.send_if_modified(|wanted| std::mem::replace(wanted, index.max(*wanted)) < index);
     }
 
-    pub(crate) fn lag(&self, limit: Duration) -> Lag {
-        Lag { wanted: self.index.subscribe(), limit, lacking: None }
+    pub(crate) fn lag(&self, limit: Duration) -> LagTimer {
+        LagTimer { wanted: self.index.subscribe(), limit, lacking: None }
     }
 }
 
-impl Lag {
+impl LagTimer {
     /// Resolves with an index that the member has lacked for too long, given that it has applied up to `applied`. Cancel-safe.
     pub(crate) async fn too_long(&mut self, applied: CommitIndex) -> CommitIndex {
         loop {
@@ -71,7 +71,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_member_that_lacks_a_place_for_too_long_is_found_out_however_much_else_it_tells() {
-        let wanted = Wanted::new();
+        let wanted = WantedIndex::new();
         let mut lag = wanted.lag(LIMIT);
         let short = Duration::from_millis(500);
         assert!(timeout(2 * LIMIT, lag.too_long(CommitIndex(3))).await.is_err(), "nothing is wanted");
@@ -85,7 +85,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_member_that_is_a_little_late_again_and_again_is_followed_on() {
-        let wanted = Wanted::new();
+        let wanted = WantedIndex::new();
         let mut lag = wanted.lag(LIMIT);
         for index in 1..20 {
             wanted.raise(CommitIndex(index));

@@ -17,32 +17,32 @@ const PING_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The purpose of a connection. Watches use their own, so that a large snapshot does not delay responses to calls.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Lane {
+pub(crate) enum ConnectionKind {
     Calls,
     Watch,
 }
 
-pub(crate) struct Members {
+pub(crate) struct MemberConnections {
     config: RemoteConfig,
     state: Mutex<State>,
 }
 
 struct State {
-    channels: BTreeMap<(Lane, String), Channel>,
+    channels: BTreeMap<(ConnectionKind, String), Channel>,
     leader: Option<String>,
     /// Tried last, because it may be down and detecting that is slow.
     former_leader: Option<String>,
     random: StdRng,
 }
 
-impl Members {
+impl MemberConnections {
     pub(crate) fn new(config: RemoteConfig, seed: u64) -> Result<Self, FollowError> {
         if config.addresses.is_empty() {
             return Err(FollowError::Address { address: String::new(), reason: "no member address was given".to_owned() });
         }
         let state = State { channels: BTreeMap::new(), leader: None, former_leader: None, random: StdRng::seed_from_u64(seed) };
         let members = Self { config, state: Mutex::new(state) };
-        members.config.addresses.iter().try_for_each(|address| members.client(address, Lane::Calls).map(drop))?;
+        members.config.addresses.iter().try_for_each(|address| members.client(address, ConnectionKind::Calls).map(drop))?;
         Ok(members)
     }
 
@@ -51,7 +51,7 @@ impl Members {
     }
 
     /// Returns a client for a member. It connects on first use.
-    pub(crate) fn client(&self, address: &str, lane: Lane) -> Result<GroupClient<Channel>, FollowError> {
+    pub(crate) fn client(&self, address: &str, lane: ConnectionKind) -> Result<GroupClient<Channel>, FollowError> {
         let mut state = self.state.lock();
         let key = (lane, address.to_owned());
         let channel = match state.channels.get(&key) {
@@ -87,13 +87,13 @@ impl Members {
     }
 
     /// Returns all members, starting at a random one, which spreads watchers. For calls, the leader comes first.
-    pub(crate) fn order(&self, lane: Lane) -> Vec<String> {
+    pub(crate) fn order(&self, lane: ConnectionKind) -> Vec<String> {
         let mut state = self.state.lock();
         let mut order = self.config.addresses.clone();
         let first = state.random.random_range(0..order.len());
         order.rotate_left(first);
         order.sort_by_key(|address| state.former_leader.as_ref() == Some(address));
-        if let Some(leader) = state.leader.clone().filter(|_| lane == Lane::Calls) {
+        if let Some(leader) = state.leader.clone().filter(|_| lane == ConnectionKind::Calls) {
             order.retain(|address| *address != leader);
             order.insert(0, leader);
         }

@@ -34,7 +34,7 @@ impl FollowMetrics {
 }
 
 /// The live counters.
-pub(crate) struct Counts {
+pub(crate) struct FollowCounters {
     pub(crate) address: String,
     pub(crate) member_index: CommitIndex,
     pub(crate) heard: Instant,
@@ -44,7 +44,7 @@ pub(crate) struct Counts {
     pub(crate) last_error: Option<String>,
 }
 
-impl Counts {
+impl FollowCounters {
     pub(crate) fn new() -> Self {
         let (address, member_index, heard) = (String::new(), CommitIndex(0), Instant::now());
         Self { address, member_index, heard, states: 0, places: 0, reconnects: 0, last_error: None }

@@ -43,7 +43,7 @@ fn what_a_backup_names_is_kept_until_it_is_removed_and_what_came_later_is_not() 
     let forget = |batch| CommandBody::ForgetRetired { epoch: job, batches: vec![batch], objects: vec![] };
     let pinned = Reply::Rejected(Rejection::StillNamed { id: first.0 });
     assert_eq!(group.apply(forget(first)), pinned);
-    assert!(matches!(group.machine.manifest().batch_fate(writer, first), Fate::Retired { .. }));
+    assert!(matches!(group.machine.manifest().batch_fate(writer, first), GcStatus::Retired { .. }));
     assert_eq!(group.apply(forget(second)), Reply::Done);
 
     let remove = CommandBody::PutSetting { key: backup_key("monday"), value: None, expected: None };

@@ -101,7 +101,7 @@ fn a_chunk_whose_offsets_were_all_burned_is_gone_once_closed_and_its_id_is_not_u
     let (one, two) = (group.chunk(writer), group.chunk(writer));
     group.commit(writer, vec![keyed(slice(shop, one, 0, 3), "p", 1)]);
     let (batch, _) = group.commit(writer, vec![keyed(slice(shop, two, 0, 3), "p", 1)]);
-    assert!(matches!(group.machine.manifest().batch_fate(writer, batch), Fate::Retired { .. }), "nothing is named in it");
+    assert!(matches!(group.machine.manifest().batch_fate(writer, batch), GcStatus::Retired { .. }), "nothing is named in it");
     group.apply(CommandBody::CloseChunks { epoch: writer, chunks: vec![two] });
     assert!(!group.machine.manifest().namespace(shop).unwrap().chunks.contains_key(&two));
     assert_eq!(group.commit(writer, vec![slice(shop, two, 0, 1)]).1, Reply::Rejected(Rejection::ChunkNotOpen { chunk: two }));

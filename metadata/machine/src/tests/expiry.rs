@@ -1,8 +1,8 @@
 //! Expiry removes data older than the retention, everything built over it, and nothing else (RT-1).
 
 use super::*;
-use siltstone_format::command::{CommitExpiry, EXPIRY_AGE_MS_MIN, ExpiryPart};
-use siltstone_format::manifest::{Retention, Totals, retention_key};
+use siltstone_format::command::{CommitExpiry, EXPIRY_AGE_MS_MIN, NamespaceExpiry};
+use siltstone_format::manifest::{Retention, ManifestTotals, retention_key};
 
 const HOUR_MS: i64 = 3_600_000;
 
@@ -34,7 +34,7 @@ impl Sealed {
             range: ByteRange { offset: 66, len: 500 },
             chunks: ChunkList::new(&chunks).unwrap(),
         };
-        let part = IndexPart { namespace: shop, indexes_in: vec![], indexes_out: vec![index] };
+        let part = NamespaceIndexChange { namespace: shop, indexes_in: vec![], indexes_out: vec![index] };
         let index = CommitIndexes { epoch: job, object, parts: vec![part] };
         assert_eq!(group.apply(CommandBody::CommitIndexes(index.clone())), Reply::Done);
         group.add_model("ours", 8);
@@ -50,7 +50,7 @@ impl Sealed {
 
     /// Builds a command that expires the output of these seals.
     fn removal(&self, seals: &[CommitSeal]) -> CommitExpiry {
-        let part = ExpiryPart {
+        let part = NamespaceExpiry {
             namespace: self.shop,
             before_ns: 1_000,
             own_retention: CommitIndex(0),
@@ -85,9 +85,9 @@ fn an_old_pack_goes_with_what_was_built_over_it_and_the_others_stay() {
     assert_eq!((totals.rows, totals.packs, totals.segments, totals.vectors), (7, 1, 1, 3));
     assert!(manifest.namespace(sealed.shop).unwrap().vector_indexes.is_empty(), "it had vectors that are gone");
     for object in [sealed.seals[0].object.id, sealed.index.object.id] {
-        assert!(matches!(manifest.object_fate(sealed.job, object), Fate::Retired { .. }), "its bytes go");
+        assert!(matches!(manifest.object_fate(sealed.job, object), GcStatus::Retired { .. }), "its bytes go");
     }
-    assert_eq!(manifest.object_fate(sealed.job, sealed.seals[1].object.id), Fate::Named);
+    assert_eq!(manifest.object_fate(sealed.job, sealed.seals[1].object.id), GcStatus::Named);
     let pack = removal.parts[0].packs[0];
     assert_eq!(sealed.apply(&removal), Reply::Rejected(Rejection::PackConflict { pack }), "it is gone already");
 }
@@ -98,7 +98,7 @@ fn a_namespace_whose_last_chunk_goes_is_empty_and_still_there() {
     let removal = sealed.removal(&sealed.seals);
     assert_eq!(sealed.apply(&removal), Reply::Done);
     let manifest = sealed.group.machine.manifest();
-    assert_eq!(manifest.totals, Totals::default(), "vectors of patterns that no row has go, too");
+    assert_eq!(manifest.totals, ManifestTotals::default(), "vectors of patterns that no row has go, too");
     assert!(manifest.namespace_by_name("shop").is_some() && manifest.objects.values().all(|object| object.retired_at_ms.is_some()));
 }
 
@@ -121,7 +121,7 @@ fn what_is_not_as_it_says_removes_nothing() {
     let mut sealed = Sealed::new();
     let good = sealed.removal(&sealed.seals[..1]);
     let other = sealed.removal(&sealed.seals[1..]).parts.remove(0);
-    let with = |change: &dyn Fn(&mut ExpiryPart)| {
+    let with = |change: &dyn Fn(&mut NamespaceExpiry)| {
         let mut commit = good.clone();
         change(&mut commit.parts[0]);
         commit

@@ -1,7 +1,7 @@
 //! Incarnations: the state that a restored group retains, and that no two incarnations allocate the same id.
 
 use super::*;
-use siltstone_format::manifest::{LIVES_MAX, Lane};
+use siltstone_format::manifest::{INCARNATIONS_MAX, IdLane};
 use std::collections::BTreeSet;
 
 impl Group {
@@ -77,11 +77,11 @@ fn objects_stay_under_the_life_that_made_them() {
     let seal = new.seal(job, shop, &[chunk]);
     let object = seal.object.id;
     new.apply(CommandBody::CommitSeal(seal));
-    assert_eq!(new.manifest().batch_fate(writer, batch), Fate::Foreign, "its slices were sealed, yet a backup may name it");
-    assert_eq!(new.manifest().object_fate(job, object), Fate::Named);
+    assert_eq!(new.manifest().batch_fate(writer, batch), GcStatus::Foreign, "its slices were sealed, yet a backup may name it");
+    assert_eq!(new.manifest().object_fate(job, object), GcStatus::Named);
     let third = new.restored(13, 4);
     assert_eq!((third.manifest().incarnation_of(writer), third.manifest().incarnation_of(job)), (Incarnation(9), Incarnation(12)));
-    assert_eq!(third.manifest().object_fate(job, object), Fate::Named);
+    assert_eq!(third.manifest().object_fate(job, object), GcStatus::Named);
 }
 
 #[test]
@@ -91,18 +91,18 @@ fn a_life_that_is_not_later_than_the_one_before_does_not_begin() {
     let mut machine = group.machine;
     for (incarnation, life) in [(20, 3), (19, 3), (21, 2), (21, 1), (0, 3)] {
         let error = machine.begin_life(Incarnation(incarnation), life).unwrap_err();
-        assert!(matches!(error, LifeError::NotLater { .. }), "{error}");
+        assert!(matches!(error, IncarnationError::NotLater { .. }), "{error}");
     }
-    assert_eq!(machine.begin_life(Incarnation(21), LIVES_MAX), Err(LifeError::TooMany { life: LIVES_MAX }));
+    assert_eq!(machine.begin_life(Incarnation(21), INCARNATIONS_MAX), Err(IncarnationError::TooMany { life: INCARNATIONS_MAX }));
     assert_eq!(machine.manifest(), &before);
-    assert_eq!(Machine::new().begin_life(Incarnation(1), 1), Err(LifeError::NotFounded));
+    assert_eq!(Machine::new().begin_life(Incarnation(1), 1), Err(IncarnationError::NotFounded));
 }
 
 #[test]
 fn a_life_that_has_given_out_all_its_ids_says_so_and_takes_none_of_the_next() {
     let mut group = Group::new();
     let epoch = group.job("j");
-    let last = Lane::of(0).unwrap().last();
+    let last = IdLane::of(0).unwrap().last();
     let used_up = |what: &str| Reply::Rejected(Rejection::LifeUsedUp { what: what.into(), life: 0 });
     group.machine.manifest.counters.chunk = last.chunk;
     group.machine.manifest.counters.id = last.id;
@@ -121,11 +121,11 @@ fn a_life_that_has_given_out_all_its_ids_says_so_and_takes_none_of_the_next() {
     assert_eq!((next.writer(1), next.namespace("more")), (Epoch(1 << 32), NamespaceId(1 << 22)));
 
     // In the last lane, no id follows the last namespace id.
-    let mut end = group.restored(10, LIVES_MAX - 1);
+    let mut end = group.restored(10, INCARNATIONS_MAX - 1);
     end.machine.manifest.counters.namespace = u32::MAX - 1;
     assert_eq!(end.namespace("end"), NamespaceId(u32::MAX - 1));
     let refused = end.apply(CommandBody::CreateNamespace { name: "past".into() });
-    assert_eq!(refused, Reply::Rejected(Rejection::LifeUsedUp { what: "namespace ids".into(), life: LIVES_MAX - 1 }));
+    assert_eq!(refused, Reply::Rejected(Rejection::LifeUsedUp { what: "namespace ids".into(), life: INCARNATIONS_MAX - 1 }));
 }
 
 /// All ids that an incarnation allocated.

@@ -35,7 +35,7 @@ impl Group {
             range: ByteRange { offset: 66, len: 500 },
             chunks: ChunkList::new(chunks).unwrap(),
         };
-        CommitIndexes { epoch, object, parts: vec![IndexPart { namespace, indexes_in: gone.to_vec(), indexes_out: vec![index] }] }
+        CommitIndexes { epoch, object, parts: vec![NamespaceIndexChange { namespace, indexes_in: gone.to_vec(), indexes_out: vec![index] }] }
     }
 }
 
@@ -67,11 +67,11 @@ fn indexes_come_are_joined_and_go_with_their_namespace() {
     assert_eq!(group.apply(CommandBody::CommitIndexes(joined.clone())), Reply::Done);
     let manifest = group.machine.manifest().clone();
     assert_eq!(manifest.namespace(shop).unwrap().vector_indexes.values().map(AsRef::as_ref).collect::<Vec<_>>(), [&joined.parts[0].indexes_out[0]]);
-    assert!(matches!(manifest.object_fate(job, first.object.id), Fate::Retired { .. }));
+    assert!(matches!(manifest.object_fate(job, first.object.id), GcStatus::Retired { .. }));
     let lost = group.indexes(job, shop, &ids[..1], &[one], 5);
     assert_eq!(group.apply(CommandBody::CommitIndexes(lost)), Reply::Rejected(Rejection::IndexConflict { index: ids[0] }));
     assert_eq!(group.apply(CommandBody::DropNamespace { name: "shop".into() }), Reply::Done);
-    assert!(matches!(group.machine.manifest().object_fate(job, joined.object.id), Fate::Retired { .. }));
+    assert!(matches!(group.machine.manifest().object_fate(job, joined.object.id), GcStatus::Retired { .. }));
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn an_index_that_is_not_as_it_says_is_refused() {
             let two = commit.parts[0].indexes_out[0].chunks.iter().last().unwrap();
             commit.parts[0].indexes_out[0].chunks = ChunkList::new(&[two]).unwrap();
         }),
-        ("a namespace twice", |commit| commit.parts.push(IndexPart { indexes_out: vec![], ..commit.parts[0].clone() })),
+        ("a namespace twice", |commit| commit.parts.push(NamespaceIndexChange { indexes_out: vec![], ..commit.parts[0].clone() })),
     ];
     for (what, change) in changes {
         let mut commit = good.clone();

@@ -29,7 +29,7 @@ fn a_new_life_of_a_writer_fences_the_old_one_and_closes_its_chunks() {
     assert_eq!(group.commit(new, vec![slice(shop, unused, 0, 1)]).1, Reply::Rejected(Rejection::ChunkNotOpen { chunk: unused }), "not its id");
     assert_eq!(group.apply(CommandBody::FenceEpoch { epoch: old }), Reply::Done, "it is fenced already");
     assert_eq!(group.apply(CommandBody::FenceEpoch { epoch: Epoch(77) }), Reply::Rejected(Rejection::UnknownEpoch { epoch: Epoch(77) }));
-    assert_eq!(group.machine.manifest().batch_fate(Epoch(77), BatchId(1)), Fate::Foreign);
+    assert_eq!(group.machine.manifest().batch_fate(Epoch(77), BatchId(1)), GcStatus::Foreign);
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn a_namespace_that_is_dropped_and_created_again_is_another_and_empty() {
     let (batch, _) = group.commit(writer, vec![keyed(slice(shop, chunk, 0, 3), "p", 1)]);
     assert_eq!(group.apply(CommandBody::DropNamespace { name: "shop".into() }), Reply::Done);
     assert_eq!(group.apply(CommandBody::DropNamespace { name: "shop".into() }), Reply::Done);
-    assert!(matches!(group.machine.manifest().batch_fate(writer, batch), Fate::Retired { .. }));
+    assert!(matches!(group.machine.manifest().batch_fate(writer, batch), GcStatus::Retired { .. }));
     assert_eq!(group.machine.manifest().totals, Default::default());
     let late = group.commit(writer, vec![slice(shop, chunk, 3, 1)]).1;
     assert_eq!(late, Reply::Rejected(Rejection::UnknownNamespace { namespace: shop }));

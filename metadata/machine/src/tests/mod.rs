@@ -14,11 +14,11 @@ mod vectors;
 use super::*;
 use siltstone_core::{BatchId, ChunkId, Epoch, ModelId, NamespaceId, ObjectId, PackId, SegmentId, VectorIndexId, VectorSetId, WriterId};
 use siltstone_format::command::{
-    ChunkEnd, ClientKey, CommitBatch, CommitIndexes, CommitMerge, CommitSeal, CommitVectors, IndexPart, MergePart, SealPart, SliceCommit,
-    SliceOutcome, VectorPart,
+    ChunkEnd, ClientKey, CommitBatch, CommitIndexes, CommitMerge, CommitSeal, CommitVectors, NamespaceIndexChange, NamespaceMerge, NamespaceSeal, SliceCommit,
+    SliceOutcome, NamespaceVectorChange,
 };
 use siltstone_format::manifest::{
-    BatchRecord, ByteRange, CheckedRange, ChunkList, ChunkState, Fate, ModelRecord, ModelState, ObjectRecord, PackChunks, PackRecord, SegmentRecord,
+    BatchRecord, ByteRange, CheckedRange, ChunkList, ChunkState, GcStatus, ModelRecord, ModelState, ObjectRecord, PackChunks, PackRecord, SegmentRecord,
     VectorIndexRecord, VectorSetRecord,
 };
 
@@ -140,7 +140,7 @@ impl Group {
         let rows = pack.chunks.iter().map(|chunk| u64::from(chunk.rows)).sum();
         let segment = self.segment(epoch, object, rows, chunks);
         let inputs = pack.chunks.iter().map(|chunk| ChunkEnd { chunk: chunk.chunk, end_offset: chunk.end_offset }).collect();
-        CommitSeal { epoch, object, parts: vec![SealPart { namespace, inputs, packs: vec![pack], segments: vec![segment] }] }
+        CommitSeal { epoch, object, parts: vec![NamespaceSeal { namespace, inputs, packs: vec![pack], segments: vec![segment] }] }
     }
 
     /// Models in these tests have dimension 8 unless stated otherwise.
@@ -155,7 +155,7 @@ impl Group {
         for &(namespace, name, patterns) in sets {
             let (id, range) = (VectorSetId(self.id(epoch)), CheckedRange { offset: 16, len: 50, crc32c: 2 });
             let set = VectorSetRecord { id, object: object.id, model: model(name), dimension: 8, patterns, range };
-            parts.push(VectorPart { namespace, sets_in: Vec::new(), sets_out: vec![set] });
+            parts.push(NamespaceVectorChange { namespace, sets_in: Vec::new(), sets_out: vec![set] });
         }
         CommitVectors { epoch, object, parts }
     }

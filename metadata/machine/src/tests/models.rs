@@ -85,8 +85,8 @@ fn vectors_go_with_their_model_and_their_objects_retire() {
     let manifest = group.machine.manifest();
     assert!(manifest.namespace(shop).unwrap().vectors.is_empty());
     assert_eq!((manifest.totals.vector_sets, manifest.totals.vectors), (1, 8));
-    assert!(matches!(manifest.object_fate(job, one.object.id), Fate::Retired { .. }));
-    assert_eq!(manifest.object_fate(job, both.object.id), Fate::Named, "another model's set still lies in it");
+    assert!(matches!(manifest.object_fate(job, one.object.id), GcStatus::Retired { .. }));
+    assert_eq!(manifest.object_fate(job, both.object.id), GcStatus::Named, "another model's set still lies in it");
 
     let late = group.vectors(job, &[(shop, "one+p1", 5)]);
     let unknown = Reply::Rejected(Rejection::UnknownModel { model: model("one+p1") });

@@ -19,8 +19,8 @@ fn rows_live_in_a_batch_then_in_a_pack_and_the_batch_retires() {
     assert_eq!(group.apply(CommandBody::CommitSeal(seal.clone())), Reply::Done);
     let manifest = group.machine.manifest().clone();
     assert_eq!((manifest.totals.rows, manifest.totals.chunks_sealed, manifest.totals.slices), (15, 1, 0));
-    assert!(matches!(manifest.batch_fate(writer, batch), Fate::Retired { .. }));
-    assert_eq!(manifest.object_fate(job, seal.object.id), Fate::Named);
+    assert!(matches!(manifest.batch_fate(writer, batch), GcStatus::Retired { .. }));
+    assert_eq!(manifest.object_fate(job, seal.object.id), GcStatus::Named);
     assert_eq!(manifest.unsealed_namespaces().count(), 0);
     assert_eq!(group.apply(CommandBody::CommitSeal(seal)), Reply::Done, "a repeat is answered as the first time");
     assert_eq!(group.machine.manifest().totals, manifest.totals);
@@ -28,9 +28,9 @@ fn rows_live_in_a_batch_then_in_a_pack_and_the_batch_retires() {
     let batches = group.machine.manifest().batches_retired_before(i64::MAX).map(|batch| batch.id).collect::<Vec<_>>();
     assert_eq!(batches, [batch]);
     assert_eq!(group.apply(CommandBody::ForgetRetired { epoch: job, batches, objects: vec![] }), Reply::Done);
-    assert_eq!(group.machine.manifest().batch_fate(writer, batch), Fate::Pending);
+    assert_eq!(group.machine.manifest().batch_fate(writer, batch), GcStatus::Pending);
     group.apply(CommandBody::FenceEpoch { epoch: writer });
-    assert_eq!(group.machine.manifest().batch_fate(writer, batch), Fate::Garbage);
+    assert_eq!(group.machine.manifest().batch_fate(writer, batch), GcStatus::Garbage);
 }
 
 #[test]
@@ -87,9 +87,9 @@ fn one_object_seals_chunks_of_many_namespaces() {
     assert_eq!(group.apply(CommandBody::CommitSeal(seal.clone())), Reply::Done);
     assert_eq!(group.machine.manifest().objects.get(&seal.object.id).unwrap().parts, 4);
     group.apply(CommandBody::DropNamespace { name: "shop".into() });
-    assert_eq!(group.machine.manifest().object_fate(job, seal.object.id), Fate::Named);
+    assert_eq!(group.machine.manifest().object_fate(job, seal.object.id), GcStatus::Named);
     group.apply(CommandBody::DropNamespace { name: "bank".into() });
-    assert!(matches!(group.machine.manifest().object_fate(job, seal.object.id), Fate::Retired { .. }));
+    assert!(matches!(group.machine.manifest().object_fate(job, seal.object.id), GcStatus::Retired { .. }));
 }
 
 #[test]
@@ -104,24 +104,24 @@ fn a_merge_replaces_segments_and_packs_and_retires_their_objects() {
     let segment = group.segment(job, object, 11, &[one, two]);
     let pack =
         PackRecord { id: PackId(group.id(job)), object: object.id, chunks: PackChunks::new(&chunks).unwrap(), ..seals[0].parts[0].packs[0].clone() };
-    let part = MergePart {
+    let part = NamespaceMerge {
         namespace: shop,
         segments_in: seals.iter().map(|seal| seal.parts[0].segments[0].id).collect(),
         segments_out: vec![segment],
         packs_in: seals.iter().map(|seal| seal.parts[0].packs[0].id).collect(),
         packs_out: vec![pack],
     };
-    let merge = |part: &MergePart| CommandBody::CommitMerge(CommitMerge { epoch: job, object, parts: vec![part.clone()] });
+    let merge = |part: &NamespaceMerge| CommandBody::CommitMerge(CommitMerge { epoch: job, object, parts: vec![part.clone()] });
 
-    let uncovering = MergePart {
+    let uncovering = NamespaceMerge {
         segments_out: vec![SegmentRecord { rows: 5, chunks: ChunkList::new(&[one]).unwrap(), ..part.segments_out[0].clone() }],
         ..part.clone()
     };
     assert!(matches!(group.apply(merge(&uncovering)), Reply::Rejected(Rejection::Invalid { .. })), "a chunk loses its cover");
-    let twice = MergePart { segments_in: part.segments_in[..1].to_vec(), ..part.clone() };
+    let twice = NamespaceMerge { segments_in: part.segments_in[..1].to_vec(), ..part.clone() };
     assert_eq!(group.apply(merge(&twice)), Reply::Rejected(Rejection::CoverConflict { chunk: two }));
     let losing =
-        MergePart { packs_out: vec![PackRecord { chunks: PackChunks::new(&chunks[..1]).unwrap(), ..part.packs_out[0].clone() }], ..part.clone() };
+        NamespaceMerge { packs_out: vec![PackRecord { chunks: PackChunks::new(&chunks[..1]).unwrap(), ..part.packs_out[0].clone() }], ..part.clone() };
     assert!(matches!(group.apply(merge(&losing)), Reply::Rejected(Rejection::Invalid { .. })), "a chunk loses its rows");
 
     let before = group.machine.manifest().totals;
@@ -129,7 +129,7 @@ fn a_merge_replaces_segments_and_packs_and_retires_their_objects() {
     assert_eq!(group.apply(merge(&part)), Reply::Done, "a repeat is answered as the first time");
     let manifest = group.machine.manifest();
     assert_eq!((manifest.totals.rows, manifest.totals.body_bytes, manifest.totals.packs), (before.rows, before.body_bytes, 1));
-    seals.iter().for_each(|seal| assert!(matches!(manifest.object_fate(job, seal.object.id), Fate::Retired { .. })));
+    seals.iter().for_each(|seal| assert!(matches!(manifest.object_fate(job, seal.object.id), GcStatus::Retired { .. })));
     let forget = |objects| CommandBody::ForgetRetired { epoch: job, batches: vec![], objects };
     let named = Reply::Rejected(Rejection::StillNamed { id: object.id.0 });
     assert_eq!(group.apply(forget(vec![seals[0].object.id, object.id])), named);
@@ -149,7 +149,7 @@ fn an_index_is_built_over_packs_that_have_none() {
     group.apply(CommandBody::CommitSeal(seal));
     let object = group.object(job);
     let build = |segment: SegmentRecord| {
-        let part = MergePart { namespace: shop, segments_in: vec![], segments_out: vec![segment], packs_in: vec![], packs_out: vec![] };
+        let part = NamespaceMerge { namespace: shop, segments_in: vec![], segments_out: vec![segment], packs_in: vec![], packs_out: vec![] };
         CommandBody::CommitMerge(CommitMerge { epoch: job, object, parts: vec![part] })
     };
     let segment = group.segment(job, object, 11, &[one, two]);

@@ -27,7 +27,7 @@ fn vectors_are_added_and_a_repeat_is_answered_as_the_first_time() {
         let manifest = group.machine.manifest();
         assert_eq!((manifest.totals.vector_sets, manifest.totals.vectors, manifest.totals.vector_bytes), (2, 11, 100));
         assert_eq!(manifest.namespace(shop).unwrap().vectors.values().map(AsRef::as_ref).collect::<Vec<_>>(), [&commit.parts[0].sets_out[0]]);
-        assert_eq!(manifest.object_fate(job, commit.object.id), Fate::Named);
+        assert_eq!(manifest.object_fate(job, commit.object.id), GcStatus::Named);
     }
     let other = CommitVectors { object: ObjectRecord { len_bytes: 2_000, ..commit.object }, ..commit };
     assert_eq!(group.apply(CommandBody::CommitVectors(other)), Reply::Rejected(Rejection::ObjectConflict { object: commit.object.id }));
@@ -60,7 +60,7 @@ fn a_set_that_is_not_as_it_says_is_refused() {
         ("a set past the end of its object", |commit| commit.parts[0].sets_out[0].range.offset = 951),
         ("an object of another epoch", |commit| commit.object.epoch.0 -= 1),
         ("an object without sets", |commit| commit.parts.clear()),
-        ("a namespace twice", |commit| commit.parts.push(VectorPart { sets_out: vec![], ..commit.parts[0].clone() })),
+        ("a namespace twice", |commit| commit.parts.push(NamespaceVectorChange { sets_out: vec![], ..commit.parts[0].clone() })),
     ];
     for (what, change) in changes {
         let mut commit = good.clone();
@@ -94,8 +94,8 @@ fn vectors_of_a_namespace_or_an_epoch_that_is_gone_are_refused() {
     group.apply(CommandBody::DropNamespace { name: "shop".into() });
     let manifest = group.machine.manifest();
     assert_eq!((manifest.totals.vector_sets, manifest.totals.vectors), (1, 6), "vectors go with their namespace");
-    assert!(matches!(manifest.object_fate(job, one.object.id), Fate::Retired { .. }));
-    assert_eq!(manifest.object_fate(job, both.object.id), Fate::Named);
+    assert!(matches!(manifest.object_fate(job, one.object.id), GcStatus::Retired { .. }));
+    assert_eq!(manifest.object_fate(job, both.object.id), GcStatus::Named);
     let unknown = Reply::Rejected(Rejection::UnknownNamespace { namespace: shop });
     assert_eq!(group.apply(CommandBody::CommitVectors(late.clone())), unknown);
     group.job("embed");
@@ -114,7 +114,7 @@ fn a_join_replaces_sets_and_retires_their_objects() {
     assert_eq!(group.apply(CommandBody::CommitVectors(join.clone())), Reply::Done, "a repeat is answered as the first time");
     let manifest = group.machine.manifest();
     assert_eq!((manifest.totals.vector_sets, manifest.totals.vectors), (1, 9));
-    sets.iter().for_each(|commit| assert!(matches!(manifest.object_fate(job, commit.object.id), Fate::Retired { .. })));
+    sets.iter().for_each(|commit| assert!(matches!(manifest.object_fate(job, commit.object.id), GcStatus::Retired { .. })));
     let objects = sets.iter().map(|commit| commit.object.id).collect();
     assert_eq!(group.apply(CommandBody::ForgetRetired { epoch: job, batches: vec![], objects }), Reply::Done);
     let named = CommandBody::ForgetRetired { epoch: job, batches: vec![], objects: vec![join.object.id] };

@@ -79,7 +79,7 @@ pub(super) async fn find(store: &dyn ObjectStore, name: &str) -> Result<RootKey,
 async fn readable(store: &dyn ObjectStore, newest_first: &[&RootKey]) -> Result<Vec<BackupInfo>, LoadError> {
     let mut first = None;
     for &root in newest_first {
-        match told_by(store, root).await {
+        match backups_in_root(store, root).await {
             Ok(backups) => return Ok(backups),
             Err(error @ LoadError::Damaged { .. }) => first = first.or(Some(error)),
             Err(error) if error.is_gone() => first = first.or(Some(error)),
@@ -100,7 +100,7 @@ async fn read_settings(store: &dyn ObjectStore, key: &RootKey) -> Result<Manifes
     published.root().settings(bytes.as_deref()).map_err(|source| LoadError::Damaged { key: key.to_string(), source })
 }
 
-async fn told_by(store: &dyn ObjectStore, key: &RootKey) -> Result<Vec<BackupInfo>, LoadError> {
+async fn backups_in_root(store: &dyn ObjectStore, key: &RootKey) -> Result<Vec<BackupInfo>, LoadError> {
     let settings = read_settings(store, key).await?;
     let backups = settings.backups().filter_map(|(name, _, record)| {
         // An undecodable record pins objects but identifies no root.

@@ -3,7 +3,7 @@
 use super::LoadError;
 use crate::owner::lives;
 use siltstone_core::{CommitIndex, Epoch, Incarnation};
-use siltstone_format::snapshot::{PublishedRoot, ShardMaker, ShardRef, SnapshotError};
+use siltstone_format::snapshot::{PublishedRoot, ShardOrigin, ShardRef, SnapshotError};
 use siltstone_store::paths::{ObjectPath, PathKind, kind_prefix};
 use siltstone_store::{ObjectStore, StoreError, list_all};
 use std::fmt;
@@ -32,7 +32,7 @@ impl fmt::Display for RootKey {
 }
 
 /// Returns the object path of a shard.
-pub(crate) const fn shard_path(incarnation: Incarnation, shard: &ShardRef, maker: ShardMaker) -> ObjectPath {
+pub(crate) const fn shard_path(incarnation: Incarnation, shard: &ShardRef, maker: ShardOrigin) -> ObjectPath {
     ObjectPath::SnapshotShard { incarnation, epoch: maker.epoch, index: maker.index, hash: shard.hash }
 }
 

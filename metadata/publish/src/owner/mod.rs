@@ -25,7 +25,7 @@ const FRESH_BITS: u32 = 48;
 
 /// An incarnation's claim on a store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Claim {
+pub struct StoreClaim {
     /// The incarnation id.
     pub incarnation: Incarnation,
     /// The incarnation number: the count of earlier owners.
@@ -43,7 +43,7 @@ pub const fn fresh_incarnation(random: u64) -> Incarnation {
 ///
 /// # Errors
 /// [`OwnerError::OtherOwner`] if another group claimed it, [`OwnerError::Superseded`] if a later incarnation of this group did.
-pub async fn claim_first(store: &dyn ObjectStore, incarnation: Incarnation, now_ms: i64) -> Result<Claim, OwnerError> {
+pub async fn claim_first(store: &dyn ObjectStore, incarnation: Incarnation, now_ms: i64) -> Result<StoreClaim, OwnerError> {
     if let Some(claim) = standing(store, incarnation).await? {
         return Ok(claim);
     }
@@ -67,20 +67,20 @@ pub async fn claim_first(store: &dyn ObjectStore, incarnation: Incarnation, now_
 
 /// The owner of a store, as recorded in its owner object.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Owner {
+pub struct StoreOwner {
     /// Its claim.
-    pub claim: Claim,
+    pub claim: StoreClaim,
     /// When it claimed the store, by its own clock, or `None` if unknown.
     pub claimed_at_ms: Option<i64>,
     /// The random id of the claim attempt; see [`claim_after`].
     pub claimant: u64,
 }
 
-impl Owner {
+impl StoreOwner {
     /// Returns the claim for the next incarnation, or `None` if no number is left.
     #[must_use]
-    pub fn successor(&self) -> Option<Claim> {
-        Some(Claim { incarnation: Incarnation(self.claim.incarnation.0.checked_add(1)?), life: self.claim.life.checked_add(1)? })
+    pub fn successor(&self) -> Option<StoreClaim> {
+        Some(StoreClaim { incarnation: Incarnation(self.claim.incarnation.0.checked_add(1)?), life: self.claim.life.checked_add(1)? })
     }
 }
 
@@ -88,10 +88,10 @@ impl Owner {
 ///
 /// # Errors
 /// [`OwnerError::NoOwner`] if the store is unclaimed.
-pub async fn find_owner(store: &dyn ObjectStore) -> Result<Owner, OwnerError> {
+pub async fn find_owner(store: &dyn ObjectStore) -> Result<StoreOwner, OwnerError> {
     let highest = owners(store).await?.into_iter().max().ok_or_else(|| OwnerError::NoOwner { place: store.place() })?;
     let OwnerRecord { incarnation, life, claimed_at_ms, claimant } = read(store, highest).await?;
-    Ok(Owner { claim: Claim { incarnation, life }, claimed_at_ms, claimant })
+    Ok(StoreOwner { claim: StoreClaim { incarnation, life }, claimed_at_ms, claimant })
 }
 
 /// Checks that an incarnation once claimed the store. It need not be the current owner.
@@ -108,7 +108,7 @@ pub async fn check_claimed(store: &dyn ObjectStore, incarnation: Incarnation) ->
 ///
 /// # Errors
 /// [`OwnerError::Lost`] if another claimant won, [`OwnerError::NoOwner`] if the store is unclaimed.
-pub async fn claim_next(store: &dyn ObjectStore, now_ms: i64, claimant: u64) -> Result<Claim, OwnerError> {
+pub async fn claim_next(store: &dyn ObjectStore, now_ms: i64, claimant: u64) -> Result<StoreClaim, OwnerError> {
     let owner = find_owner(store).await?;
     if owner.claim.life > 0 && owner.claimant == claimant {
         return Ok(owner.claim);
@@ -116,12 +116,12 @@ pub async fn claim_next(store: &dyn ObjectStore, now_ms: i64, claimant: u64) -> 
     claim_after(store, &owner, now_ms, claimant).await
 }
 
-/// Like [`claim_next`], but claims exactly the [`Owner::successor`] of `owner`, so only one of the callers that saw this owner wins. An owner
+/// Like [`claim_next`], but claims exactly the [`StoreOwner::successor`] of `owner`, so only one of the callers that saw this owner wins. An owner
 /// with the same claimant is succeeded too, for example when its group was never created.
 ///
 /// # Errors
 /// [`OwnerError::Lost`] if another claimant won, [`OwnerError::UsedUp`] if the owner has no successor.
-pub async fn claim_after(store: &dyn ObjectStore, owner: &Owner, now_ms: i64, claimant: u64) -> Result<Claim, OwnerError> {
+pub async fn claim_after(store: &dyn ObjectStore, owner: &StoreOwner, now_ms: i64, claimant: u64) -> Result<StoreClaim, OwnerError> {
     let Some(next) = owner.successor() else {
         return Err(OwnerError::UsedUp { place: store.place(), incarnation: owner.claim.incarnation });
     };
@@ -160,7 +160,7 @@ pub async fn check_owner(store: &dyn ObjectStore, incarnation: Incarnation) -> R
 ///
 /// # Errors
 /// [`OwnerError::Superseded`] if there is one.
-pub(crate) async fn look_for_successor(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<(), OwnerError> {
+pub(crate) async fn check_for_successor(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<(), OwnerError> {
     let Some(next) = incarnation.0.checked_add(1).map(Incarnation) else { return Ok(()) };
     match store.head(&ObjectPath::Owner { incarnation: next }.key()).await {
         Ok(_) => Err(OwnerError::Superseded { place: store.place(), by: next, incarnation }),
@@ -190,7 +190,7 @@ async fn put_claim(store: &dyn ObjectStore, key: Incarnation, record: &OwnerReco
 }
 
 /// Returns this incarnation's claim, or `None` if no other group has claimed the store and this one may proceed to claim it.
-async fn standing(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<Option<Claim>, OwnerError> {
+async fn standing(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<Option<StoreClaim>, OwnerError> {
     let owners = owners(store).await?;
     if owners.contains(&incarnation) {
         check_owner(store, incarnation).await?;
@@ -201,7 +201,7 @@ async fn standing(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<O
             // Two groups that predate the shared key, and claimed the store without seeing each other.
             return Err(OwnerError::OtherOwner { place: store.place(), other, incarnation });
         }
-        return Ok(Some(Claim { incarnation, life: record.life }));
+        return Ok(Some(StoreClaim { incarnation, life: record.life }));
     }
     match owners.iter().filter(|owner| **owner != FOUNDING).max() {
         Some(&other) => Err(OwnerError::OtherOwner { place: store.place(), other, incarnation }),

@@ -7,7 +7,7 @@ use crate::owner::check_owner;
 use futures::stream::{StreamExt, TryStreamExt};
 use siltstone_core::{ErrorKind, Incarnation};
 use siltstone_format::manifest::Manifest;
-use siltstone_format::snapshot::ShardMaker;
+use siltstone_format::snapshot::ShardOrigin;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_store::paths::{ObjectPath, PathKind, kind_prefix};
 use siltstone_store::{ObjectKey, ObjectStore, StoreError, list_all};
@@ -24,11 +24,11 @@ pub(super) struct Collected {
 #[derive(Default)]
 pub(super) struct Collector {
     is_expected: bool,
-    told: BTreeMap<RootKey, Told>,
+    told: BTreeMap<RootKey, RootSummary>,
 }
 
 /// The parts of a root that garbage collection needs.
-struct Told {
+struct RootSummary {
     state_time_ms: i64,
     shards: Vec<ObjectPath>,
 }
@@ -71,7 +71,7 @@ impl Collector {
         for root in &kept {
             named.extend(self.tell(store, root).await?.iter().flat_map(|told| &told.shards).copied());
         }
-        let before = ShardMaker { epoch: newest.epoch, index: newest.version };
+        let before = ShardOrigin { epoch: newest.epoch, index: newest.version };
         let is_over = |shard: &&ObjectPath| is_made_before(shard, before) && !named.contains(*shard);
         let dead_shards: Vec<ObjectKey> = shards.iter().filter(is_over).map(ObjectPath::key).collect();
         let dead_roots: Vec<ObjectKey> = roots.iter().filter(|root| !kept.contains(root)).map(|root| root.path().key()).collect();
@@ -107,7 +107,7 @@ impl Collector {
     }
 
     /// Returns a root's summary, or `None` if the root no longer exists.
-    async fn tell(&mut self, store: &dyn ObjectStore, root: &RootKey) -> Result<Option<&Told>, LoadError> {
+    async fn tell(&mut self, store: &dyn ObjectStore, root: &RootKey) -> Result<Option<&RootSummary>, LoadError> {
         if !self.told.contains_key(root) {
             let published = match read_root(store, root).await {
                 Ok(published) => published,
@@ -115,7 +115,7 @@ impl Collector {
                 Err(error) => return Err(error),
             };
             let shards = published.shards().map(|(shard, maker)| shard_path(root.incarnation, shard, maker)).collect();
-            self.told.insert(*root, Told { state_time_ms: published.root().state_time_ms(), shards });
+            self.told.insert(*root, RootSummary { state_time_ms: published.root().state_time_ms(), shards });
         }
         Ok(self.told.get(root))
     }
@@ -128,8 +128,8 @@ fn backup_roots(manifest: &Manifest) -> impl Iterator<Item = RootKey> {
     records.filter_map(|record| record.root).map(move |root| RootKey { incarnation, epoch: root.epoch, version: root.version })
 }
 
-fn is_made_before(shard: &ObjectPath, before: ShardMaker) -> bool {
-    matches!(shard, ObjectPath::SnapshotShard { epoch, index, .. } if ShardMaker { epoch: *epoch, index: *index } < before)
+fn is_made_before(shard: &ObjectPath, before: ShardOrigin) -> bool {
+    matches!(shard, ObjectPath::SnapshotShard { epoch, index, .. } if ShardOrigin { epoch: *epoch, index: *index } < before)
 }
 
 async fn shards_of(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<Vec<ObjectPath>, StoreError> {

@@ -29,29 +29,29 @@
 mod collect;
 mod config;
 mod error;
-mod insight;
+mod monitor;
 mod successor;
 mod term;
 
 pub use config::PublishConfig;
 pub use error::PublishError;
-pub use insight::{PublishInsight, PublishState};
+pub use monitor::{PublishMonitor, PublishState};
 
 use crate::owner::{OwnerError, check_owner};
-use siltstone_core::{Clock, Incarnation, Troubles};
+use siltstone_core::{Clock, Incarnation, FailureLogLimiter};
 use siltstone_metadata_client::MetadataClient;
 use siltstone_store::ObjectStore;
 use std::sync::Arc;
 use std::time::Duration;
 use successor::SuccessorWatch;
-use term::Term;
+use term::PublisherEpoch;
 use tokio::time::Instant;
 
 /// The name of the job.
 pub const PUBLISHER_JOB: &str = "metadata-publisher";
 
 /// The publisher's view of the local member: whether it is the leader, and how to make it reject proposals.
-pub trait Lead: Send + Sync + 'static {
+pub trait PublisherLeadership: Send + Sync + 'static {
     /// Returns whether the member believes that it is the leader.
     fn leads(&self) -> bool;
 
@@ -70,9 +70,9 @@ pub struct Publisher {
     store: Arc<dyn ObjectStore>,
     client: Arc<dyn MetadataClient>,
     clock: Arc<dyn Clock>,
-    lead: Arc<dyn Lead>,
-    insight: Arc<PublishInsight>,
-    term: Option<Term>,
+    lead: Arc<dyn PublisherLeadership>,
+    insight: Arc<PublishMonitor>,
+    term: Option<PublisherEpoch>,
     owner_checked_at: Option<Instant>,
 }
 
@@ -84,21 +84,21 @@ impl Publisher {
         store: Arc<dyn ObjectStore>,
         client: Arc<dyn MetadataClient>,
         clock: Arc<dyn Clock>,
-        lead: Arc<dyn Lead>,
+        lead: Arc<dyn PublisherLeadership>,
     ) -> Self {
         Self { config, store, client, clock, lead, insight: Arc::default(), term: None, owner_checked_at: None }
     }
 
-    /// Records statistics in `insight` instead of a private instance.
+    /// Records statistics in `monitor` instead of a private instance.
     #[must_use]
-    pub fn noting_in(mut self, insight: Arc<PublishInsight>) -> Self {
+    pub fn noting_in(mut self, insight: Arc<PublishMonitor>) -> Self {
         self.insight = insight;
         self
     }
 
     /// Returns the publisher's statistics.
     #[must_use]
-    pub fn insight(&self) -> Arc<PublishInsight> {
+    pub fn insight(&self) -> Arc<PublishMonitor> {
         self.insight.clone()
     }
 
@@ -111,7 +111,7 @@ impl Publisher {
 
     /// Failures are recorded and retried with backoff. They never block the group.
     async fn publish(mut self) {
-        let (mut wait, mut troubles) = (self.config.tick, Troubles::default());
+        let (mut wait, mut troubles) = (self.config.tick, FailureLogLimiter::default());
         loop {
             tokio::time::sleep(wait).await;
             let (outcome, now) = (self.round().await, Instant::now().into_std());
@@ -167,10 +167,10 @@ impl Publisher {
         if self.client.incarnation() == Incarnation(0) {
             return Ok(());
         }
-        self.look_at_owner().await?;
+        self.verify_ownership().await?;
         let term = match &mut self.term {
             Some(term) => term,
-            none => none.insert(Term::begin(self.config, &self.store, &self.client, self.clock.now_ms()).await?),
+            none => none.insert(PublisherEpoch::begin(self.config, &self.store, &self.client, self.clock.now_ms()).await?),
         };
         let manifest = self.client.manifest();
         if term.is_due(&manifest) {
@@ -187,7 +187,7 @@ impl Publisher {
     }
 
     /// Checks that this group still owns the store. An unclaimed store is claimed when the term begins.
-    async fn look_at_owner(&mut self) -> Result<(), PublishError> {
+    async fn verify_ownership(&mut self) -> Result<(), PublishError> {
         let is_due = self.owner_checked_at.is_none_or(|at| at.elapsed() >= self.config.owner_check_every);
         if self.term.is_some() && is_due {
             check_owner(self.store.as_ref(), self.client.incarnation()).await?;

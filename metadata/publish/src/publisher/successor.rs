@@ -4,8 +4,8 @@
 //! An owner has only one possible successor (see `owner`), so one request for one key suffices, at a tenth of the cost of a list. A store outage
 //! is ignored: it must not block the group, so a leader that cannot reach the store keeps running.
 
-use super::{Lead, PublishConfig, PublishInsight};
-use crate::owner::{OwnerError, look_for_successor};
+use super::{PublisherLeadership, PublishConfig, PublishMonitor};
+use crate::owner::{OwnerError, check_for_successor};
 use siltstone_core::Incarnation;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_store::ObjectStore;
@@ -27,8 +27,8 @@ impl PublishConfig {
 pub(super) struct SuccessorWatch {
     pub(super) store: Arc<dyn ObjectStore>,
     pub(super) client: Arc<dyn MetadataClient>,
-    pub(super) lead: Arc<dyn Lead>,
-    pub(super) insight: Arc<PublishInsight>,
+    pub(super) lead: Arc<dyn PublisherLeadership>,
+    pub(super) insight: Arc<PublishMonitor>,
 }
 
 impl SuccessorWatch {
@@ -37,7 +37,7 @@ impl SuccessorWatch {
         loop {
             let incarnation = self.client.incarnation();
             if self.lead.leads() && incarnation != Incarnation(0) {
-                match tokio::time::timeout(ANSWER_WITHIN, look_for_successor(self.store.as_ref(), incarnation)).await {
+                match tokio::time::timeout(ANSWER_WITHIN, check_for_successor(self.store.as_ref(), incarnation)).await {
                     Err(_) | Ok(Ok(())) => {}
                     Ok(Err(error @ OwnerError::Superseded { .. })) => {
                         let error = error.into();

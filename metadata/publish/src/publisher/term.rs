@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::stream::{StreamExt, TryStreamExt};
 use siltstone_core::{Epoch, ErrorKind, Incarnation};
 use siltstone_format::manifest::{BackupRecord, BackupRoot, Manifest, backup_key};
-use siltstone_format::snapshot::{Encoded, PublishedRoot, ShardMaker, encode, encode_changed};
+use siltstone_format::snapshot::{EncodedSnapshot, PublishedRoot, ShardOrigin, encode, encode_changed};
 use siltstone_metadata_client::{ClientError, EpochKeeper, HeldEpoch, MetadataClient, MetadataClientExt};
 use siltstone_store::{ObjectKey, ObjectStore};
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ pub(super) struct Published {
 }
 
 /// One epoch of the publisher.
-pub(super) struct Term {
+pub(super) struct PublisherEpoch {
     config: PublishConfig,
     store: Arc<dyn ObjectStore>,
     client: Arc<dyn MetadataClient>,
@@ -32,21 +32,21 @@ pub(super) struct Term {
     epoch: Epoch,
     /// Renews the epoch's lease until this is dropped.
     _lease: (HeldEpoch, EpochKeeper),
-    base: Option<Base>,
+    base: Option<BaseRoot>,
     /// When the base was published, or `None` if that is too long ago for the monotonic clock.
     published_at: Option<Instant>,
     collector: Collector,
 }
 
 /// The root from which the next one is derived.
-struct Base {
+struct BaseRoot {
     key: RootKey,
     published: Arc<PublishedRoot>,
     /// The root's manifest, or `None` if another epoch published it.
     manifest: Option<Manifest>,
 }
 
-impl Term {
+impl PublisherEpoch {
     /// Claims the store if necessary, registers an epoch, and takes the newest existing root as the base.
     pub(super) async fn begin(
         config: PublishConfig,
@@ -66,7 +66,7 @@ impl Term {
         let base = match newest {
             None => None,
             Some(key) => match read_root(store.as_ref(), &key).await {
-                Ok(published) => Some(Base { key, published: Arc::new(published), manifest: None }),
+                Ok(published) => Some(BaseRoot { key, published: Arc::new(published), manifest: None }),
                 // Without a base, all shards are uploaded.
                 Err(error) if error.is_gone() || error.kind() == ErrorKind::Corrupt => {
                     tracing::warn!(%error, "failed to read the newest published root; the next one will be published in full");
@@ -113,7 +113,7 @@ impl Term {
             let prepared = tokio::task::spawn_blocking(move || prepare(&key, &manifest, base)).await;
             prepared.map_err(|error| PublishError::Aborted { reason: error.to_string() })??
         };
-        let Prepared { shards, published, root } = prepared;
+        let PreparedUpload { shards, published, root } = prepared;
         let (shards_put, put_bytes) = (shards.len() as u64, root.len() as u64 + shards.iter().map(|(_, bytes)| bytes.len() as u64).sum::<u64>());
         let puts = shards.into_iter().map(|(path, bytes)| {
             let store = self.store.clone();
@@ -121,7 +121,7 @@ impl Term {
         });
         futures::stream::iter(puts.collect::<Vec<_>>()).buffer_unordered(self.config.requests_max).try_collect::<()>().await?;
         self.store.put(&key.path().key(), root).await?;
-        self.base = Some(Base { key, published: Arc::new(published), manifest: Some(manifest) });
+        self.base = Some(BaseRoot { key, published: Arc::new(published), manifest: Some(manifest) });
         self.published_at = Some(Instant::now());
         self.collector.expect();
         Ok(Published { key, shards_put, put_bytes })
@@ -129,7 +129,7 @@ impl Term {
 
     /// Records the base as the root of the pending backups that it covers.
     pub(super) async fn complete_backups(&mut self, manifest: Manifest) -> Result<(), PublishError> {
-        let Some(Base { key, published, manifest: Some(of_base) }) = &self.base else { return Ok(()) };
+        let Some(BaseRoot { key, published, manifest: Some(of_base) }) = &self.base else { return Ok(()) };
         if asked(&manifest).next().is_none() {
             return Ok(());
         }
@@ -161,7 +161,7 @@ impl Term {
     }
 
     pub(super) async fn collect(&mut self) -> Result<Collected, PublishError> {
-        let Some(Base { key, .. }) = &self.base else { return Ok(Collected::default()) };
+        let Some(BaseRoot { key, .. }) = &self.base else { return Ok(Collected::default()) };
         self.collector.collect(&self.config, self.store.as_ref(), self.client.as_ref(), key).await
     }
 }
@@ -188,21 +188,21 @@ fn backup_root(key: &RootKey, published: &PublishedRoot, manifest: &Manifest) ->
 }
 
 /// The objects to upload.
-struct Prepared {
+struct PreparedUpload {
     shards: Vec<(ObjectKey, Bytes)>,
     published: PublishedRoot,
     root: Bytes,
 }
 
 /// Encodes the changes. The same manifest and base produce the same keys and bytes, so puts can be retried.
-fn prepare(key: &RootKey, manifest: &Manifest, base: Option<(Arc<PublishedRoot>, Option<Manifest>)>) -> Result<Prepared, PublishError> {
-    let Encoded { root, shards } = match &base {
+fn prepare(key: &RootKey, manifest: &Manifest, base: Option<(Arc<PublishedRoot>, Option<Manifest>)>) -> Result<PreparedUpload, PublishError> {
+    let EncodedSnapshot { root, shards } = match &base {
         Some((published, Some(earlier))) => encode_changed(manifest, earlier, published.root())?,
         _ => encode(manifest)?,
     };
-    let own = ShardMaker { epoch: key.epoch, index: key.version };
+    let own = ShardOrigin { epoch: key.epoch, index: key.version };
     let known = |shard| base.as_ref().and_then(|(published, _)| published.maker(shard));
-    let makers: Vec<ShardMaker> = root.shards().iter().map(|shard| known(shard).unwrap_or(own)).collect();
+    let makers: Vec<ShardOrigin> = root.shards().iter().map(|shard| known(shard).unwrap_or(own)).collect();
     let published = PublishedRoot::new(root, makers)?;
     // Deduplicate by key: two shards with the same bytes are one object.
     let mut new = BTreeMap::new();
@@ -212,5 +212,5 @@ fn prepare(key: &RootKey, manifest: &Manifest, base: Option<(Arc<PublishedRoot>,
         }
     }
     let root = Bytes::from(published.encode()?);
-    Ok(Prepared { shards: new.into_iter().collect(), published, root })
+    Ok(PreparedUpload { shards: new.into_iter().collect(), published, root })
 }

@@ -7,9 +7,9 @@ use siltstone_format::command::{CommandBody, Reply};
 use siltstone_format::manifest::{BackupRecord, Manifest, backup_key};
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
-use siltstone_metadata_publish::{BackupError, PublishConfig, Publisher, ask_backup, backups_of, list_backups, load_backup, remove_backup};
+use siltstone_metadata_publish::{BackupError, PublishConfig, Publisher, request_backup, backups_of, list_backups, load_backup, remove_backup};
 use siltstone_store::paths::PathKind;
-use siltstone_store::{Effect, Fault, FaultRule, FaultyStore, MemoryStore, Operation};
+use siltstone_store::{FaultEffect, StoreFault, FaultRule, FaultyStore, MemoryStore, StoreOperation};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -21,7 +21,7 @@ async fn a_backup_is_loaded_long_after_and_goes_when_it_is_removed() {
     let (mut publisher, _) = group.publisher(eager());
     group.create_namespaces("a", 40).await;
     publisher.round().await.expect("a root");
-    ask_backup(group.metadata.as_ref(), "monday").await.expect("asked");
+    request_backup(group.metadata.as_ref(), "monday").await.expect("asked");
     assert_eq!(backups_of(&group.manifest()), [("monday".to_owned(), None)]);
     publisher.round().await.expect("a root");
     let (name, info) = backups_of(&group.manifest()).remove(0);
@@ -53,9 +53,9 @@ async fn a_backup_is_loaded_long_after_and_goes_when_it_is_removed() {
 async fn a_name_is_used_once_and_is_plain() {
     let group = Group::in_memory();
     let metadata = group.metadata.as_ref();
-    ask_backup(metadata, "monday").await.expect("asked");
-    assert!(matches!(ask_backup(metadata, "monday").await, Err(BackupError::Exists { .. })));
-    assert!(matches!(ask_backup(metadata, "a/b").await, Err(BackupError::Name { .. })));
+    request_backup(metadata, "monday").await.expect("asked");
+    assert!(matches!(request_backup(metadata, "monday").await, Err(BackupError::Exists { .. })));
+    assert!(matches!(request_backup(metadata, "a/b").await, Err(BackupError::Name { .. })));
     assert!(matches!(remove_backup(metadata, "tuesday").await, Err(BackupError::Missing { .. })));
     remove_backup(metadata, "monday").await.expect("one that has no root yet is removed as well");
     assert_eq!(backups_of(&group.manifest()), []);
@@ -70,9 +70,9 @@ async fn a_backup_that_was_asked_for_is_made_by_whoever_leads_next() {
         let (mut first, _) = group.publisher(eager());
         group.create_namespaces("a", 10).await;
         first.round().await.expect("a root");
-        ask_backup(group.metadata.as_ref(), "monday").await.expect("asked");
-        let away = Fault::Unreachable { place: "bucket".to_owned(), detail: "connection refused".to_owned() };
-        store.inject(FaultRule::new(Effect::Fail(away)).on(Operation::Put).nth(nth));
+        request_backup(group.metadata.as_ref(), "monday").await.expect("asked");
+        let away = StoreFault::Unreachable { place: "bucket".to_owned(), detail: "connection refused".to_owned() };
+        store.inject(FaultRule::new(FaultEffect::Fail(away)).on(StoreOperation::Put).nth(nth));
         // The round may succeed.
         let _ = first.round().await;
         store.heal();
@@ -86,14 +86,14 @@ async fn a_backup_that_was_asked_for_is_made_by_whoever_leads_next() {
 
 #[tokio::test]
 async fn the_outcome_of_recording_a_backup_may_be_lost() {
-    use siltstone_metadata_client::local::Fault as Lost;
+    use siltstone_metadata_client::local::ProposalFault as Lost;
     for (fault, another_leads) in
         [Lost::Refused, Lost::RequestLost, Lost::ReplyLost, Lost::Late].into_iter().flat_map(|fault| [(fault, false), (fault, true)])
     {
         let group = Group::in_memory();
         let (mut publisher, _) = group.publisher(eager());
         publisher.round().await.expect("a root");
-        ask_backup(group.metadata.as_ref(), "monday").await.expect("asked");
+        request_backup(group.metadata.as_ref(), "monday").await.expect("asked");
         let mut once = true;
         group.metadata.set_faults(move |body| {
             let strikes = matches!(body, CommandBody::PutSetting { .. }) && std::mem::take(&mut once);
@@ -114,18 +114,18 @@ async fn the_outcome_of_recording_a_backup_may_be_lost() {
 /// The backup is requested during a root upload, and during the scan for garbage.
 #[tokio::test(start_paused = true)]
 async fn a_backup_covers_what_was_before_it_was_asked_for_and_nothing_goes_before_it_is_made() {
-    for (operation, place) in [(Operation::Put, "/metadata/snapshots/"), (Operation::List, "/metadata/snapshots/")] {
+    for (operation, place) in [(StoreOperation::Put, "/metadata/snapshots/"), (StoreOperation::List, "/metadata/snapshots/")] {
         let store = Arc::new(FaultyStore::new(Arc::new(MemoryStore::new())));
         let group = Group::new(store.clone());
         let (mut publisher, _) = group.publisher(eager());
         group.create_namespaces("a", 10).await;
         publisher.round().await.expect("a root");
         group.create_namespaces("b", 10).await;
-        store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(2))).on(operation).on_keys_with(place).nth(1));
+        store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_secs(2))).on(operation).on_keys_with(place).nth(1));
         let ask = async {
             tokio::time::sleep(Duration::from_secs(1)).await;
             group.create_namespaces("c", 10).await;
-            ask_backup(group.metadata.as_ref(), "monday").await.expect("asked")
+            request_backup(group.metadata.as_ref(), "monday").await.expect("asked")
         };
         let (round, asked_at) = tokio::join!(publisher.round(), ask);
         round.expect("a root");
@@ -178,13 +178,13 @@ async fn who_is_fenced_records_no_backup_and_a_leader_that_is_behind_makes_it() 
     let lead = Arc::new(TestLead::default());
     lead.leads.store(true, Ordering::Relaxed);
     let mut next = Publisher::new(eager(), store.clone(), behind, group.clock.clone(), lead);
-    let away = Fault::Unreachable { place: "bucket".to_owned(), detail: "connection refused".to_owned() };
-    store.inject(FaultRule::new(Effect::Fail(away)).on(Operation::List).on_keys_with("/metadata/shards/"));
+    let away = StoreFault::Unreachable { place: "bucket".to_owned(), detail: "connection refused".to_owned() };
+    store.inject(FaultRule::new(FaultEffect::Fail(away)).on(StoreOperation::List).on_keys_with("/metadata/shards/"));
     next.round().await.expect_err("it puts a root, and can't look what may be collected");
     store.heal();
 
     group.create_namespaces("b", 10).await;
-    ask_backup(group.metadata.as_ref(), "monday").await.expect("asked");
+    request_backup(group.metadata.as_ref(), "monday").await.expect("asked");
     assert_eq!(former.round().await.expect_err("fenced").kind(), ErrorKind::Fenced);
     assert_eq!(backups_of(&group.manifest()), [("monday".to_owned(), None)]);
     let before = group.keys(PathKind::SnapshotRoot).await;

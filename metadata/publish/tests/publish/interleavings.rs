@@ -11,10 +11,10 @@ use siltstone_core::{Clock, CommitIndex, CommitToken, Epoch};
 use siltstone_format::command::{CommandBody, Reply};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::local::LocalMetadata;
-use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt, Renewal};
-use siltstone_metadata_publish::{LoadError, PublishConfig, Publisher, ask_backup, backups_of, list_backups, load_backup, remove_backup};
+use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt, LeaseRenewal};
+use siltstone_metadata_publish::{LoadError, PublishConfig, Publisher, request_backup, backups_of, list_backups, load_backup, remove_backup};
 use siltstone_store::paths::{ObjectPath, PathKind};
-use siltstone_store::{Fault, ListPage, MemoryStore, ObjectKey, ObjectStore, Operation, StoreError};
+use siltstone_store::{StoreFault, ListPage, MemoryStore, ObjectKey, ObjectStore, StoreOperation, StoreError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ struct LateStore {
 }
 
 impl LateStore {
-    async fn write<F>(&self, operation: Operation, key: &ObjectKey, work: F) -> Result<(), StoreError>
+    async fn write<F>(&self, operation: StoreOperation, key: &ObjectKey, work: F) -> Result<(), StoreError>
     where
         F: Future<Output = Result<(), StoreError>> + Send + 'static,
     {
@@ -71,7 +71,7 @@ impl LateStore {
             }
         });
         self.random.pause(2_000).await;
-        Err(Fault::Timeout { place: "bucket".to_owned(), after: Duration::from_secs(1) }.at(operation, key))
+        Err(StoreFault::Timeout { place: "bucket".to_owned(), after: Duration::from_secs(1) }.at(operation, key))
     }
 }
 
@@ -86,7 +86,7 @@ impl ObjectStore for LateStore {
             }
         }
         let (inner, at) = (self.inner.clone(), key.clone());
-        self.write(Operation::Put, key, async move {
+        self.write(StoreOperation::Put, key, async move {
             if let Ok(before) = inner.get(&at).await {
                 assert_eq!(before, bytes, "{at} has one content");
             }
@@ -121,7 +121,7 @@ impl ObjectStore for LateStore {
     async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
         self.deleted.lock().insert(key.clone());
         let (inner, at) = (self.inner.clone(), key.clone());
-        self.write(Operation::Delete, key, async move { inner.delete(&at).await }).await
+        self.write(StoreOperation::Delete, key, async move { inner.delete(&at).await }).await
     }
 
     fn place(&self) -> String {
@@ -180,7 +180,7 @@ impl MetadataClient for Member {
         self.group.read_index().await
     }
 
-    async fn renew(&self, epochs: &[Epoch]) -> Result<Renewal, ClientError> {
+    async fn renew(&self, epochs: &[Epoch]) -> Result<LeaseRenewal, ClientError> {
         self.group.renew(epochs).await
     }
 }
@@ -267,7 +267,7 @@ impl World {
                 }
             } else {
                 let name = format!("b{number}");
-                let position = ask_backup(self.metadata.as_ref(), &name).await.expect("asked");
+                let position = request_backup(self.metadata.as_ref(), &name).await.expect("asked");
                 asked_at.insert(name.clone(), position);
                 if self.random.below(4) == 0 {
                     self.random.pause(300).await;

@@ -5,7 +5,7 @@ use siltstone_core::ErrorKind;
 use siltstone_metadata_client::MetadataClientExt;
 use siltstone_metadata_publish::{LoadError, PublishConfig, load_backup};
 use siltstone_store::paths::PathKind;
-use siltstone_store::{Effect, FaultRule, FaultyStore, MemoryStore, Operation};
+use siltstone_store::{FaultEffect, FaultRule, FaultyStore, MemoryStore, StoreOperation};
 use std::sync::Arc;
 
 async fn published(namespaces: usize) -> Group {
@@ -75,7 +75,7 @@ async fn a_loader_that_was_too_slow_takes_the_newest_root() {
     group.create_namespaces("a", 30).await;
     let (mut publisher, _) = group.publisher(PublishConfig { keep_roots: 1, keep_ms: 0, ..eager() });
     publisher.round().await.expect("a root");
-    slow.inject(FaultRule::new(Effect::Delay(std::time::Duration::from_secs(5))).on(Operation::Get).on_keys_with("/shards/").times(16));
+    slow.inject(FaultRule::new(FaultEffect::Delay(std::time::Duration::from_secs(5))).on(StoreOperation::Get).on_keys_with("/shards/").times(16));
     let loader = {
         let store = slow.clone();
         tokio::spawn(async move { load_backup(store.as_ref(), None).await })

@@ -4,9 +4,9 @@ use bytes::Bytes;
 use futures::future::join_all;
 use siltstone_core::{ErrorKind, Incarnation};
 use siltstone_disk::RealDisk;
-use siltstone_metadata_publish::{Claim, OwnerError, check_owner, claim_first, claim_next, fresh_incarnation};
+use siltstone_metadata_publish::{StoreClaim, OwnerError, check_owner, claim_first, claim_next, fresh_incarnation};
 use siltstone_store::paths::ObjectPath;
-use siltstone_store::{DirectoryStore, Effect, Fault, FaultRule, FaultyStore, ListPage, MemoryStore, ObjectKey, ObjectStore, Operation, StoreError};
+use siltstone_store::{DirectoryStore, FaultEffect, StoreFault, FaultRule, FaultyStore, ListPage, MemoryStore, ObjectKey, ObjectStore, StoreOperation, StoreError};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,7 @@ async fn the_founder_owns_the_store_and_may_ask_again() {
     for store in stores {
         for again in 0..2 {
             let claim = claim_first(store.as_ref(), A, NOW_MS + again).await.expect("the founder");
-            assert_eq!(claim, Claim { incarnation: A, life: 0 });
+            assert_eq!(claim, StoreClaim { incarnation: A, life: 0 });
         }
         check_owner(store.as_ref(), A).await.expect("the owner");
     }
@@ -57,7 +57,7 @@ async fn a_successor_supersedes_and_lives_are_counted() {
         claim_first(store, A, NOW_MS).await.expect("the founder");
         for life in 1..4 {
             let claim = claim_next(store, NOW_MS, 40 + u64::from(life)).await.expect("a successor");
-            assert_eq!(claim, Claim { incarnation: Incarnation(A.0 + u64::from(life)), life });
+            assert_eq!(claim, StoreClaim { incarnation: Incarnation(A.0 + u64::from(life)), life });
             let error = check_owner(store, Incarnation(claim.incarnation.0 - 1)).await.expect_err("superseded");
             assert!(matches!(error, OwnerError::Superseded { by, .. } if by == claim.incarnation), "{error}");
             assert_eq!(error.kind(), ErrorKind::Fenced);
@@ -73,10 +73,10 @@ async fn an_owner_object_of_the_older_form_is_a_first_life() {
     let store = MemoryStore::new();
     let key = ObjectPath::Owner { incarnation: A }.key();
     store.put(&key, Bytes::from(A.0.to_string())).await.expect("put");
-    assert_eq!(claim_first(&store, A, NOW_MS).await, Ok(Claim { incarnation: A, life: 0 }));
+    assert_eq!(claim_first(&store, A, NOW_MS).await, Ok(StoreClaim { incarnation: A, life: 0 }));
     let error = claim_first(&store, B, NOW_MS).await.expect_err("another group");
     assert!(matches!(error, OwnerError::OtherOwner { other: A, .. }), "{error}");
-    assert_eq!(claim_next(&store, NOW_MS, 5).await, Ok(Claim { incarnation: Incarnation(701), life: 1 }));
+    assert_eq!(claim_next(&store, NOW_MS, 5).await, Ok(StoreClaim { incarnation: Incarnation(701), life: 1 }));
 }
 
 #[tokio::test]
@@ -152,8 +152,8 @@ async fn a_damaged_owner_object_is_named() {
 /// All claimants finish listing before any put, conditional or not, takes effect.
 fn in_lockstep() -> FaultyStore {
     let store = FaultyStore::new(Arc::new(MemoryStore::new()));
-    for write in [Operation::PutIfAbsent, Operation::Put] {
-        store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(1))).on(write));
+    for write in [StoreOperation::PutIfAbsent, StoreOperation::Put] {
+        store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_secs(1))).on(write));
     }
     store
 }
@@ -164,7 +164,7 @@ async fn of_groups_that_found_at_once_one_wins() {
         let store = in_lockstep();
         let groups: Vec<Incarnation> = (0..5).map(|group| fresh_incarnation((seed + group).wrapping_mul(0x9e37_79b9_7f4a_7c15))).collect();
         let outcomes = join_all(groups.iter().map(|group| claim_first(&store, *group, NOW_MS))).await;
-        let winners: Vec<Claim> = outcomes.iter().filter_map(|outcome| outcome.clone().ok()).collect();
+        let winners: Vec<StoreClaim> = outcomes.iter().filter_map(|outcome| outcome.clone().ok()).collect();
         assert_eq!(winners.len(), 1, "seed {seed}: {outcomes:?}");
         check_owner(&store, winners[0].incarnation).await.expect("the owner");
         let lost = outcomes.iter().filter(|outcome| matches!(outcome, Err(OwnerError::OtherOwner { other, .. }) if *other == winners[0].incarnation));
@@ -176,7 +176,7 @@ async fn of_groups_that_found_at_once_one_wins() {
 async fn members_of_one_group_that_found_at_once_all_win() {
     let store = in_lockstep();
     let outcomes = join_all((0..3).map(|member| claim_first(&store, A, NOW_MS + member))).await;
-    assert!(outcomes.iter().all(|outcome| *outcome == Ok(Claim { incarnation: A, life: 0 })), "{outcomes:?}");
+    assert!(outcomes.iter().all(|outcome| *outcome == Ok(StoreClaim { incarnation: A, life: 0 })), "{outcomes:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -184,8 +184,8 @@ async fn of_restorers_that_come_at_once_one_wins_and_the_others_say_so() {
     let store = in_lockstep();
     claim_first(&store, A, NOW_MS).await.expect("the founder");
     let outcomes = join_all((1..=5).map(|claimant| claim_next(&store, NOW_MS, claimant))).await;
-    let won: Vec<&Claim> = outcomes.iter().filter_map(|outcome| outcome.as_ref().ok()).collect();
-    assert_eq!(won, [&Claim { incarnation: Incarnation(701), life: 1 }]);
+    let won: Vec<&StoreClaim> = outcomes.iter().filter_map(|outcome| outcome.as_ref().ok()).collect();
+    assert_eq!(won, [&StoreClaim { incarnation: Incarnation(701), life: 1 }]);
     let lost = outcomes.iter().filter(|outcome| matches!(outcome, Err(OwnerError::Lost { incarnation: Incarnation(701), .. })));
     assert_eq!(lost.count(), 4, "{outcomes:?}");
 }
@@ -193,9 +193,9 @@ async fn of_restorers_that_come_at_once_one_wins_and_the_others_say_so() {
 /// Each request of a claim fails once, before or after taking effect. The claim fails, and the retry gets the same incarnation.
 #[tokio::test]
 async fn a_claim_is_repeated_after_any_request_was_lost() {
-    let timeout = || Fault::Timeout { place: "bucket".to_owned(), after: Duration::from_secs(1) };
+    let timeout = || StoreFault::Timeout { place: "bucket".to_owned(), after: Duration::from_secs(1) };
     let mut failures = 0;
-    for effect in [Effect::Fail(timeout()), Effect::FailAfter(timeout())] {
+    for effect in [FaultEffect::Fail(timeout()), FaultEffect::FailAfter(timeout())] {
         for nth in 1..12 {
             let store = FaultyStore::new(Arc::new(MemoryStore::new()));
             store.inject(FaultRule::new(effect.clone()).nth(nth));
@@ -204,7 +204,7 @@ async fn a_claim_is_repeated_after_any_request_was_lost() {
             if first.is_err() {
                 first = claim_first(&store, A, NOW_MS + 1).await;
             }
-            assert_eq!(first, Ok(Claim { incarnation: A, life: 0 }), "{effect:?} at request {nth}");
+            assert_eq!(first, Ok(StoreClaim { incarnation: A, life: 0 }), "{effect:?} at request {nth}");
 
             store.heal();
             store.inject(FaultRule::new(effect.clone()).nth(nth));
@@ -214,7 +214,7 @@ async fn a_claim_is_repeated_after_any_request_was_lost() {
                 next = claim_next(&store, NOW_MS + 1, 77).await;
             }
             store.heal();
-            assert_eq!(next, Ok(Claim { incarnation: Incarnation(701), life: 1 }), "{effect:?} at request {nth}");
+            assert_eq!(next, Ok(StoreClaim { incarnation: Incarnation(701), life: 1 }), "{effect:?} at request {nth}");
             check_owner(&store, Incarnation(701)).await.expect("the owner");
         }
     }

@@ -2,18 +2,18 @@
 
 use crate::support::{Group, LIFE, TestLead, contents, eager};
 use siltstone_core::{ErrorKind, Incarnation};
-use siltstone_format::snapshot::{PublishedRoot, ShardMaker, ShardRef};
+use siltstone_format::snapshot::{PublishedRoot, ShardOrigin, ShardRef};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_metadata_publish::{
-    OwnerError, PUBLISHER_JOB, PublishConfig, PublishError, Publisher, ask_backup, claim_first, claim_next, list_backups, load_backup, remove_backup,
+    OwnerError, PUBLISHER_JOB, PublishConfig, PublishError, Publisher, request_backup, claim_first, claim_next, list_backups, load_backup, remove_backup,
 };
 use siltstone_store::paths::{ObjectPath, PathKind};
-use siltstone_store::{Effect, Fault, FaultRule, FaultyStore, MemoryStore, ObjectKey, ObjectStore, Operation};
+use siltstone_store::{FaultEffect, StoreFault, FaultRule, FaultyStore, MemoryStore, ObjectKey, ObjectStore, StoreOperation};
 use std::sync::Arc;
 use std::time::Duration;
 
-fn away() -> Fault {
-    Fault::Unreachable { place: "bucket".to_owned(), detail: "connection refused".to_owned() }
+fn away() -> StoreFault {
+    StoreFault::Unreachable { place: "bucket".to_owned(), detail: "connection refused".to_owned() }
 }
 
 #[tokio::test]
@@ -98,8 +98,8 @@ async fn a_root_is_put_after_all_its_shards_whichever_put_fails() {
             publisher.round().await.expect("a root");
             let before = group.manifest();
             group.create_namespaces("second", 90).await;
-            let effect = if lost { Effect::FailAfter(away()) } else { Effect::Fail(away()) };
-            store.inject(FaultRule::new(effect).on(Operation::Put).on_keys_with("metadata").nth(nth));
+            let effect = if lost { FaultEffect::FailAfter(away()) } else { FaultEffect::Fail(away()) };
+            store.inject(FaultRule::new(effect).on(StoreOperation::Put).on_keys_with("metadata").nth(nth));
             let failed = publisher.round().await.is_err();
             store.heal();
             let loaded = load_backup(store.as_ref(), None).await.expect("a manifest");
@@ -149,14 +149,14 @@ async fn a_root_goes_before_its_shards_whichever_delete_fails() {
                 publisher.round().await.expect("a root");
             }
             group.tick_ms(60_000).await;
-            let effect = if lost { Effect::FailAfter(away()) } else { Effect::Fail(away()) };
-            store.inject(FaultRule::new(effect).on(Operation::Delete).nth(nth));
+            let effect = if lost { FaultEffect::FailAfter(away()) } else { FaultEffect::Fail(away()) };
+            store.inject(FaultRule::new(effect).on(StoreOperation::Delete).nth(nth));
             let failed = publisher.round().await.is_err();
             store.heal();
             let shards = group.keys(PathKind::SnapshotShard).await;
             for root in group.keys(PathKind::SnapshotRoot).await {
                 let published = PublishedRoot::decode(&store.get(&root).await.expect("a root")).expect("a root");
-                let place = |(shard, maker): (&ShardRef, ShardMaker)| {
+                let place = |(shard, maker): (&ShardRef, ShardOrigin)| {
                     ObjectPath::SnapshotShard { incarnation: LIFE, epoch: maker.epoch, index: maker.index, hash: shard.hash }.key()
                 };
                 let missing: Vec<ObjectKey> = published.shards().map(place).filter(|shard| !shards.contains(shard)).collect();
@@ -206,7 +206,7 @@ async fn nothing_is_put_before_it_is_due() {
 async fn a_store_that_is_away_is_noted_and_tried_again() {
     let store = Arc::new(FaultyStore::new(Arc::new(MemoryStore::new())));
     let group = Group::new(store.clone());
-    store.inject(FaultRule::new(Effect::Fail(away())));
+    store.inject(FaultRule::new(FaultEffect::Fail(away())));
     let (publisher, lead) = group.publisher(eager());
     let insight = publisher.insight();
     let running = tokio::spawn(publisher.run());
@@ -250,7 +250,7 @@ async fn a_leader_that_is_busy_publishing_notices_soon_that_it_is_superseded() {
     let store = Arc::new(FaultyStore::new(Arc::new(MemoryStore::new())));
     let group = Group::new(store.clone());
     claim_first(store.as_ref(), LIFE, 0).await.expect("the founder");
-    store.inject(FaultRule::new(Effect::Delay(Duration::from_secs(600))).on(Operation::Put));
+    store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_secs(600))).on(StoreOperation::Put));
     let (publisher, lead) = group.publisher(PublishConfig::default());
     let running = tokio::spawn(publisher.run());
     tokio::time::sleep(Duration::from_secs(60)).await;
@@ -305,7 +305,7 @@ async fn a_root_of_an_epoch_that_the_log_never_had_is_noticed_while_publishing()
 /// Shards uploaded for a failed root may still be referenced by it, and the next root may still derive from the publisher's base.
 #[tokio::test]
 async fn what_a_failed_root_has_put_and_what_its_base_names_is_left() {
-    for effect in [Effect::Fail(away()), Effect::FailAfter(away())] {
+    for effect in [FaultEffect::Fail(away()), FaultEffect::FailAfter(away())] {
         let store = Arc::new(FaultyStore::new(Arc::new(MemoryStore::new())));
         let group = Group::new(store.clone());
         let unasked = PublishConfig { positions_max: 6, every: Duration::from_secs(3_600), ..eager() };
@@ -314,14 +314,14 @@ async fn what_a_failed_root_has_put_and_what_its_base_names_is_left() {
         publisher.round().await.expect("a root");
         // Publish a root with only some new shards. Garbage collection fails at the listing.
         group.create_namespaces("b", 6).await;
-        store.inject(FaultRule::new(Effect::Fail(away())).on(Operation::List).on_keys_with("/metadata/shards/"));
+        store.inject(FaultRule::new(FaultEffect::Fail(away())).on(StoreOperation::List).on_keys_with("/metadata/shards/"));
         publisher.round().await.expect_err("no list");
         store.heal();
         let base = group.manifest();
         // The next root has different shards, and does not reference all of the base's.
         group.metadata.drop_namespace("a-0").await.expect("dropped");
-        ask_backup(group.metadata.as_ref(), "monday").await.expect("asked");
-        store.inject(FaultRule::new(effect.clone()).on(Operation::Put).on_keys_with("/metadata/snapshots/"));
+        request_backup(group.metadata.as_ref(), "monday").await.expect("asked");
+        store.inject(FaultRule::new(effect.clone()).on(StoreOperation::Put).on_keys_with("/metadata/snapshots/"));
         publisher.round().await.expect_err("no root");
         store.heal();
         remove_backup(group.metadata.as_ref(), "monday").await.expect("removed");
@@ -331,14 +331,14 @@ async fn what_a_failed_root_has_put_and_what_its_base_names_is_left() {
         assert_eq!(publisher.insight().state().newest.expect("a root").version, base.version);
         let after = contents(store.as_ref()).await;
         let newest = group.keys(PathKind::SnapshotRoot).await.pop().expect("a root");
-        assert_eq!(newest.as_str().contains(&format!("{:016x}", base.version.0)), matches!(effect, Effect::Fail(_)), "{newest}");
+        assert_eq!(newest.as_str().contains(&format!("{:016x}", base.version.0)), matches!(effect, FaultEffect::Fail(_)), "{newest}");
         let is_older = |key: &&ObjectKey| match ObjectPath::parse(key).expect("a key") {
             ObjectPath::SnapshotShard { index, .. } | ObjectPath::SnapshotRoot { index, .. } => index < base.version,
             _ => false,
         };
         let gone: Vec<&ObjectKey> = before.keys().filter(|key| !after.contains_key(*key)).collect();
         assert!(gone.iter().all(is_older), "{effect:?}: {gone:?}");
-        assert_eq!(gone.is_empty(), matches!(effect, Effect::FailAfter(_)), "{effect:?}: {gone:?}");
+        assert_eq!(gone.is_empty(), matches!(effect, FaultEffect::FailAfter(_)), "{effect:?}: {gone:?}");
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::support::{Group, LIFE, contents, eager};
 use futures::future::join_all;
 use siltstone_core::{ErrorKind, Incarnation};
-use siltstone_metadata_publish::{Claim, OwnerError, ask_backup, check_owner, claim_first, claim_next, list_backups, load_backup, remove_backup};
+use siltstone_metadata_publish::{StoreClaim, OwnerError, request_backup, check_owner, claim_first, claim_next, list_backups, load_backup, remove_backup};
 use siltstone_store::paths::PathKind;
 use siltstone_store::{ObjectStore, S3Store, SeaweedServer};
 use std::sync::Arc;
@@ -25,8 +25,8 @@ async fn on_a_real_s3_server() {
 
 async fn of_claimants_that_come_at_once_one_wins(store: &dyn ObjectStore) {
     let founders = join_all((1..=CLAIMANTS).map(|group| claim_first(store, Incarnation(100 * group), 0))).await;
-    let won: Vec<Claim> = founders.iter().filter_map(|outcome| outcome.clone().ok()).collect();
-    let [Claim { incarnation, life: 0 }] = won[..] else { panic!("one founder: {founders:?}") };
+    let won: Vec<StoreClaim> = founders.iter().filter_map(|outcome| outcome.clone().ok()).collect();
+    let [StoreClaim { incarnation, life: 0 }] = won[..] else { panic!("one founder: {founders:?}") };
     let others = founders.iter().filter(|outcome| matches!(outcome, Err(OwnerError::OtherOwner { other, .. }) if *other == incarnation));
     assert_eq!(others.count() as u64, CLAIMANTS - 1, "{founders:?}");
     check_owner(store, incarnation).await.expect("the owner");
@@ -52,7 +52,7 @@ async fn what_is_published_is_loaded_kept_and_collected(store: Arc<dyn ObjectSto
     group.create_namespaces("a", 40).await;
     publisher.round().await.expect("a root");
     assert_eq!(load_backup(store, None).await.expect("a manifest"), group.manifest());
-    ask_backup(group.metadata.as_ref(), "monday").await.expect("asked");
+    request_backup(group.metadata.as_ref(), "monday").await.expect("asked");
     publisher.round().await.expect("a root");
     let backup = load_backup(store, Some("monday")).await.expect("a manifest");
     assert_eq!(backup.namespaces.size(), 40);
@@ -77,7 +77,7 @@ async fn what_is_published_is_loaded_kept_and_collected(store: Arc<dyn ObjectSto
     assert_eq!(error.kind(), ErrorKind::Fenced, "{error}");
 
     let claim = claim_next(store, 0, 9).await.expect("a restore elsewhere");
-    assert_eq!(claim, Claim { incarnation: Incarnation(LIFE.0 + 1), life: 1 });
+    assert_eq!(claim, StoreClaim { incarnation: Incarnation(LIFE.0 + 1), life: 1 });
     let before = contents(store).await;
     group.create_namespaces("c", 5).await;
     next.round().await.expect_err("superseded");

@@ -13,7 +13,7 @@ mod read;
 use generate::{Builder, Load, NAMESPACES};
 use siltstone_core::{CHUNK_ROWS_MAX, NamespaceId};
 use siltstone_format::manifest::Manifest;
-use siltstone_format::snapshot::{Encoded, SnapshotRoot, encode, encode_changed};
+use siltstone_format::snapshot::{EncodedSnapshot, SnapshotRoot, encode, encode_changed};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
@@ -82,7 +82,7 @@ fn build(load: Load) -> Manifest {
     manifest
 }
 
-fn write(manifest: &Manifest, load: Load) -> Encoded {
+fn write(manifest: &Manifest, load: Load) -> EncodedSnapshot {
     let started = Instant::now();
     let encoded = encode(manifest).expect("no shard exceeds 4 GiB");
     let elapsed = started.elapsed();

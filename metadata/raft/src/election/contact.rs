@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 /// The times of the last contact with other members.
 #[derive(Debug)]
-pub(crate) struct Contacts {
+pub(crate) struct PeerContacts {
     state: Mutex<State>,
     /// While set, the leader sends neither heartbeats nor entries, so that the others elect a new leader.
     is_silent: AtomicBool,
@@ -25,7 +25,7 @@ struct State {
     followers: BTreeMap<u64, Instant>,
 }
 
-impl Contacts {
+impl PeerContacts {
     pub(crate) fn new() -> Self {
         let state = Mutex::new(State { leader: Instant::now(), followers: BTreeMap::new() });
         Self { state, is_silent: AtomicBool::new(false), vote_gate: tokio::sync::Mutex::default() }

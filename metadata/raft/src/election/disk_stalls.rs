@@ -40,7 +40,7 @@ impl DiskStalls {
     }
 
     /// Returns whether frequent stalls call for action. Returns `true` at most once per window.
-    pub(crate) fn want_answer(&self) -> bool {
+    pub(crate) fn needs_action(&self) -> bool {
         let mut state = self.0.lock();
         let is_due = state.count() >= FREQUENT && state.answered.is_none_or(|answered| answered.elapsed() >= REMEMBERED);
         if is_due {
@@ -67,17 +67,17 @@ mod tests {
         for _ in 0..3 {
             // There are never three within the window.
             stalls.note();
-            assert!(stalls.is_any() && !stalls.want_answer());
+            assert!(stalls.is_any() && !stalls.needs_action());
             tokio::time::advance(REMEMBERED / 2).await;
         }
         stalls.note();
-        assert!(!stalls.want_answer());
+        assert!(!stalls.needs_action());
         for _ in 0..3 {
             stalls.note();
-            assert_eq!([stalls.want_answer(), stalls.want_answer()], [true, false]);
+            assert_eq!([stalls.needs_action(), stalls.needs_action()], [true, false]);
             tokio::time::advance(REMEMBERED / 2).await;
             (0..3).for_each(|_| stalls.note());
-            assert!(!stalls.want_answer(), "a hand-over that came to nothing is not tried at every sync");
+            assert!(!stalls.needs_action(), "a hand-over that came to nothing is not tried at every sync");
             tokio::time::advance(REMEMBERED / 2).await;
         }
         tokio::time::advance(REMEMBERED).await;

@@ -17,7 +17,7 @@ use crate::sabotage::{Sabotage, is_sabotaged};
 use openraft::ServerState;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use siltstone_core::Troubles;
+use siltstone_core::FailureLogLimiter;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -51,7 +51,7 @@ pub(crate) struct Elector {
     /// When this member last campaigned.
     stood: Option<Instant>,
     /// Rate-limits warnings about leading without a quorum.
-    quorum_losses: Troubles<()>,
+    quorum_losses: FailureLogLimiter<()>,
     /// When the last check ended.
     looked: Instant,
 }
@@ -67,25 +67,25 @@ impl Elector {
             silent_until: None,
             excused_until: None,
             stood: None,
-            quorum_losses: Troubles::default(),
+            quorum_losses: FailureLogLimiter::default(),
             looked: Instant::now(),
         };
         elector.timeout = elector.draw_timeout(inner);
         let mut ticker = Ticker::every(TICK, inner);
         tokio::spawn(async move {
             while let Some(inner) = ticker.next().await {
-                elector.notice_standstill(&inner);
+                elector.detect_pause(&inner);
                 if inner.raft.metrics().borrow().state == ServerState::Leader {
-                    elector.look_as_leader(&inner);
+                    elector.tick_as_leader(&inner);
                 } else {
-                    elector.look_as_follower(&inner).await;
+                    elector.tick_as_follower(&inner).await;
                 }
                 elector.looked = Instant::now();
             }
         })
     }
 
-    fn notice_standstill(&mut self, inner: &Inner) {
+    fn detect_pause(&mut self, inner: &Inner) {
         let now = Instant::now();
         // Limit repeated grace periods: even if checks are always late, elections must happen and an isolated leader must go silent.
         let may_excuse = self.excused_until.is_none_or(|until| now > until + inner.config.election_timeout_max());
@@ -102,7 +102,7 @@ impl Elector {
         Duration::from_millis(self.random.random_range(inner.config.election_ms_min..=inner.config.election_ms_max))
     }
 
-    fn look_as_leader(&mut self, inner: &Inner) {
+    fn tick_as_leader(&mut self, inner: &Inner) {
         let now = Instant::now();
         // The previous leader may repeat its transfer request. That must not trigger a later election.
         inner.is_asked_to_campaign.store(false, Ordering::Release);
@@ -142,7 +142,7 @@ impl Elector {
         }
     }
 
-    async fn look_as_follower(&mut self, inner: &Arc<Inner>) {
+    async fn tick_as_follower(&mut self, inner: &Arc<Inner>) {
         (self.leads_since, self.silent_until) = (None, None);
         self.note_quorum("this member lost its quorum and is no longer the leader");
         inner.contacts.set_silent(false);
@@ -161,7 +161,7 @@ impl Elector {
             return;
         }
         self.timeout = self.draw_timeout(inner);
-        let is_granted = was_asked || self.ask_others(inner, &membership).await;
+        let is_granted = was_asked || self.run_pre_vote(inner, &membership).await;
         // A vote in progress takes precedence. Its candidate may have timed out, but only if the disk stalls.
         let gate = tokio::time::timeout(inner.config.pre_vote_timeout(), inner.contacts.vote_gate()).await;
         let can_stand = gate.is_ok() && !inner.is_stalled.load(Ordering::Acquire);
@@ -179,7 +179,7 @@ impl Elector {
     }
 
     /// Runs a pre-vote and returns whether a quorum would vote for this member.
-    async fn ask_others(&self, inner: &Arc<Inner>, membership: &openraft::Membership<u64, openraft::BasicNode>) -> bool {
+    async fn run_pre_vote(&self, inner: &Arc<Inner>, membership: &openraft::Membership<u64, openraft::BasicNode>) -> bool {
         let Ok(last_log_id) = inner.log_store.last_log_id() else { return false };
         let own_id = inner.config.node_id;
         let own_address = membership.get_node(&own_id).map(|node| Peer::from_text(own_id, &node.addr).address).unwrap_or_default();

@@ -18,12 +18,12 @@ const POLL: Duration = Duration::from_millis(5);
 const ASK_EVERY: Duration = Duration::from_millis(100);
 
 /// Resumes normal operation if a transfer is cancelled. Otherwise the member would remain leader but accept no proposals.
-struct ResumesUnlessDone<'a> {
+struct TransferGuard<'a> {
     inner: &'a Inner,
     is_done: bool,
 }
 
-impl Drop for ResumesUnlessDone<'_> {
+impl Drop for TransferGuard<'_> {
     fn drop(&mut self) {
         if !self.is_done {
             self.inner.resume_after_transfer();
@@ -35,7 +35,7 @@ impl Inner {
     pub(crate) async fn transfer_leadership(&self) -> bool {
         let _gate = self.transfer_gate.lock().await;
         // If the caller cancels this future, the member resumes its previous role.
-        let mut guard = ResumesUnlessDone { inner: self, is_done: false };
+        let mut guard = TransferGuard { inner: self, is_done: false };
         let has_left = self.try_transfer(|_| true).await;
         guard.is_done = true;
         has_left
@@ -61,9 +61,9 @@ impl Inner {
         if self.is_transferring_lead.load(Ordering::Acquire) {
             return;
         }
-        let _stays = ResumesUnlessDone { inner: self, is_done: false };
+        let _stays = TransferGuard { inner: self, is_done: false };
         let voters: BTreeSet<u64> = self.raft.metrics().borrow().membership_config.voter_ids().collect();
-        let hellos = self.ask_members().await.into_iter();
+        let hellos = self.hello_members().await.into_iter();
         let fit: BTreeSet<u64> =
             hellos.filter(|(peer, hello)| voters.contains(&peer.id) && hello.as_ref().is_some_and(&is_better)).map(|(peer, _)| peer.id).collect();
         if fit.is_empty() {

@@ -11,6 +11,6 @@ mod disk_stalls;
 mod elector;
 mod leadership_transfer;
 
-pub(crate) use contact::Contacts;
+pub(crate) use contact::PeerContacts;
 pub(crate) use disk_stalls::DiskStalls;
 pub(crate) use elector::Elector;

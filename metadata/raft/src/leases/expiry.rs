@@ -2,12 +2,12 @@
 //!
 //! Not handled here: deciding which leases have expired (`table`), and sending renewals (`siltstone_metadata_client::EpochKeeper`).
 
-use super::table::{Lead, LeaseTable};
+use super::table::{LeaderState, LeaseTable};
 use crate::node::{Inner, Ticker};
 use parking_lot::Mutex;
 use siltstone_core::Epoch;
 use siltstone_format::command::CommandBody;
-use siltstone_metadata_client::{ClientError, Renewal};
+use siltstone_metadata_client::{ClientError, LeaseRenewal};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 /// Expiry checks per lease duration.
-const LOOKS_A_LEASE: u32 = 20;
+const CHECKS_PER_LEASE: u32 = 20;
 
 /// A member's lease table and its clock.
 pub(crate) struct LeaseExpiry {
@@ -43,11 +43,11 @@ impl LeaseExpiry {
 
     /// Checks leases until the member is dropped or the task is aborted.
     pub(crate) fn spawn(inner: &Arc<Inner>) -> JoinHandle<()> {
-        let every = (inner.expiry.leases.lock().lease() / LOOKS_A_LEASE).max(Duration::from_millis(1));
+        let every = (inner.expiry.leases.lock().lease() / CHECKS_PER_LEASE).max(Duration::from_millis(1));
         let mut ticker = Ticker::every(every, inner);
         tokio::spawn(async move {
             while let Some(inner) = ticker.next().await {
-                inner.look_at_leases();
+                inner.check_leases();
             }
         })
     }
@@ -55,18 +55,18 @@ impl LeaseExpiry {
 
 impl Inner {
     /// Renews the leases of these epochs on the leader, and reports which have ended.
-    pub(crate) fn renew(&self, epochs: &[Epoch]) -> Result<Renewal, ClientError> {
+    pub(crate) fn renew(&self, epochs: &[Epoch]) -> Result<LeaseRenewal, ClientError> {
         self.check_accepts_proposals()?;
         let mut leases = self.expiry.leases.lock();
         leases.renew(self.expiry.now(), epochs);
-        Ok(Renewal::of(&self.manifests.borrow(), epochs, leases.lease()))
+        Ok(LeaseRenewal::of(&self.manifests.borrow(), epochs, leases.lease()))
     }
 
-    fn look_at_leases(self: &Arc<Self>) {
+    fn check_leases(self: &Arc<Self>) {
         // Keep this borrow short: borrowing the metrics twice can deadlock with a writer that waits for the first borrow.
         let term = self.raft.metrics().borrow().current_term;
         let is_deaf = self.check_accepts_proposals().is_err();
-        let lead = self.is_leader().then_some(Lead { term, is_deaf });
+        let lead = self.is_leader().then_some(LeaderState { term, is_deaf });
         let live: Vec<Epoch> = if lead.is_some() { self.manifests.borrow().epochs.keys().copied().collect() } else { Vec::new() };
         let run_out = self.expiry.leases.lock().look(self.expiry.now(), lead, live);
         if run_out.is_empty() || self.expiry.is_fencing.swap(true, Ordering::AcqRel) {
@@ -83,7 +83,7 @@ impl Inner {
 
     async fn fence(&self, epoch: Epoch) {
         // The lease may have been renewed while earlier fence commands ran.
-        if !self.expiry.leases.lock().has_run_out(self.expiry.now(), epoch) {
+        if !self.expiry.leases.lock().is_lease_expired(self.expiry.now(), epoch) {
             return;
         }
         let owner = self.manifests.borrow().epochs.get(&epoch).map(|record| format!("{:?}", record.owner));

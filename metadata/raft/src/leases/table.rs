@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A gap between two checks of more than the lease divided by this means that the process was paused.
-const HELD_UP_PART: u32 = 4;
+const PAUSE_LEASE_DIVISOR: u32 = 4;
 
 /// This member's state as leader.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Lead {
+pub(crate) struct LeaderState {
     /// Its term.
     pub(crate) term: u64,
     /// The leader currently accepts no requests, so it receives no renewals.
@@ -57,19 +57,19 @@ impl LeaseTable {
     }
 
     /// Checks the live epochs and returns those whose lease has expired. Call it many times per lease, even when this member is not the leader.
-    pub(crate) fn look<I>(&mut self, now: Duration, lead: Option<Lead>, live: I) -> Vec<Epoch>
+    pub(crate) fn look<I>(&mut self, now: Duration, lead: Option<LeaderState>, live: I) -> Vec<Epoch>
     where
         I: IntoIterator<Item = Epoch>,
     {
         let gap = now.saturating_sub(self.looked_at);
         self.looked_at = now;
-        let Some(Lead { term, is_deaf }) = lead else {
+        let Some(LeaderState { term, is_deaf }) = lead else {
             self.hears_since = None;
             self.heard.clear();
             return Vec::new();
         };
         // Another member may have been leader between two checks.
-        let since = self.hears_since.filter(|(led, _)| *led == term && gap <= self.lease / HELD_UP_PART).map_or(now, |(_, since)| since);
+        let since = self.hears_since.filter(|(led, _)| *led == term && gap <= self.lease / PAUSE_LEASE_DIVISOR).map_or(now, |(_, since)| since);
         if is_deaf {
             self.hears_since = Some((term, now.min(since + gap)));
             self.heard.values_mut().for_each(|heard| *heard += gap);
@@ -78,11 +78,11 @@ impl LeaseTable {
         self.hears_since = Some((term, since));
         let earlier = std::mem::take(&mut self.heard);
         self.heard = live.into_iter().map(|epoch| (epoch, earlier.get(&epoch).copied().unwrap_or(now))).collect();
-        self.heard.keys().copied().filter(|epoch| self.has_run_out(now, *epoch)).collect()
+        self.heard.keys().copied().filter(|epoch| self.is_lease_expired(now, *epoch)).collect()
     }
 
     /// Returns whether this epoch went unrenewed for a full lease during which renewals could be received.
-    pub(crate) fn has_run_out(&self, now: Duration, epoch: Epoch) -> bool {
+    pub(crate) fn is_lease_expired(&self, now: Duration, epoch: Epoch) -> bool {
         let (Some(heard), Some((_, since))) = (self.heard.get(&epoch), self.hears_since) else { return false };
         now.saturating_sub(since.max(*heard)) > self.lease
     }

@@ -8,8 +8,8 @@ const fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
-const fn lead(term: u64, is_deaf: bool) -> Option<Lead> {
-    Some(Lead { term, is_deaf })
+const fn lead(term: u64, is_deaf: bool) -> Option<LeaderState> {
+    Some(LeaderState { term, is_deaf })
 }
 
 /// A simulated epoch holder.
@@ -73,7 +73,7 @@ fn history(seed: u64) -> Seen {
             undisturbed_since = None;
             seen.leads += usize::from(leads);
         }
-        let out = leases.look(ms(now), leads.then_some(Lead { term: seen.leads as u64, is_deaf: false }), holders.iter().map(|holder| holder.epoch));
+        let out = leases.look(ms(now), leads.then_some(LeaderState { term: seen.leads as u64, is_deaf: false }), holders.iter().map(|holder| holder.epoch));
         let since = *undisturbed_since.get_or_insert(now);
         assert!(leads || out.is_empty(), "seed {seed}: who does not lead fences nobody");
         for epoch in &out {
@@ -124,7 +124,7 @@ fn a_new_leader_waits_one_lease_and_so_does_one_that_was_stopped() {
     leases.renew(ms(180_100), &[Epoch(2)]);
     run(&mut leases, 180_500, 180_500);
     assert_eq!(out_at, [180_500]);
-    assert_eq!((leases.has_run_out(ms(180_500), Epoch(1)), leases.has_run_out(ms(180_500), Epoch(2))), (true, false));
+    assert_eq!((leases.is_lease_expired(ms(180_500), Epoch(1)), leases.is_lease_expired(ms(180_500), Epoch(2))), (true, false));
     assert_eq!((leases.len(), leases.lease()), (2, ms(LEASE_MS)));
     leases.look(ms(181_000), None, live);
     assert_eq!(leases.len(), 0);

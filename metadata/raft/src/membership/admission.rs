@@ -12,7 +12,7 @@ use crate::storage::{LOG_DIR, MEMBER_FILE, MemberIdentity, has_snapshots, read_f
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use siltstone_core::Troubles;
+use siltstone_core::FailureLogLimiter;
 use siltstone_disk::Disk;
 use siltstone_wal::holds_log;
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ use tokio::time::Instant;
 
 /// A member's bootstrap phase.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Phase {
+pub enum BootstrapPhase {
     /// Its directory was empty, and it has not yet seen all members of its new group.
     Fresh,
     /// Its directory has an id; its log is empty.
@@ -34,7 +34,7 @@ pub enum Phase {
 
 /// The state of the log at startup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum FoundLog {
+pub(crate) enum LogAtStartup {
     /// The log is new or has never stored anything.
     Empty,
     /// The log has been used, which implies that the directory has an id.
@@ -67,31 +67,31 @@ pub(crate) struct Admission {
     pub(crate) directory: u64,
     /// The session id of this process.
     pub(crate) session: u64,
-    pub(crate) phase: Mutex<Phase>,
+    pub(crate) phase: Mutex<BootstrapPhase>,
     /// The initial members, as last seen before bootstrap. Empty if this process started with an existing log.
     pub(super) founders: Mutex<BTreeMap<u64, Hello>>,
     /// Rate-limits warnings about requests meant for another directory.
-    pub(crate) refusals: Mutex<Troubles<()>>,
+    pub(crate) refusals: Mutex<FailureLogLimiter<()>>,
     /// Rate-limits warnings about the wrong member responding at an address, keyed by the expected member id.
-    strangers: Mutex<Troubles<u64>>,
+    strangers: Mutex<FailureLogLimiter<u64>>,
 }
 
 impl Admission {
     /// Reads the directory's identity. An empty directory gets an id, which is persisted immediately unless bootstrap must see the other members
     /// first.
-    pub(crate) fn open(disk: Arc<dyn Disk>, dir: &Path, node_id: u64, log: FoundLog, drawn: RandomIds, waits: bool) -> Result<Self, StartError> {
+    pub(crate) fn open(disk: Arc<dyn Disk>, dir: &Path, node_id: u64, log: LogAtStartup, drawn: RandomIds, waits: bool) -> Result<Self, StartError> {
         let path = dir.join(MEMBER_FILE);
         let found = read_identity(disk.as_ref(), dir)?;
         let (directory, phase) = match found {
             Some(found) if found.node_id != node_id => {
                 return Err(StartError::WrongMember { path: dir.to_owned(), wanted: node_id, found: found.node_id });
             }
-            Some(_) if log == FoundLog::Empty && has_snapshots(disk.as_ref(), dir)? => {
+            Some(_) if log == LogAtStartup::Empty && has_snapshots(disk.as_ref(), dir)? => {
                 return Err(StartError::Lost { path: dir.to_owned(), what: "its log is empty, but it has snapshots" });
             }
-            Some(found) => (found.directory, Phase::Ready),
-            None if log == FoundLog::Used => return Err(StartError::Lost { path, what: "this file is missing, but the log has been used" }),
-            None => (drawn.directory, Phase::Fresh),
+            Some(found) => (found.directory, BootstrapPhase::Ready),
+            None if log == LogAtStartup::Used => return Err(StartError::Lost { path, what: "this file is missing, but the log has been used" }),
+            None => (drawn.directory, BootstrapPhase::Fresh),
         };
         let admission = Self {
             disk,
@@ -104,7 +104,7 @@ impl Admission {
             refusals: Mutex::default(),
             strangers: Mutex::default(),
         };
-        if phase == Phase::Fresh && !waits {
+        if phase == BootstrapPhase::Fresh && !waits {
             admission.keep_id().map_err(|error| StartError::io("write", &path, error))?;
         }
         Ok(admission)
@@ -113,13 +113,13 @@ impl Admission {
     /// Persists the directory id.
     pub(super) fn keep_id(&self) -> io::Result<()> {
         write_identity(self.disk.as_ref(), &self.dir, MemberIdentity { node_id: self.node_id, directory: self.directory })?;
-        *self.phase.lock() = Phase::Ready;
+        *self.phase.lock() = BootstrapPhase::Ready;
         Ok(())
     }
 
     /// Returns whether this member may handle a request meant for this directory id (0 if the sender does not know it).
     pub(crate) fn takes_part(&self, meant: u64) -> bool {
-        *self.phase.lock() != Phase::Fresh && (meant == 0 || self.directory == 0 || meant == self.directory)
+        *self.phase.lock() != BootstrapPhase::Fresh && (meant == 0 || self.directory == 0 || meant == self.directory)
     }
 
     /// Returns whether the response came from the expected member, and not from another one at its address.

@@ -6,7 +6,7 @@
 //! ```
 //! Not handled here: a single-member group, which initializes at startup (`node::start`), and joining an existing group (`change`).
 
-use super::admission::Phase;
+use super::admission::BootstrapPhase;
 use crate::error::FatalError;
 use crate::error_text::ErrorText;
 use crate::network::{Hello, Peer};
@@ -25,21 +25,21 @@ impl Inner {
         loop {
             let own = self.hello(0).await;
             let (own_id, phase) = (own.node_id, own.phase);
-            if phase == Phase::Lives {
+            if phase == BootstrapPhase::Lives {
                 return;
             }
             let mut members = BTreeMap::from([(own_id, own)]);
             for (id, address) in self.config.members.iter().filter(|(id, _)| **id != own_id) {
                 let peer = Peer { id: *id, address: address.clone(), directory: 0 };
-                members.extend(self.ask_hello(&peer).await.map(|hello| (*id, hello)));
+                members.extend(self.send_hello(&peer).await.map(|hello| (*id, hello)));
             }
-            if phase == Phase::Fresh && members.values().any(|hello| hello.phase == Phase::Lives) {
+            if phase == BootstrapPhase::Fresh && members.values().any(|hello| hello.phase == BootstrapPhase::Lives) {
                 self.fatal.report(&FatalError::Emptied { node_id: own_id });
                 return;
             }
             if members.len() == self.config.members.len() {
                 self.admission.founders.lock().clone_from(&members);
-                let ended = if phase == Phase::Fresh { self.become_ready().await } else { self.initialize(&members).await };
+                let ended = if phase == BootstrapPhase::Fresh { self.become_ready().await } else { self.initialize(&members).await };
                 if ended {
                     return;
                 }
@@ -59,7 +59,7 @@ impl Inner {
 
     /// Writes the first log entry, which is identical on every member, if all members have persisted their directory ids.
     async fn initialize(&self, members: &BTreeMap<u64, Hello>) -> bool {
-        if members.values().any(|hello| hello.phase == Phase::Fresh) {
+        if members.values().any(|hello| hello.phase == BootstrapPhase::Fresh) {
             return false;
         }
         let nodes = members.iter().map(|(id, hello)| {

@@ -32,7 +32,7 @@ impl MetadataNode {
             return Err(MembershipError::Removed { id, address: address.to_owned() });
         }
         let peer = Peer { id, address: address.to_owned(), directory: 0 };
-        let hello = self.inner.ask_hello(&peer).await.ok_or_else(|| MembershipError::Silent { id, address: address.to_owned() })?;
+        let hello = self.inner.send_hello(&peer).await.ok_or_else(|| MembershipError::Silent { id, address: address.to_owned() })?;
         let (version, needed) = (hello.command_version, self.inner.versions.needed());
         if version < needed {
             return Err(MembershipError::OldProgram { id, address: address.to_owned(), version, needed });
@@ -57,7 +57,7 @@ impl MetadataNode {
             return Ok(());
         }
         let peer = Peer { id, address: address.to_owned(), directory: 0 };
-        let hello = inner.ask_hello(&peer).await.ok_or_else(|| MembershipError::NotThere { id, address: address.to_owned() })?;
+        let hello = inner.send_hello(&peer).await.ok_or_else(|| MembershipError::NotThere { id, address: address.to_owned() })?;
         if known.directory != 0 && known.directory != hello.directory {
             return Err(MembershipError::OtherDirectory { id, address: address.to_owned() });
         }
@@ -155,7 +155,7 @@ impl Inner {
             return Err(MembershipError::Taken { id, address, known: known.address.clone() });
         }
         // An unreachable member may come back unchanged.
-        match self.ask_hello(known).await {
+        match self.send_hello(known).await {
             Some(hello) if known.directory != 0 && hello.directory != known.directory => Err(MembershipError::Emptied { id, address }),
             _ => Ok(()),
         }

@@ -97,7 +97,7 @@ impl Inner {
         if wanted <= group {
             return Ok(());
         }
-        let reason = held_up.unwrap_or_else(|| reads_less(self.config.node_id, self.config.command_version_max));
+        let reason = held_up.unwrap_or_else(|| upgrade_hint(self.config.node_id, self.config.command_version_max));
         let name = body.name();
         Err(ClientError::Unavailable {
             reason: format!("{name} requires command version {wanted}, but the group is at version {group}: {reason}"),
@@ -137,7 +137,7 @@ impl Inner {
             tracing::info!(version = common, "raised the command version; all members support it");
         }
         let behind = read.iter().filter_map(|(id, version)| Some((*id, version.filter(|version| *version < own)?)));
-        let behind: Vec<String> = behind.map(|(id, version)| reads_less(id, version)).collect();
+        let behind: Vec<String> = behind.map(|(id, version)| upgrade_hint(id, version)).collect();
         if behind.is_empty() { Ok(()) } else { Err(behind.join("; ")) }
     }
 
@@ -148,7 +148,7 @@ impl Inner {
             let said_before = || self.admission.founder_version(peer.id, peer.directory).filter(|said| *said >= self.config.command_version_max);
             (peer.id, hello.map(|hello| hello.command_version).or_else(said_before))
         };
-        self.ask_members().await.into_iter().map(version).collect()
+        self.hello_members().await.into_iter().map(version).collect()
     }
 
     /// Waits until this leader has applied all entries from earlier terms.
@@ -189,7 +189,7 @@ impl Inner {
     }
 }
 
-fn reads_less(id: u64, version: u16) -> String {
+fn upgrade_hint(id: u64, version: u16) -> String {
     format!("member {id} supports up to version {version}: upgrade it")
 }
 

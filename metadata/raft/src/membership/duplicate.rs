@@ -35,7 +35,7 @@ impl Inner {
         }
         let peer = Peer { id: candidate.id, address: candidate.address.clone(), directory: 0 };
         let patience = self.config.pre_vote_timeout() / 2;
-        let Ok(Some(hello)) = tokio::time::timeout(patience, self.ask_hello(&peer)).await else { return CandidateIdentity::Unknown };
+        let Ok(Some(hello)) = tokio::time::timeout(patience, self.send_hello(&peer)).await else { return CandidateIdentity::Unknown };
         if hello.directory != candidate.directory {
             return CandidateIdentity::Unknown;
         }

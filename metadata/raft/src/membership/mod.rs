@@ -13,8 +13,8 @@ mod duplicate;
 mod error;
 pub(crate) mod removal;
 
-pub use admission::Phase;
-pub(crate) use admission::{Admission, FoundLog, RandomIds, check_has_log, read_identity, write_identity};
+pub use admission::BootstrapPhase;
+pub(crate) use admission::{Admission, LogAtStartup, RandomIds, check_has_log, read_identity, write_identity};
 pub(crate) use command_version::CommandVersions;
 pub(crate) use duplicate::CandidateIdentity;
 pub use error::MembershipError;

@@ -41,7 +41,7 @@ impl Inner {
         }
         // Members of another incarnation may have the same ids and addresses.
         let own = self.manifests.borrow().incarnation;
-        let hellos = self.ask_members().await;
+        let hellos = self.hello_members().await;
         own != Incarnation(0)
             && hellos.iter().any(|(_, hello)| hello.as_ref().is_some_and(|hello| hello.is_asker_removed && hello.incarnation == own))
     }

@@ -4,7 +4,7 @@
 //! Not handled here: acting on a response.
 
 use super::transport::{Hello, Peer, PeerRequest, PeerResponse};
-use crate::membership::Phase;
+use crate::membership::BootstrapPhase;
 use crate::node::Inner;
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ impl Inner {
     pub(crate) async fn hello(&self, asker: u64) -> Hello {
         // An error means that Raft has stopped, which counts as uninitialized.
         let lives = self.raft.is_initialized().await.unwrap_or(false);
-        let phase = if lives { Phase::Lives } else { *self.admission.phase.lock() };
+        let phase = if lives { BootstrapPhase::Lives } else { *self.admission.phase.lock() };
         let Inner { config, admission, .. } = self;
         Hello {
             node_id: config.node_id,
@@ -33,7 +33,7 @@ impl Inner {
     }
 
     /// Sends a hello request to a member.
-    pub(crate) async fn ask_hello(&self, peer: &Peer) -> Option<Hello> {
+    pub(crate) async fn send_hello(&self, peer: &Peer) -> Option<Hello> {
         match tokio::time::timeout(HELLO_TIMEOUT, self.transport.call(peer, PeerRequest::Hello { from: self.config.node_id })).await {
             Ok(Ok(PeerResponse::Hello(hello))) => self.admission.is_expected(peer, &hello).then_some(hello),
             _ => None,
@@ -41,13 +41,13 @@ impl Inner {
     }
 
     /// Sends a hello request to all other members. The response is `None` for unreachable ones.
-    pub(crate) async fn ask_members(&self) -> Vec<(Peer, Option<Hello>)> {
+    pub(crate) async fn hello_members(&self) -> Vec<(Peer, Option<Hello>)> {
         let membership = self.raft.metrics().borrow().membership_config.clone();
         let others = membership.membership().nodes().filter(|(id, _)| **id != self.config.node_id);
         let asked = others.map(|(id, node)| {
             let peer = Peer::from_text(*id, &node.addr);
             async move {
-                let hello = self.ask_hello(&peer).await;
+                let hello = self.send_hello(&peer).await;
                 // A process with the right id but another directory is not the member.
                 let hello = hello.filter(|hello| peer.directory == 0 || hello.directory == 0 || hello.directory == peer.directory);
                 (peer, hello)

@@ -3,7 +3,7 @@
 
 use super::hello::HELLO_TIMEOUT;
 use super::transport::{Peer, PeerRequest, PeerResponse, SnapshotRequest, Transport, TransportError};
-use crate::election::Contacts;
+use crate::election::PeerContacts;
 use crate::storage::{LogStore, acknowledged};
 use crate::types::RaftTypes;
 use openraft::error::{Fatal, NetworkError, RPCError, RaftError, ReplicationClosed, StreamingError, Unreachable};
@@ -25,7 +25,7 @@ const BACKOFFS_REFUSED: u32 = 10;
 pub(crate) struct Network {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) log_store: LogStore,
-    pub(crate) contacts: Arc<Contacts>,
+    pub(crate) contacts: Arc<PeerContacts>,
     /// How long to wait before retrying an unreachable member.
     pub(crate) backoff: Duration,
     /// How long after a request to wait for all of its entries to be durable, before counting only a prefix.
@@ -37,7 +37,7 @@ pub(crate) struct PeerNetwork {
     peer: Peer,
     transport: Arc<dyn Transport>,
     log_store: LogStore,
-    contacts: Arc<Contacts>,
+    contacts: Arc<PeerContacts>,
     backoff: Duration,
     patience: Duration,
 }
@@ -67,7 +67,7 @@ impl PeerNetwork {
 
     /// After a failed snapshot transfer, waits until the peer responds with the expected directory id. Pauses longer first if it rejected the
     /// snapshot.
-    async fn until_it_answers<C>(&self, own_id: u64, error: &TransportError, mut cancel: C) -> Result<(), ReplicationClosed>
+    async fn wait_until_reachable<C>(&self, own_id: u64, error: &TransportError, mut cancel: C) -> Result<(), ReplicationClosed>
     where
         C: Future<Output = ReplicationClosed> + Unpin,
     {
@@ -96,7 +96,7 @@ impl PeerNetwork {
 impl RaftNetwork<RaftTypes> for PeerNetwork {
     async fn append_entries(&mut self, request: AppendEntriesRequest<RaftTypes>, _option: RPCOption) -> Result<AppendEntriesResponse<u64>, RpcError> {
         if self.contacts.is_silent() {
-            return Err(leads_no_more().into());
+            return Err(no_longer_leader().into());
         }
         // CP-1: openraft keeps replicating for an earlier term until a peer rejects it. If the next leader truncated the log before these entries
         // were read, they do not follow the request's previous log id. An unchanged vote proves that it did not.
@@ -142,7 +142,7 @@ impl RaftNetwork<RaftTypes> for PeerNetwork {
         option: RPCOption,
     ) -> Result<SnapshotResponse<u64>, StreamingError<RaftTypes, Fatal<u64>>> {
         if self.contacts.is_silent() {
-            return Err(leads_no_more().into());
+            return Err(no_longer_leader().into());
         }
         tokio::pin!(cancel);
         let request = SnapshotRequest { vote, meta: snapshot.meta, machine: *snapshot.snapshot };
@@ -158,7 +158,7 @@ impl RaftNetwork<RaftTypes> for PeerNetwork {
             Ok(other) => Err(failed(&unexpected(&other))),
             Err(error) => {
                 // openraft rereads the snapshot for each attempt and applies nothing in the meantime.
-                self.until_it_answers(vote.leader_id.node_id, &error, cancel).await?;
+                self.wait_until_reachable(vote.leader_id.node_id, &error, cancel).await?;
                 Err(Unreachable::new(&error).into())
             }
         }
@@ -174,7 +174,7 @@ fn rpc_error(error: TransportError) -> RpcError {
     Unreachable::new(&error).into()
 }
 
-fn leads_no_more() -> Unreachable {
+fn no_longer_leader() -> Unreachable {
     Unreachable::new(&io::Error::other("this member is no longer the leader"))
 }
 

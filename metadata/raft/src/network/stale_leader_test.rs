@@ -2,8 +2,8 @@
 
 use super::raft_network::Network;
 use super::transport::{Peer, PeerRequest, PeerResponse, Transport, TransportError};
-use crate::election::Contacts;
-use crate::storage::{Durable, LogStore};
+use crate::election::PeerContacts;
+use crate::storage::{DurabilityTracker, LogStore};
 use crate::types::{LogId, RaftTypes};
 use async_trait::async_trait;
 use openraft::network::{RPCOption, RaftNetwork, RaftNetworkFactory};
@@ -33,7 +33,7 @@ impl Transport for Follower {
 
 fn log_store() -> LogStore {
     let wal = Wal::open(Arc::new(LossyDisk::new()), Path::new("/wal"), WalConfig::default(), |_| {}).unwrap().0;
-    LogStore::new(1, Arc::new(wal), Arc::new(Durable::default()))
+    LogStore::new(1, Arc::new(wal), Arc::new(DurabilityTracker::default()))
 }
 
 fn log_id(term: u64, index: u64) -> LogId {
@@ -47,7 +47,7 @@ fn entry(term: u64, index: u64) -> Entry<RaftTypes> {
 #[tokio::test]
 async fn a_former_leader_sends_nothing_more() {
     let (mut log_store, follower) = (log_store(), Arc::new(Follower::default()));
-    let contacts = Arc::new(Contacts::new());
+    let contacts = Arc::new(PeerContacts::new());
     let backoff = Duration::from_millis(1);
     let mut network = Network { transport: follower.clone(), log_store: log_store.clone(), contacts, backoff, patience: backoff };
     let mut peer = network.new_client(2, &BasicNode::default()).await;

@@ -2,7 +2,7 @@
 //!
 //! Not handled here: when messages are sent (`raft_network`, `hello`, `election`), request handling (`handler`), and the wire form (`wire`).
 
-use crate::membership::Phase;
+use crate::membership::BootstrapPhase;
 use crate::types::{LogId, RaftTypes, SnapshotBytes, SnapshotMeta};
 use async_trait::async_trait;
 use openraft::Vote;
@@ -57,7 +57,7 @@ pub struct Hello {
     /// Its directory id.
     pub directory: u64,
     /// Its bootstrap phase.
-    pub phase: Phase,
+    pub phase: BootstrapPhase,
     /// The newest command version that it supports.
     pub command_version: u16,
     /// A random id drawn at each process start. Older versions send 0.

@@ -4,18 +4,18 @@
 
 mod propose;
 mod readiness;
-mod refusal;
+mod proposal_block;
 mod start;
 mod status;
 mod supervisor;
 mod ticker;
 
-pub use status::{GroupStatus, MemberStatus, Role};
+pub use status::{GroupStatus, MemberStatus, RaftRole};
 pub(crate) use ticker::Ticker;
 
 use crate::blocking::Blocking;
 use crate::config::{NodeConfig, NodeParts};
-use crate::election::{Contacts, DiskStalls};
+use crate::election::{PeerContacts, DiskStalls};
 use crate::error::StartError;
 use crate::error_text::ErrorText;
 use crate::feed::{Deltas, Feed, FeedError};
@@ -29,7 +29,7 @@ use futures::future::BoxFuture;
 use openraft::ServerState;
 use parking_lot::Mutex;
 use readiness::Readiness;
-use refusal::Refusal;
+use proposal_block::ProposalBlock;
 use siltstone_core::{Clock, CommitIndex, Incarnation, with_causes};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::ClientError;
@@ -38,7 +38,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use supervisor::Fatal;
+use supervisor::FatalReporter;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -60,7 +60,7 @@ pub(crate) struct Inner {
     pub(crate) admission: Arc<Admission>,
     pub(crate) log_store: LogStore,
     pub(crate) transport: Arc<dyn Transport>,
-    pub(crate) contacts: Arc<Contacts>,
+    pub(crate) contacts: Arc<PeerContacts>,
     pub(crate) metrics: NodeMetrics,
     pub(crate) manifests: watch::Receiver<Manifest>,
     /// The ids of removed members.
@@ -69,7 +69,7 @@ pub(crate) struct Inner {
     pub(crate) versions: CommandVersions,
     pub(crate) expiry: LeaseExpiry,
     pub(crate) incarnation: Incarnation,
-    pub(crate) fatal: Arc<Fatal>,
+    pub(crate) fatal: Arc<FatalReporter>,
     /// Set while the disk is stalled. The member then neither accepts proposals nor leads.
     pub(crate) is_stalled: AtomicBool,
     /// Recent disk stalls.
@@ -85,7 +85,7 @@ pub(crate) struct Inner {
     /// Set when the leader asks this member to campaign as part of a leadership transfer.
     pub(crate) is_asked_to_campaign: AtomicBool,
     /// The reason why this member permanently rejects proposals.
-    pub(crate) refusal: OnceLock<Refusal>,
+    pub(crate) refusal: OnceLock<ProposalBlock>,
     pub(crate) blocking: Blocking,
     clock: Arc<dyn Clock>,
     tasks: Mutex<Vec<JoinHandle<()>>>,

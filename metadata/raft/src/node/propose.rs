@@ -13,7 +13,7 @@ use siltstone_format::{
     command::{Command, CommandBody, Reply},
     manifest::Manifest,
 };
-use siltstone_metadata_client::{ClientError, MetadataClient, Renewal};
+use siltstone_metadata_client::{ClientError, MetadataClient, LeaseRenewal};
 use std::sync::atomic::Ordering;
 use tokio::sync::watch;
 
@@ -105,7 +105,7 @@ impl MetadataClient for MetadataNode {
         self.inner.read_index_within(self.inner.config.propose_timeout()).await
     }
 
-    async fn renew(&self, epochs: &[Epoch]) -> Result<Renewal, ClientError> {
+    async fn renew(&self, epochs: &[Epoch]) -> Result<LeaseRenewal, ClientError> {
         self.inner.renew(epochs)
     }
 

@@ -2,18 +2,18 @@
 //!
 //! Not handled here: bootstrapping a multi-member group (`membership::bootstrap`).
 
-use super::supervisor::{Fatal, Supervisor};
-use super::{Inner, MetadataNode, refusal};
+use super::supervisor::{FatalReporter, Supervisor};
+use super::{Inner, MetadataNode, proposal_block};
 use crate::config::{NodeConfig, NodeParts};
-use crate::election::{Contacts, DiskStalls, Elector};
+use crate::election::{PeerContacts, DiskStalls, Elector};
 use crate::error::{FatalError, StartError};
 use crate::error_text::ErrorText;
 use crate::leases::LeaseExpiry;
-use crate::membership::{Admission, CommandVersions, FoundLog, RandomIds, check_has_log, removal};
+use crate::membership::{Admission, CommandVersions, LogAtStartup, RandomIds, check_has_log, removal};
 use crate::metrics::NodeMetrics;
 use crate::network::Network;
 use crate::recovery::check_finished;
-use crate::storage::{Durable, LOG_DIR, LogStore, SNAPSHOT_DIR, SnapshotStore, StateMachine, UsedMarker};
+use crate::storage::{DurabilityTracker, LOG_DIR, LogStore, SNAPSHOT_DIR, SnapshotStore, StateMachine, UsedMarker};
 use crate::types::Raft;
 use openraft::error::{InitializeError, RaftError};
 use openraft::{BasicNode, SnapshotPolicy};
@@ -31,12 +31,12 @@ impl MetadataNode {
     pub(super) async fn start_here(config: NodeConfig, parts: NodeParts) -> Result<Self, StartError> {
         config.check()?;
         let NodeParts { disk, dir, clock, transport, incarnation, seed, blocking, on_fatal } = parts;
-        let fatal = Arc::new(Fatal::new(on_fatal));
+        let fatal = Arc::new(FatalReporter::new(on_fatal));
         let (node_id, wal_config, feed, on_wal_fatal) = (config.node_id, config.wal, config.feed_bounds(), fatal.clone());
         let version_max = config.command_version_max;
         // The members of a new group must see each other before any of them persists a directory id.
         let (drawn, waits) = (RandomIds::new(seed), config.members.len() > 1);
-        let (noted, log_blocking) = (Arc::new(Durable::default()), blocking.clone());
+        let (noted, log_blocking) = (Arc::new(DurabilityTracker::default()), blocking.clone());
         let opened = blocking.run(move || {
             check_finished(disk.as_ref(), &dir)?;
             check_has_log(disk.as_ref(), &dir)?;
@@ -44,7 +44,7 @@ impl MetadataNode {
             let (wal, recovery) = log_blocking.open_log(WalParts::new(disk.clone(), &dir.join(LOG_DIR), wal_config, on_fatal))?;
             let wal = Arc::new(wal);
             let was_used = wal.get(Slot::Vote).is_some() || wal.purged().is_some() || recovery.entries > 0;
-            let found = if was_used { FoundLog::Used } else { FoundLog::Empty };
+            let found = if was_used { LogAtStartup::Used } else { LogAtStartup::Empty };
             let admission = Admission::open(disk.clone(), &dir, node_id, found, drawn, waits)?;
             let used_marker = Arc::new(UsedMarker::open(disk.clone(), &dir, found, log_blocking.clone())?);
             let (snapshots, newest) = SnapshotStore::open(disk, dir.join(SNAPSHOT_DIR), wal.clone(), log_blocking.clone(), version_max)?;
@@ -59,7 +59,7 @@ impl MetadataNode {
         });
         let (wal, admission, log_store, state_machine) = opened.await.map_err(|error| StartError::Raft { reason: error.to_string() })??;
 
-        let contacts = Arc::new(Contacts::new());
+        let contacts = Arc::new(PeerContacts::new());
         let backoff = Duration::from_millis(config.heartbeat_ms);
         let patience = config.part_timeout_leader();
         let network = Network { transport: transport.clone(), log_store: log_store.clone(), contacts: contacts.clone(), backoff, patience };
@@ -124,7 +124,7 @@ impl MetadataNode {
             self.inner.tasks.lock().push(tokio::spawn(async move { inner.bootstrap().await }));
         }
         self.inner.tasks.lock().extend([Supervisor::spawn(&self.inner), Elector::spawn(&self.inner, seed), CommandVersions::spawn(&self.inner)]);
-        self.inner.tasks.lock().extend([LeaseExpiry::spawn(&self.inner), removal::spawn(&self.inner), refusal::spawn(&self.inner)]);
+        self.inner.tasks.lock().extend([LeaseExpiry::spawn(&self.inner), removal::spawn(&self.inner), proposal_block::spawn(&self.inner)]);
         if is_single {
             // No other member can be the leader, so skip the election timeout. Any error surfaces in the wait below.
             let _ = raft.trigger().elect().await;

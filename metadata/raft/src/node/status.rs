@@ -18,7 +18,7 @@ pub struct GroupStatus {
     /// The leader, if this member knows it.
     pub leader: Option<u64>,
     /// This member's role.
-    pub role: Role,
+    pub role: RaftRole,
     /// Its last log index.
     pub last_index: Option<u64>,
     /// Its last applied index.
@@ -45,7 +45,7 @@ pub struct GroupStatus {
 
 /// A member's Raft role.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Role {
+pub enum RaftRole {
     /// The leader.
     Leader,
     /// A voting follower.
@@ -73,7 +73,7 @@ pub struct MemberStatus {
     pub heard: Option<Duration>,
 }
 
-impl Role {
+impl RaftRole {
     /// Returns the name used in tables and metric labels.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -126,11 +126,11 @@ impl Inner {
             term: metrics.current_term,
             leader: metrics.current_leader,
             role: match metrics.state {
-                ServerState::Leader => Role::Leader,
-                ServerState::Follower => Role::Follower,
-                ServerState::Candidate => Role::Candidate,
-                ServerState::Learner => Role::Learner,
-                ServerState::Shutdown => Role::Ended,
+                ServerState::Leader => RaftRole::Leader,
+                ServerState::Follower => RaftRole::Follower,
+                ServerState::Candidate => RaftRole::Candidate,
+                ServerState::Learner => RaftRole::Learner,
+                ServerState::Shutdown => RaftRole::Ended,
             },
             last_index: metrics.last_log_index,
             applied_index: metrics.last_applied.map(|log_id| log_id.index),

@@ -9,7 +9,7 @@ use super::ticker::Ticker;
 use crate::config::OnFatal;
 use crate::error::FatalError;
 use parking_lot::Mutex;
-use siltstone_core::{Incarnation, Troubles, with_causes};
+use siltstone_core::{Incarnation, FailureLogLimiter, with_causes};
 use siltstone_format::command::CommandBody;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -24,9 +24,9 @@ const TICK: Duration = Duration::from_millis(50);
 const TRANSFER_EVERY: Duration = Duration::from_secs(10);
 
 /// Reports a fatal error at most once.
-pub(crate) struct Fatal(Mutex<Option<OnFatal>>);
+pub(crate) struct FatalReporter(Mutex<Option<OnFatal>>);
 
-impl Fatal {
+impl FatalReporter {
     pub(crate) fn new(on_fatal: OnFatal) -> Self {
         Self(Mutex::new(Some(on_fatal)))
     }
@@ -50,7 +50,7 @@ pub(crate) struct Supervisor {
     leader: Option<u64>,
     /// The log size that triggers the next snapshot.
     snapshot_at_bytes: usize,
-    stalls: Troubles<()>,
+    stalls: FailureLogLimiter<()>,
     /// When this leader, being ineligible, last tried to transfer leadership.
     unfit_transfer: Option<Instant>,
 }
@@ -59,7 +59,7 @@ impl Supervisor {
     /// Runs until the member is dropped or the task is aborted.
     pub(crate) fn spawn(inner: &Arc<Inner>) -> JoinHandle<()> {
         let snapshot_at_bytes = inner.config.snapshot_log_bytes;
-        let mut supervisor = Self { leader: None, snapshot_at_bytes, stalls: Troubles::default(), unfit_transfer: None };
+        let mut supervisor = Self { leader: None, snapshot_at_bytes, stalls: FailureLogLimiter::default(), unfit_transfer: None };
         let mut ticker = Ticker::every(TICK, inner);
         tokio::spawn(async move {
             while let Some(inner) = ticker.next().await {
@@ -69,7 +69,7 @@ impl Supervisor {
     }
 
     async fn look(&mut self, inner: &Arc<Inner>) {
-        if self.watch_disk(inner) && inner.is_leader() && inner.stalls.want_answer() {
+        if self.watch_disk(inner) && inner.is_leader() && inner.stalls.needs_action() {
             let inner = inner.clone();
             drop(tokio::spawn(async move { inner.transfer_lead_for_disk().await }));
         }

@@ -15,7 +15,7 @@ use siltstone_core::ErrorKind;
 use siltstone_disk::Disk;
 use siltstone_format::{command::COMMAND_VERSION, envelope::EnvelopeError, snapshot::SnapshotError};
 use siltstone_machine::Machine;
-use siltstone_wal::{Done, Slot, Wal, WalConfig, WalError, WalParts};
+use siltstone_wal::{CompletionCallback, Slot, Wal, WalConfig, WalError, WalParts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -137,7 +137,7 @@ fn membership(member: &FirstMember, at: LogId) -> Membership {
 /// Creates a log, applies `change`, and waits until it is durable. Uses no writer thread, since there is nothing else to do.
 fn write_log<F>(disk: &Arc<dyn Disk>, dir: &Path, change: F) -> Result<(), DirectoryError>
 where
-    F: FnOnce(&Wal, [Done; 3]) -> Result<(), DirectoryError>,
+    F: FnOnce(&Wal, [CompletionCallback; 3]) -> Result<(), DirectoryError>,
 {
     // Failures are reported through the completion callbacks.
     let parts = WalParts::new(disk.clone(), &dir.join(LOG_DIR), WalConfig::default(), |_| {});
@@ -146,7 +146,7 @@ where
     let done = [(); 3].map(|()| {
         let sender = sender.clone();
         // The receiver outlives all callbacks.
-        Box::new(move |outcome: Result<(), WalError>| drop(sender.send(outcome))) as Done
+        Box::new(move |outcome: Result<(), WalError>| drop(sender.send(outcome))) as CompletionCallback
     });
     drop(sender);
     change(&wal, done)?;

@@ -4,7 +4,7 @@ use crate::MetadataNode;
 use crate::serve::status::of_client_error;
 use siltstone_core::ErrorKind;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
-use siltstone_metadata_publish::{BackupError, BackupInfo, ask_backup, backups_of, remove_backup};
+use siltstone_metadata_publish::{BackupError, BackupInfo, request_backup, backups_of, remove_backup};
 use siltstone_proto::metadata::v1 as pb;
 use tonic::{Code, Status};
 
@@ -14,7 +14,7 @@ pub(crate) async fn take(node: &MetadataNode, publishes: bool, name: &str) -> Re
         node.read_index().await.map_err(|error| of_client_error(node, &error))?;
         return Err(Status::failed_precondition("the leader of this group has no object store: start its members with --store"));
     }
-    ask_backup(node, name).await.map_err(|error| of_backup_error(node, &error))?;
+    request_backup(node, name).await.map_err(|error| of_backup_error(node, &error))?;
     Ok(pb::TakeBackupResponse {})
 }
 

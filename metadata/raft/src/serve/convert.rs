@@ -1,6 +1,6 @@
 //! Conversions between protobuf messages and plain values. A message without a required field is rejected.
 
-use crate::{Hello, Phase, WireLogId, WireRequest, WireResponse, WireVote};
+use crate::{Hello, BootstrapPhase, WireLogId, WireRequest, WireResponse, WireVote};
 use bytes::Bytes;
 use siltstone_core::Incarnation;
 use siltstone_proto::metadata::v1 as pb;
@@ -9,7 +9,7 @@ use siltstone_proto::metadata::v1::append_response::Outcome;
 /// A message lacks a required field.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("invalid message from another member: missing {0}")]
-pub(crate) struct Missing(pub(crate) &'static str);
+pub(crate) struct MissingMessageField(pub(crate) &'static str);
 
 pub(crate) fn log_id(wire: WireLogId) -> pb::LogId {
     pb::LogId { term: wire.term, leader: wire.leader, index: wire.index }
@@ -23,12 +23,12 @@ pub(crate) const fn wire_log_id(message: pb::LogId) -> WireLogId {
     WireLogId { term: message.term, leader: message.leader, index: message.index }
 }
 
-pub(crate) fn wire_vote(message: Option<pb::LeaderVote>) -> Result<WireVote, Missing> {
-    let message = message.ok_or(Missing("vote"))?;
+pub(crate) fn wire_vote(message: Option<pb::LeaderVote>) -> Result<WireVote, MissingMessageField> {
+    let message = message.ok_or(MissingMessageField("vote"))?;
     Ok(WireVote { term: message.term, node: message.node, committed: message.committed })
 }
 
-pub(crate) fn append(request: pb::AppendRequest) -> Result<WireRequest, Missing> {
+pub(crate) fn append(request: pb::AppendRequest) -> Result<WireRequest, MissingMessageField> {
     Ok(WireRequest::Append {
         vote: wire_vote(request.vote)?,
         previous: request.previous.map(wire_log_id),
@@ -48,8 +48,8 @@ pub(crate) fn append_response(wire: WireResponse) -> Option<pb::AppendResponse> 
     Some(pb::AppendResponse { outcome: Some(outcome) })
 }
 
-pub(crate) fn wire_append_response(response: pb::AppendResponse) -> Result<WireResponse, Missing> {
-    Ok(match response.outcome.ok_or(Missing("outcome"))? {
+pub(crate) fn wire_append_response(response: pb::AppendResponse) -> Result<WireResponse, MissingMessageField> {
+    Ok(match response.outcome.ok_or(MissingMessageField("outcome"))? {
         Outcome::Success(pb::Nothing {}) => WireResponse::Appended,
         Outcome::Partial(matching) => WireResponse::AppendedPartly(matching.log_id.map(wire_log_id)),
         Outcome::HigherVote(higher) => WireResponse::AppendHigherVote(wire_vote(Some(higher))?),
@@ -59,9 +59,9 @@ pub(crate) fn wire_append_response(response: pb::AppendResponse) -> Result<WireR
 
 pub(crate) fn hello_response(hello: Hello) -> pb::HelloResponse {
     let phase = match hello.phase {
-        Phase::Fresh => pb::Phase::Fresh,
-        Phase::Ready => pb::Phase::Ready,
-        Phase::Lives => pb::Phase::Lives,
+        BootstrapPhase::Fresh => pb::Phase::Fresh,
+        BootstrapPhase::Ready => pb::Phase::Ready,
+        BootstrapPhase::Lives => pb::Phase::Lives,
     };
     pb::HelloResponse {
         node_id: hello.node_id,
@@ -77,12 +77,12 @@ pub(crate) fn hello_response(hello: Hello) -> pb::HelloResponse {
     }
 }
 
-pub(crate) fn wire_hello(response: &pb::HelloResponse) -> Result<Hello, Missing> {
+pub(crate) fn wire_hello(response: &pb::HelloResponse) -> Result<Hello, MissingMessageField> {
     let phase = match response.phase() {
-        pb::Phase::Unspecified => return Err(Missing("phase")),
-        pb::Phase::Fresh => Phase::Fresh,
-        pb::Phase::Ready => Phase::Ready,
-        pb::Phase::Lives => Phase::Lives,
+        pb::Phase::Unspecified => return Err(MissingMessageField("phase")),
+        pb::Phase::Fresh => BootstrapPhase::Fresh,
+        pb::Phase::Ready => BootstrapPhase::Ready,
+        pb::Phase::Lives => BootstrapPhase::Lives,
     };
     let command_version = u16::try_from(response.command_version).unwrap_or(u16::MAX).max(1);
     Ok(Hello {

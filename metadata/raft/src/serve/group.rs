@@ -9,7 +9,7 @@ use siltstone_core::Epoch;
 use siltstone_format::command::CommandBody;
 use siltstone_format::envelope::EnvelopeError;
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
-use siltstone_metadata_publish::PublishInsight;
+use siltstone_metadata_publish::PublishMonitor;
 use siltstone_proto::metadata::v1 as pb;
 use siltstone_proto::metadata::v1::group_server::Group;
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ pub(crate) struct GroupService {
     pub(crate) node: MetadataNode,
     pub(crate) watchers: Watchers,
     /// The publisher's statistics, if this member publishes when it is the leader.
-    pub(crate) publishing: Option<Arc<PublishInsight>>,
+    pub(crate) publishing: Option<Arc<PublishMonitor>>,
 }
 
 impl GroupService {

@@ -1,17 +1,17 @@
 //! A member's Prometheus metrics.
 
 use crate::serve::metrics_publish::publish_families;
-use crate::{GroupStatus, MetadataNode, PROPOSAL_BUCKETS_MS, Role};
+use crate::{GroupStatus, MetadataNode, PROPOSAL_BUCKETS_MS, RaftRole};
 use siltstone_metadata_client::MetadataClient;
-use siltstone_metadata_publish::PublishInsight;
-use siltstone_metrics::{Families, MetricFamily};
+use siltstone_metadata_publish::PublishMonitor;
+use siltstone_metrics::{MetricFamilies, MetricFamily};
 use siltstone_wal::LATENCY_BUCKETS_MS;
 
 /// The prefix of all metric names.
 pub(crate) const PREFIX: &str = "siltstone_metadata";
 
 /// Returns a member's metrics, including its publisher's if it has one.
-pub async fn member_metrics(node: &MetadataNode, publishing: Option<&PublishInsight>) -> Vec<MetricFamily> {
+pub async fn member_metrics(node: &MetadataNode, publishing: Option<&PublishMonitor>) -> Vec<MetricFamily> {
     let mut families = own_families(node, &node.status().await).into_vec();
     if let Some(publishing) = publishing {
         families.extend(publish_families(&publishing.state(), node.refusal().is_some()).into_vec());
@@ -19,13 +19,13 @@ pub async fn member_metrics(node: &MetadataNode, publishing: Option<&PublishInsi
     families
 }
 
-fn own_families(node: &MetadataNode, status: &GroupStatus) -> Families {
-    let mut families = Families::new(PREFIX);
+fn own_families(node: &MetadataNode, status: &GroupStatus) -> MetricFamilies {
+    let mut families = MetricFamilies::new(PREFIX);
     let (wal, own) = (node.wal_metrics().snapshot(), node.metrics().snapshot());
     let version = node.manifest().version.0;
     let (leases_live, leases_expired) = node.leases();
     let gauges: [(&str, &str, u64); 11] = [
-        ("is_leader", "Whether this member is the leader.", u64::from(status.role == Role::Leader)),
+        ("is_leader", "Whether this member is the leader.", u64::from(status.role == RaftRole::Leader)),
         ("is_ready", "Whether this member has a leader and is ready to serve.", u64::from(status.not_ready.is_none())),
         ("term", "The current Raft term of this member.", status.term),
         ("log_last_index", "The last index in this member's log.", status.last_index.unwrap_or(0)),

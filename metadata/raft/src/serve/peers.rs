@@ -1,7 +1,7 @@
 //! The gRPC service for other members.
 
 use crate::MetadataNode;
-use crate::serve::convert::{Missing, append, append_response, hello_response, log_id, vote, wire_log_id, wire_vote};
+use crate::serve::convert::{MissingMessageField, append, append_response, hello_response, log_id, vote, wire_log_id, wire_vote};
 use crate::{Candidate, PeerError, PeerRequest, WireRequest, WireResponse};
 use bytes::BytesMut;
 use siltstone_metadata_client::MetadataClient;
@@ -20,7 +20,7 @@ pub(crate) struct PeersService {
 impl PeersService {
     /// Rejects a request meant for another member or sent by another group. Returns the expected directory id.
     fn check(&self, header: Option<&pb::Header>) -> Result<u64, Status> {
-        let header = header.ok_or_else(|| missing(Missing("header")))?;
+        let header = header.ok_or_else(|| missing(MissingMessageField("header")))?;
         let own = self.node.incarnation().0;
         if header.to != self.node_id {
             let message = format!("this is metadata member {}, not {}: check the addresses of the members", self.node_id, header.to);
@@ -54,11 +54,11 @@ fn refused(error: PeerError) -> Status {
     }
 }
 
-fn missing(missing: Missing) -> Status {
+fn missing(missing: MissingMessageField) -> Status {
     Status::invalid_argument(missing.to_string())
 }
 
-fn other_answer() -> Status {
+fn unexpected_response() -> Status {
     Status::internal("unexpected response type")
 }
 
@@ -68,7 +68,7 @@ impl Peers for PeersService {
         let request = request.into_inner();
         let meant = self.check(request.header.as_ref())?;
         let answer = self.answer(meant, append(request).map_err(missing)?).await?;
-        Ok(Response::new(append_response(answer).ok_or_else(other_answer)?))
+        Ok(Response::new(append_response(answer).ok_or_else(unexpected_response)?))
     }
 
     async fn vote(&self, request: Request<pb::VoteRequest>) -> Result<Response<pb::VoteResponse>, Status> {
@@ -79,7 +79,7 @@ impl Peers for PeersService {
             WireResponse::Vote { vote: holds, is_granted, last } => {
                 Ok(Response::new(pb::VoteResponse { vote: Some(vote(holds)), granted: is_granted, last: last.map(log_id) }))
             }
-            _ => Err(other_answer()),
+            _ => Err(unexpected_response()),
         }
     }
 
@@ -90,7 +90,7 @@ impl Peers for PeersService {
         let candidate = Candidate { id, address: request.address, directory: request.directory, session: request.session };
         match self.answer(meant, WireRequest::PreVote { last: request.last.map(wire_log_id), candidate }).await? {
             WireResponse::PreVote { is_granted, is_copy } => Ok(Response::new(pb::PreVoteResponse { granted: is_granted, copy: is_copy })),
-            _ => Err(other_answer()),
+            _ => Err(unexpected_response()),
         }
     }
 
@@ -105,13 +105,13 @@ impl Peers for PeersService {
         let from = request.get_ref().header.as_ref().map_or(0, |header| header.from);
         match self.answer(0, WireRequest::Hello { from }).await? {
             WireResponse::Hello(hello) => Ok(Response::new(hello_response(hello))),
-            _ => Err(other_answer()),
+            _ => Err(unexpected_response()),
         }
     }
 
     async fn snapshot(&self, request: Request<Streaming<pb::SnapshotPart>>) -> Result<Response<pb::SnapshotResponse>, Status> {
         let mut parts = request.into_inner();
-        let first = parts.message().await?.ok_or_else(|| missing(Missing("part")))?;
+        let first = parts.message().await?.ok_or_else(|| missing(MissingMessageField("part")))?;
         let meant = self.check(first.header.as_ref())?;
         self.node.check_directory(meant).map_err(refused)?;
         let leader = wire_vote(first.vote).map_err(missing)?;
@@ -131,7 +131,7 @@ impl Peers for PeersService {
         }
         match self.answer(meant, WireRequest::Snapshot { vote: leader, meta: first.meta.into(), machine: machine.freeze() }).await? {
             WireResponse::Snapshot { vote: holds } => Ok(Response::new(pb::SnapshotResponse { vote: Some(vote(holds)) })),
-            _ => Err(other_answer()),
+            _ => Err(unexpected_response()),
         }
     }
 }

@@ -10,7 +10,7 @@ use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use siltstone_core::Incarnation;
 use siltstone_metadata_client::MetadataClient;
-use siltstone_metadata_publish::PublishInsight;
+use siltstone_metadata_publish::PublishMonitor;
 use siltstone_proto::metadata::MESSAGE_BYTES_MAX;
 use siltstone_proto::metadata::v1::group_server::GroupServer;
 use siltstone_proto::metadata::v1::peers_server::PeersServer;
@@ -42,7 +42,7 @@ pub struct ServeConfig {
     /// The member's transport. The server sets the group's incarnation on it.
     pub transport: Arc<GrpcTransport>,
     /// The publisher's statistics, if the member publishes to an object store.
-    pub publishing: Option<Arc<PublishInsight>>,
+    pub publishing: Option<Arc<PublishMonitor>>,
 }
 
 /// An error starting or running the server.
@@ -68,7 +68,7 @@ pub fn serve(config: ServeConfig, node: MetadataNode, stop: watch::Receiver<bool
 async fn serve_here(config: ServeConfig, node: MetadataNode, mut stop: watch::Receiver<bool>) -> Result<(), ServeError> {
     let ServeConfig { listener, node_id, tls, transport, publishing } = config;
     let (health, health_service) = tonic_health::server::health_reporter();
-    tell_health(&health, false).await;
+    report_health(&health, false).await;
     let reflection = || {
         tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(siltstone_proto::METADATA_FILE_DESCRIPTOR_SET)
@@ -86,7 +86,7 @@ async fn serve_here(config: ServeConfig, node: MetadataNode, mut stop: watch::Re
 
     let watched = tokio::spawn(async move {
         loop {
-            tell_health(&health, node.not_ready().await.is_none()).await;
+            report_health(&health, node.not_ready().await.is_none()).await;
             if node.incarnation() != Incarnation(0) {
                 transport.set_incarnation(node.incarnation());
             }
@@ -115,7 +115,7 @@ async fn serve_here(config: ServeConfig, node: MetadataNode, mut stop: watch::Re
 }
 
 /// Sets the health status of the group service and of the whole server, which probes request with an empty name.
-async fn tell_health(health: &HealthReporter, is_ready: bool) {
+async fn report_health(health: &HealthReporter, is_ready: bool) {
     let status = if is_ready { ServingStatus::Serving } else { ServingStatus::NotServing };
     for service in ["", GroupServer::<GroupService>::NAME] {
         health.set_service_status(service, status).await;

@@ -1,6 +1,6 @@
 //! Mutual TLS. Either both sides present a certificate from the cluster's CA, or TLS is off.
 
-use siltstone_tls::{Authorities, ClientFiles, ClientTls, Fault, ServerFiles, ServerTls};
+use siltstone_tls::{Authorities, ClientFiles, ClientTls, TlsFault, ServerFiles, ServerTls};
 use std::path::PathBuf;
 
 pub use siltstone_tls::TlsError;
@@ -44,31 +44,31 @@ pub fn without_preface(text: &str) -> String {
 
 /// Returns whether the reason is only that the connection closed, which happens to both healthy and rejected connections.
 pub(crate) fn is_mere_end(reason: &str) -> bool {
-    Fault::of(reason) == Some(Fault::MereEnd)
+    TlsFault::of(reason) == Some(TlsFault::MereEnd)
 }
 
 /// Returns the likely TLS-related cause of a connection failure, and the flag that fixes it.
 #[must_use]
 pub fn tls_hint(reason: &str, speaks_tls: bool) -> Option<&'static str> {
-    let fault = Fault::of(reason);
+    let fault = TlsFault::of(reason);
     if !speaks_tls {
         // Older members send no recognizable error. Each side sees invalid bytes, and the resulting error depends on which side closes first.
-        let wants_tls = matches!(fault, Some(Fault::WantsTls | Fault::MereEnd)) || reason.contains("invalid size");
+        let wants_tls = matches!(fault, Some(TlsFault::WantsTls | TlsFault::MereEnd)) || reason.contains("invalid size");
         return wants_tls.then_some("the peer may require TLS: pass --tls-ca, --tls-cert and --tls-key");
     }
     Some(match fault? {
-        Fault::SpeaksPlainly | Fault::WantsTls => {
+        TlsFault::SpeaksPlainly | TlsFault::WantsTls => {
             "the peer does not seem to use TLS: omit --tls-ca, --tls-cert and --tls-key here, or pass them to the peer as well"
         }
-        Fault::NoHttp2 => "the server at that address is not a member of the group",
-        Fault::OtherName => "the peer's certificate is for another name: connect to that name, or specify it with --tls-name",
-        Fault::NotValidNow => "the peer's certificate has expired or is not valid yet: renew the one in its --tls-cert",
-        Fault::OtherAuthority => "the peer's certificate was not issued by the CA in --tls-ca",
-        Fault::OwnExpired => "this side's certificate has expired: renew the one in --tls-cert",
-        Fault::OwnMissing | Fault::OwnRefused => {
+        TlsFault::NoHttp2 => "the server at that address is not a member of the group",
+        TlsFault::OtherName => "the peer's certificate is for another name: connect to that name, or specify it with --tls-name",
+        TlsFault::NotValidNow => "the peer's certificate has expired or is not valid yet: renew the one in its --tls-cert",
+        TlsFault::OtherAuthority => "the peer's certificate was not issued by the CA in --tls-ca",
+        TlsFault::OwnExpired => "this side's certificate has expired: renew the one in --tls-cert",
+        TlsFault::OwnMissing | TlsFault::OwnRefused => {
             "the peer does not trust the CA of this side's certificate: pass a certificate from its CA with --tls-cert and --tls-key"
         }
-        Fault::MereEnd => {
+        TlsFault::MereEnd => {
             "the peer may have rejected this side's certificate: check that the one in --tls-cert is from the peer's CA and has not expired"
         }
     })

@@ -1,11 +1,11 @@
 //! The gRPC transport between members.
 
-use crate::serve::convert::{Missing, log_id, snapshot_parts, vote, wire_append_response, wire_hello, wire_log_id, wire_vote};
+use crate::serve::convert::{MissingMessageField, log_id, snapshot_parts, vote, wire_append_response, wire_hello, wire_log_id, wire_vote};
 use crate::serve::tls::{TlsError, TlsFiles, is_mere_end, tls_hint, without_preface};
 use crate::{Candidate, Peer, PeerRequest, PeerResponse, Transport, TransportError, WireRequest, WireResponse};
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use siltstone_core::{Incarnation, Troubles, text_with_causes, with_causes};
+use siltstone_core::{Incarnation, FailureLogLimiter, text_with_causes, with_causes};
 use siltstone_proto::metadata::v1 as pb;
 use siltstone_proto::metadata::v1::peers_client::PeersClient;
 use siltstone_proto::metadata::{KEEPALIVE_S, MESSAGE_BYTES_MAX};
@@ -31,29 +31,29 @@ pub struct GrpcTransport {
     tls: Option<ClientTls>,
     /// The group's incarnation, or 0 until it is known.
     incarnation: AtomicU64,
-    channels: Mutex<BTreeMap<(u64, Lane), Lanes>>,
-    told: Mutex<Told>,
+    channels: Mutex<BTreeMap<(u64, PeerChannelKind), PeerChannel>>,
+    told: Mutex<PeerLogState>,
 }
 
 /// Rate-limits log messages about peers, which are called many times a second.
 #[derive(Default)]
-struct Told {
-    unreached: Troubles<u64>,
+struct PeerLogState {
+    unreached: FailureLogLimiter<u64>,
     /// Peers that are reachable but reject requests.
-    refusing: Troubles<u64>,
+    refusing: FailureLogLimiter<u64>,
     /// Peers that were reached before. If their connections close, TLS is not the cause.
     known: BTreeSet<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Lane {
+enum PeerChannelKind {
     Short,
     Snapshots,
     /// Hellos go to the address that a candidate claims, which may differ from its address in the membership.
     Hellos,
 }
 
-struct Lanes {
+struct PeerChannel {
     address: String,
     client: PeersClient<Channel>,
 }
@@ -78,7 +78,7 @@ impl GrpcTransport {
     }
 
     /// Records that a peer was reached, and with `has_answered` that it accepted the request. Hellos are always accepted, so they do not count.
-    fn tell_reached(&self, to: &Peer, has_answered: bool) {
+    fn record_reachable(&self, to: &Peer, has_answered: bool) {
         let (now, id, address) = (Instant::now().into_std(), to.id, &to.address);
         let mut told = self.told.lock();
         told.known.insert(id);
@@ -90,15 +90,15 @@ impl GrpcTransport {
         }
     }
 
-    fn tell_refused(&self, to: &Peer, reason: &str) {
-        self.tell_reached(to, false);
+    fn record_rejection(&self, to: &Peer, reason: &str) {
+        self.record_reachable(to, false);
         if let Some(lasts) = self.told.lock().refusing.note(to.id, reason, Instant::now().into_std()) {
             tracing::warn!(to = to.id, address = to.address, lasts_s = lasts.as_secs(), reason, "a metadata member is rejecting requests");
         }
     }
 
     /// Records that a peer is unreachable. Returns the reason, with a TLS hint if one applies.
-    fn tell_unreached(&self, to: &Peer, reason: &str) -> String {
+    fn record_unreachable(&self, to: &Peer, reason: &str) -> String {
         let mut told = self.told.lock();
         let hint = tls_hint(reason, self.tls.is_some()).filter(|_| !(told.known.contains(&to.id) && is_mere_end(reason)));
         let reason = hint.map_or_else(|| reason.to_owned(), |hint| format!("{reason} ({hint})"));
@@ -108,7 +108,7 @@ impl GrpcTransport {
         reason
     }
 
-    fn client(&self, peer: &Peer, lane: Lane) -> Result<PeersClient<Channel>, tonic::transport::Error> {
+    fn client(&self, peer: &Peer, lane: PeerChannelKind) -> Result<PeersClient<Channel>, tonic::transport::Error> {
         let mut channels = self.channels.lock();
         if let Some(known) = channels.get(&(peer.id, lane)).filter(|known| known.address == peer.address) {
             return Ok(known.client.clone());
@@ -124,16 +124,16 @@ impl GrpcTransport {
             None => endpoint.connect_lazy(),
         };
         let client = PeersClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).max_encoding_message_size(MESSAGE_BYTES_MAX);
-        channels.insert((peer.id, lane), Lanes { address: peer.address.clone(), client: client.clone() });
+        channels.insert((peer.id, lane), PeerChannel { address: peer.address.clone(), client: client.clone() });
         Ok(client)
     }
 
     async fn send(&self, peer: &Peer, request: WireRequest) -> Result<WireResponse, CallError> {
         let header = Some(self.header(peer));
         let lane = match request {
-            WireRequest::Snapshot { .. } => Lane::Snapshots,
-            WireRequest::Hello { .. } => Lane::Hellos,
-            _ => Lane::Short,
+            WireRequest::Snapshot { .. } => PeerChannelKind::Snapshots,
+            WireRequest::Hello { .. } => PeerChannelKind::Hellos,
+            _ => PeerChannelKind::Short,
         };
         let mut client = self.client(peer, lane)?;
         Ok(match request {
@@ -173,21 +173,21 @@ enum CallError {
     #[error(transparent)]
     Status(#[from] Status),
     #[error(transparent)]
-    Missing(#[from] Missing),
+    Missing(#[from] MissingMessageField),
 }
 
 #[async_trait]
 impl Transport for GrpcTransport {
     async fn call(&self, to: &Peer, request: PeerRequest) -> Result<PeerResponse, TransportError> {
         let refused = |reason: String| {
-            self.tell_refused(to, &reason);
+            self.record_rejection(to, &reason);
             TransportError::Refused { to: to.id, reason }
         };
         let is_hello = matches!(request, PeerRequest::Hello { .. });
         let request = request.to_wire().map_err(|error| TransportError::Refused { to: to.id, reason: error.to_string() })?;
         match self.send(to, request).await {
             Ok(answer) => {
-                self.tell_reached(to, !is_hello);
+                self.record_reachable(to, !is_hello);
                 Ok(answer.into())
             }
             // A status with a source is a transport error, not a response from the member.
@@ -200,7 +200,7 @@ impl Transport for GrpcTransport {
                     CallError::Status(status) => text_with_causes(status.message().to_owned(), status.source()),
                     other => with_causes(other),
                 };
-                let reason = self.tell_unreached(to, &without_preface(&reason));
+                let reason = self.record_unreachable(to, &without_preface(&reason));
                 Err(TransportError::Unreachable { to: to.id, address: to.address.clone(), reason })
             }
         }

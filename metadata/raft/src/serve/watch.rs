@@ -35,10 +35,10 @@ pub(crate) struct Watchers {
 struct Watcher {
     node: MetadataNode,
     states: Arc<StateCache>,
-    step: Step,
+    step: WatchPhase,
 }
 
-enum Step {
+enum WatchPhase {
     /// The watcher starts from this position, which may be unset.
     Begin { from: CommitToken },
     /// Waiting for the encoded state. If the watcher disconnects, the task continues for the next one.
@@ -61,7 +61,7 @@ impl Watchers {
         let from = request.from.unwrap_or_default();
         let from = CommitToken { incarnation: Incarnation(from.incarnation), index: CommitIndex(from.index) };
         self.node.metrics().count_watcher();
-        let watcher = Watcher { node: self.node.clone(), states: self.states.clone(), step: Step::Begin { from } };
+        let watcher = Watcher { node: self.node.clone(), states: self.states.clone(), step: WatchPhase::Begin { from } };
         futures::stream::try_unfold(watcher, |mut watcher| async move {
             let event = watcher.next().await?;
             Ok(Some((pb::WatchResponse { event: Some(event) }, watcher)))
@@ -79,13 +79,13 @@ impl Watcher {
     async fn next(&mut self) -> Result<Event, Status> {
         loop {
             match &mut self.step {
-                Step::Begin { from } => self.step = begin(&self.node, &self.states, *from).await?,
-                Step::Wait { state } => match timeout(BEAT, state).await {
-                    Ok(encoded) => self.step = Step::State { state: encoded.map_err(|error| Status::unavailable(error.to_string()))??, sent: 0 },
+                WatchPhase::Begin { from } => self.step = begin(&self.node, &self.states, *from).await?,
+                WatchPhase::Wait { state } => match timeout(BEAT, state).await {
+                    Ok(encoded) => self.step = WatchPhase::State { state: encoded.map_err(|error| Status::unavailable(error.to_string()))??, sent: 0 },
                     // Encoding a large state takes a while. Without heartbeats, the watcher would switch to another member and wait again.
                     Err(_) => return Ok(nothing_new(self.node.manifest().version)),
                 },
-                Step::State { state, sent } => {
+                WatchPhase::State { state, sent } => {
                     let end = state.bytes.len().min(*sent + MESSAGE_BYTES);
                     let (is_last, bytes) = (end == state.bytes.len(), state.bytes.slice(*sent..end));
                     let token = state.token;
@@ -93,20 +93,20 @@ impl Watcher {
                     if is_last {
                         // If the transfer took so long that the feed has moved on, start over.
                         let deltas = self.node.deltas_from(token.index);
-                        self.step = deltas.map_or(Step::Begin { from: token }, |deltas| Step::Follow { deltas });
+                        self.step = deltas.map_or(WatchPhase::Begin { from: token }, |deltas| WatchPhase::Follow { deltas });
                     }
                     return Ok(Event::Snapshot(pb::SnapshotPiece { token: Some(message_token(token)), bytes, is_last }));
                 }
-                Step::Greet { deltas } => {
+                WatchPhase::Greet { deltas } => {
                     deltas.reached().await.map_err(ended)?;
                     let (greeting, at) = (message(deltas, Vec::new()), deltas.position());
                     match self.node.deltas_from(at) {
-                        Ok(deltas) => self.step = Step::Follow { deltas },
+                        Ok(deltas) => self.step = WatchPhase::Follow { deltas },
                         Err(_) => self.begin_anew(at),
                     }
                     return Ok(greeting);
                 }
-                Step::Follow { deltas } => {
+                WatchPhase::Follow { deltas } => {
                     let at = deltas.position();
                     match timeout(BEAT, deltas.next(MESSAGE_BYTES)).await {
                         Ok(Ok(places)) => return Ok(message(deltas, places)),
@@ -122,24 +122,24 @@ impl Watcher {
     }
 
     fn begin_anew(&mut self, position: CommitIndex) {
-        self.step = Step::Begin { from: CommitToken { incarnation: self.node.incarnation(), index: position } };
+        self.step = WatchPhase::Begin { from: CommitToken { incarnation: self.node.incarnation(), index: position } };
     }
 }
 
-async fn begin(node: &MetadataNode, states: &Arc<StateCache>, from: CommitToken) -> Result<Step, Status> {
+async fn begin(node: &MetadataNode, states: &Arc<StateCache>, from: CommitToken) -> Result<WatchPhase, Status> {
     // A member that does not know its incarnation yet has no usable state, so wait.
     let mut manifests = node.watch();
     let known = manifests.wait_for(|manifest| manifest.incarnation != Incarnation(0)).await;
     let incarnation = known.map_err(|_| Status::unavailable("the member has stopped"))?.incarnation;
     if from.incarnation == incarnation && from.index != CommitIndex(0) {
         match node.deltas_from(from.index) {
-            Ok(deltas) => return Ok(Step::Greet { deltas }),
+            Ok(deltas) => return Ok(WatchPhase::Greet { deltas }),
             Err(FeedError::TooFarBehind { .. }) => {}
             Err(error @ FeedError::Ended { .. }) => return Err(ended(error)),
         }
     }
     let (node, states) = (node.clone(), states.clone());
-    Ok(Step::Wait { state: tokio::spawn(async move { states.current(&node).await }) })
+    Ok(WatchPhase::Wait { state: tokio::spawn(async move { states.current(&node).await }) })
 }
 
 const fn nothing_new(applied: CommitIndex) -> Event {

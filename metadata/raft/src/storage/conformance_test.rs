@@ -1,6 +1,6 @@
 //! Runs openraft's storage conformance suite on the simulated disk.
 
-use super::durable::Durable;
+use super::durable::DurabilityTracker;
 use super::log_store::LogStore;
 use super::snapshot_store::SnapshotStore;
 use super::state_machine::StateMachine;
@@ -22,7 +22,7 @@ impl StoreBuilder<RaftTypes, LogStore, StateMachine> for Builder {
         let config = WalConfig { segment_bytes_max: 500, ..WalConfig::default() };
         let wal = Arc::new(Wal::open(disk.clone(), Path::new("/wal"), config, |_| {}).unwrap().0);
         let (snapshots, newest) = SnapshotStore::open(disk, "/snapshots".into(), wal.clone(), Blocking::Threads, COMMAND_VERSION).unwrap();
-        let durable = Arc::new(Durable::default());
+        let durable = Arc::new(DurabilityTracker::default());
         // Use an id outside the suite's memberships, so that votes are read back unchanged.
         let node_id = u64::MAX;
         Ok((

@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 
 /// Appends that are not durable yet, numbered in log order.
 #[derive(Default, Debug)]
-pub(crate) struct Durable {
+pub(crate) struct DurabilityTracker {
     state: Mutex<State>,
 }
 
@@ -56,8 +56,8 @@ pub(crate) const fn acknowledged(last: Option<LogId>, answer: &AppendEntriesResp
     }
 }
 
-impl Durable {
-    /// Starts tracking an append. Pass the returned sequence number to [`Durable::complete`].
+impl DurabilityTracker {
+    /// Starts tracking an append. Pass the returned sequence number to [`DurabilityTracker::complete`].
     pub(crate) fn begin(&self, first_index: u64) -> u64 {
         let mut state = self.state.lock();
         let sequence = state.next_sequence;

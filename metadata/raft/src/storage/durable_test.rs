@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-fn is_durable(durable: &Durable, index: u64) -> Option<Result<(), LogFailed>> {
+fn is_durable(durable: &DurabilityTracker, index: u64) -> Option<Result<(), LogFailed>> {
     match pin!(durable.wait(index)).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(outcome) => Some(outcome),
         Poll::Pending => None,
@@ -20,7 +20,7 @@ fn membership(index: u64, configs: &[&[u64]]) -> Membership {
 
 #[test]
 fn an_entry_is_durable_when_its_own_append_is() {
-    let durable = Durable::default();
+    let durable = DurabilityTracker::default();
     let (first, second) = (durable.begin(5), durable.begin(8));
     assert_eq!(is_durable(&durable, 4), Some(Ok(())), "it stands before what is on its way");
     assert_eq!((is_durable(&durable, 5), is_durable(&durable, 9)), (None, None));
@@ -32,7 +32,7 @@ fn an_entry_is_durable_when_its_own_append_is() {
 
 #[test]
 fn an_append_that_was_cut_off_vouches_for_nothing_that_took_its_place() {
-    let durable = Durable::default();
+    let durable = DurabilityTracker::default();
     let cut = durable.begin(5);
     durable.truncate(5);
     let next = durable.begin(5);
@@ -44,7 +44,7 @@ fn an_append_that_was_cut_off_vouches_for_nothing_that_took_its_place() {
 
 #[test]
 fn nothing_becomes_durable_once_the_log_failed() {
-    let durable = Durable::default();
+    let durable = DurabilityTracker::default();
     let first = durable.begin(1);
     durable.complete(first, true);
     let second = durable.begin(2);
@@ -54,7 +54,7 @@ fn nothing_becomes_durable_once_the_log_failed() {
 
 #[test]
 fn the_newest_membership_that_stands_decides_whether_others_are_needed() {
-    let durable = Durable::default();
+    let durable = DurabilityTracker::default();
     assert!(!durable.needs_others(), "nothing is known: no append is reported early");
     durable.note_membership(&membership(1, &[&[1]]));
     assert!(!durable.needs_others());

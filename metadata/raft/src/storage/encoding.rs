@@ -7,21 +7,21 @@ use bytes::Bytes;
 use openraft::{BasicNode, CommittedLeaderId, Entry, EntryPayload, Vote};
 use serde::{Deserialize, Serialize};
 use siltstone_format::command::Command;
-use siltstone_format::envelope::{EnvelopeError, Kind};
+use siltstone_format::envelope::{EnvelopeError, EnvelopeKind};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-const ENTRY: Kind = Kind { what: "log entry", magic: *b"SLre", version: 1 };
-const VOTE: Kind = Kind { what: "vote", magic: *b"SLrv", version: 1 };
-const LOG_ID: Kind = Kind { what: "log id", magic: *b"SLri", version: 1 };
-const SNAPSHOT: Kind = Kind { what: "snapshot file", magic: *b"SLrs", version: 3 };
+const ENTRY: EnvelopeKind = EnvelopeKind { what: "log entry", magic: *b"SLre", version: 1 };
+const VOTE: EnvelopeKind = EnvelopeKind { what: "vote", magic: *b"SLrv", version: 1 };
+const LOG_ID: EnvelopeKind = EnvelopeKind { what: "log id", magic: *b"SLri", version: 1 };
+const SNAPSHOT: EnvelopeKind = EnvelopeKind { what: "snapshot file", magic: *b"SLrs", version: 3 };
 /// Written if no member was ever removed.
-const SNAPSHOT_V2: Kind = Kind { version: 2, ..SNAPSHOT };
+const SNAPSHOT_V2: EnvelopeKind = EnvelopeKind { version: 2, ..SNAPSHOT };
 /// Written if the log only has version 1 commands, so that binaries limited to that version can still read it.
-const SNAPSHOT_V1: Kind = Kind { version: 1, ..SNAPSHOT };
-const POINTER: Kind = Kind { what: "snapshot pointer", magic: *b"SLrq", version: 1 };
-const MEMBER: Kind = Kind { what: "member file", magic: *b"SLrm", version: 2 };
-const MEMBER_V1: Kind = Kind { version: 1, ..MEMBER };
+const SNAPSHOT_V1: EnvelopeKind = EnvelopeKind { version: 1, ..SNAPSHOT };
+const POINTER: EnvelopeKind = EnvelopeKind { what: "snapshot pointer", magic: *b"SLrq", version: 1 };
+const MEMBER: EnvelopeKind = EnvelopeKind { what: "member file", magic: *b"SLrm", version: 2 };
+const MEMBER_V1: EnvelopeKind = EnvelopeKind { version: 1, ..MEMBER };
 
 /// The maximum size of an entry without its command: an envelope and four integers.
 pub(crate) const ENTRY_OVERHEAD_BYTES: usize = 64;

@@ -5,7 +5,7 @@
 //! commit index and purges are not waited for: Raft rediscovers the commit index after a restart, and purged entries that reappear after a crash
 //! are harmless.
 
-use super::durable::{Durable, LogFailed};
+use super::durable::{DurabilityTracker, LogFailed};
 use super::encoding::{
     EntryHead, decode_entry, decode_entry_head, decode_entry_log_id, decode_log_id, decode_vote, encode_entry, encode_log_id, encode_vote,
 };
@@ -18,7 +18,7 @@ use bytes::Bytes;
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
 use openraft::{AnyError, Entry, EntryPayload, OptionalSend, RaftLogReader, StorageIOError, Vote};
 use parking_lot::Mutex;
-use siltstone_wal::{Done, Slot, Wal, WalError};
+use siltstone_wal::{CompletionCallback, Slot, Wal, WalError};
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
@@ -46,7 +46,7 @@ pub(crate) enum DurableError {
 pub(crate) struct LogStore {
     node_id: u64,
     wal: Arc<Wal>,
-    durable: Arc<Durable>,
+    durable: Arc<DurabilityTracker>,
     cache: Arc<EntryCache>,
     /// Notified when an append becomes durable, which frees space in the queue.
     room: Arc<Notify>,
@@ -57,7 +57,7 @@ pub(crate) struct LogStore {
 }
 
 impl LogStore {
-    pub(crate) fn new(node_id: u64, wal: Arc<Wal>, durable: Arc<Durable>) -> Self {
+    pub(crate) fn new(node_id: u64, wal: Arc<Wal>, durable: Arc<DurabilityTracker>) -> Self {
         Self { node_id, wal, durable, cache: Arc::default(), room: Arc::new(Notify::new()), purge_gate: None, used_marker: None }
     }
 
@@ -86,7 +86,7 @@ impl LogStore {
     }
 
     /// Returns the tracker of durable entries.
-    pub(crate) fn durable(&self) -> &Durable {
+    pub(crate) fn durable(&self) -> &DurabilityTracker {
         &self.durable
     }
 
@@ -137,7 +137,7 @@ impl LogStore {
 
     async fn until_durable<F>(&self, change: F) -> Result<(), WalError>
     where
-        F: FnOnce(&Wal, Done) -> Result<(), WalError>,
+        F: FnOnce(&Wal, CompletionCallback) -> Result<(), WalError>,
     {
         let (sender, receiver) = oneshot::channel();
         // A failed change drops `done` and with it the sender. A dropped receiver means that the waiter has given up.

@@ -27,7 +27,7 @@ fn members() -> Entry<RaftTypes> {
 async fn a_part_is_enough_when_the_whole_takes_long_and_no_part_is_too_little() {
     let parts = WalParts::new(Arc::new(LossyDisk::new()), "/wal".as_ref(), WalConfig::default(), |_| {});
     let (wal, stepper, _) = Wal::open_stepped(parts, || {}).unwrap();
-    let mut store = LogStore::new(1, Arc::new(wal), Arc::new(Durable::default()));
+    let mut store = LogStore::new(1, Arc::new(wal), Arc::new(DurabilityTracker::default()));
     store.blocking_append([members(), blank(1), blank(2)]).await.unwrap();
     while stepper.step() {}
     store.blocking_append([blank(3), blank(4)]).await.unwrap();

@@ -22,7 +22,7 @@ mod used_marker;
 
 pub(crate) use directory::{LOG_DIR, MEMBER_FILE, SNAPSHOT_DIR, read_file, write_whole};
 pub use dump::{describe_record, describe_snapshot};
-pub(crate) use durable::{Durable, acknowledged};
+pub(crate) use durable::{DurabilityTracker, acknowledged};
 pub(crate) use encoding::{ENTRY_OVERHEAD_BYTES, MemberIdentity};
 pub(crate) use encoding::{decode_entry, decode_log_id, decode_snapshot_file, decode_vote};
 pub(crate) use encoding::{encode_entry, encode_log_id, encode_snapshot_file, encode_vote};

@@ -26,7 +26,7 @@ const TEMPORARY_SUFFIX: &str = ".snapshot.tmp";
 /// The member's snapshots. Clones share them.
 #[derive(Clone)]
 pub(crate) struct SnapshotStore {
-    files: Arc<Files>,
+    files: Arc<SnapshotFiles>,
     wal: Arc<Wal>,
     blocking: Blocking,
     /// The newest snapshot.
@@ -37,7 +37,7 @@ pub(crate) struct SnapshotStore {
 }
 
 /// The snapshot directory. All methods perform blocking I/O.
-struct Files {
+struct SnapshotFiles {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     /// Makes this process's snapshot ids unique.
@@ -54,7 +54,7 @@ impl SnapshotStore {
         version_max: u16,
     ) -> Result<(Self, Option<LoadedSnapshot>), StartError> {
         create_dir_durable(disk.as_ref(), &dir).map_err(|error| StartError::io("create snapshot directory", &dir, error))?;
-        let files = Arc::new(Files { disk, dir: dir.clone(), counter: AtomicU64::new(0) });
+        let files = Arc::new(SnapshotFiles { disk, dir: dir.clone(), counter: AtomicU64::new(0) });
         let store = |current: Option<(SnapshotMeta, PathBuf)>| {
             let last = current.as_ref().and_then(|(meta, _)| meta.last_log_id);
             let purge_gate = Arc::new(PurgeGate::new(last.map(|log_id| log_id.index)));
@@ -169,11 +169,11 @@ pub(crate) fn read_newest(
 /// Durably writes the first snapshot of a new directory, and returns the pointer to store in the log.
 pub(crate) fn write_first(disk: Arc<dyn Disk>, dir: &Path, meta: &SnapshotMeta, content: &SnapshotBytes) -> io::Result<SnapshotPointer> {
     create_dir_durable(disk.as_ref(), dir)?;
-    let files = Files { disk, dir: dir.to_owned(), counter: AtomicU64::new(0) };
+    let files = SnapshotFiles { disk, dir: dir.to_owned(), counter: AtomicU64::new(0) };
     files.write(meta, content).map(|(_, pointer)| pointer)
 }
 
-impl Files {
+impl SnapshotFiles {
     /// Durably writes a snapshot to a new file.
     fn write(&self, meta: &SnapshotMeta, content: &SnapshotBytes) -> io::Result<(PathBuf, SnapshotPointer)> {
         let bytes = encode_snapshot_file(meta, content).map_err(io::Error::other)?;

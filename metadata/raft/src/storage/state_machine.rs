@@ -2,7 +2,7 @@
 //!
 //! The state is held in memory, and is rebuilt from the newest snapshot and the log after a restart.
 
-use super::durable::Durable;
+use super::durable::DurabilityTracker;
 use super::snapshot_store::{LoadedSnapshot, SnapshotStore};
 use crate::blocking::Blocking;
 use crate::feed::{Delta, Feed, FeedBounds, FeedWriter};
@@ -22,7 +22,7 @@ use tokio::sync::watch;
 pub(crate) struct StateMachine {
     state: State,
     snapshots: SnapshotStore,
-    durable: Arc<Durable>,
+    durable: Arc<DurabilityTracker>,
     blocking: Blocking,
     manifests: watch::Sender<Manifest>,
     removed: watch::Sender<Arc<BTreeSet<u64>>>,
@@ -51,7 +51,7 @@ pub(crate) struct SnapshotBuilder {
 }
 
 impl StateMachine {
-    pub(crate) fn new(snapshots: SnapshotStore, newest: Option<LoadedSnapshot>, durable: Arc<Durable>, blocking: Blocking, feed: FeedBounds) -> Self {
+    pub(crate) fn new(snapshots: SnapshotStore, newest: Option<LoadedSnapshot>, durable: Arc<DurabilityTracker>, blocking: Blocking, feed: FeedBounds) -> Self {
         let state = newest.map_or_else(State::default, State::restored);
         durable.note_membership(&state.membership);
         let manifests = watch::Sender::new(state.machine.manifest().clone());

@@ -9,7 +9,7 @@
 use super::directory::write_whole;
 use crate::blocking::Blocking;
 use crate::error::StartError;
-use crate::membership::FoundLog;
+use crate::membership::LogAtStartup;
 use siltstone_disk::Disk;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ pub(crate) struct UsedMarker {
 
 impl UsedMarker {
     /// Checks the log against the marker, and adds the marker for a used log that predates markers. Performs blocking I/O.
-    pub(crate) fn open(disk: Arc<dyn Disk>, dir: &Path, log: FoundLog, blocking: Blocking) -> Result<Self, StartError> {
+    pub(crate) fn open(disk: Arc<dyn Disk>, dir: &Path, log: LogAtStartup, blocking: Blocking) -> Result<Self, StartError> {
         let path = dir.join(FILE);
         let is_marked = match disk.stat(&path) {
             Ok(_) => true,
@@ -37,11 +37,11 @@ impl UsedMarker {
             Err(error) => return Err(StartError::io("check for", &path, error)),
         };
         match (log, is_marked) {
-            (FoundLog::Empty, true) => return Err(StartError::Lost { path: dir.to_owned(), what: "its log is empty, but has been used before" }),
-            (FoundLog::Used, false) => write(disk.as_ref(), dir).map_err(|error| StartError::io("write", &path, error))?,
+            (LogAtStartup::Empty, true) => return Err(StartError::Lost { path: dir.to_owned(), what: "its log is empty, but has been used before" }),
+            (LogAtStartup::Used, false) => write(disk.as_ref(), dir).map_err(|error| StartError::io("write", &path, error))?,
             _ => {}
         }
-        Ok(Self { disk, dir: dir.to_owned(), blocking, is_marked: AtomicBool::new(log == FoundLog::Used) })
+        Ok(Self { disk, dir: dir.to_owned(), blocking, is_marked: AtomicBool::new(log == LogAtStartup::Used) })
     }
 
     /// Records that the log has durable content. Must complete before that content is reported to any other member.

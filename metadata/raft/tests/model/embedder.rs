@@ -2,7 +2,7 @@
 
 use rand::{RngExt, rngs::SmallRng, seq::IndexedRandom};
 use siltstone_core::{Epoch, ModelId, ObjectId, VectorSetId};
-use siltstone_format::command::{CommandBody, CommitVectors, VectorPart};
+use siltstone_format::command::{CommandBody, CommitVectors, NamespaceVectorChange};
 use siltstone_format::manifest::{CheckedRange, Manifest, ModelRecord, NamespaceManifest, ObjectRecord, VectorSetRecord};
 
 /// The most ids that a commit needs: one object, plus one set for each of four namespaces and three models.
@@ -51,8 +51,8 @@ fn part(
     models: &[&ModelRecord],
     object: ObjectId,
     ids: &mut impl Iterator<Item = u64>,
-) -> Option<VectorPart> {
-    let mut part = VectorPart { namespace: namespace.id, sets_in: Vec::new(), sets_out: Vec::new() };
+) -> Option<NamespaceVectorChange> {
+    let mut part = NamespaceVectorChange { namespace: namespace.id, sets_in: Vec::new(), sets_out: Vec::new() };
     for model in models {
         if rng.random_range(0..2) == 0 {
             continue;
@@ -78,7 +78,7 @@ fn part(
     Some(part)
 }
 
-fn spoil(rng: &mut SmallRng, view: &Manifest, parts: &mut Vec<VectorPart>) {
+fn spoil(rng: &mut SmallRng, view: &Manifest, parts: &mut Vec<NamespaceVectorChange>) {
     let Some(part) = parts.first_mut() else { return };
     let elsewhere = view.namespaces.values().filter(|namespace| namespace.id != part.namespace).find_map(|namespace| namespace.vectors.keys().next());
     match (rng.random_range(0..6), part.sets_out.first_mut()) {
@@ -89,7 +89,7 @@ fn spoil(rng: &mut SmallRng, view: &Manifest, parts: &mut Vec<VectorPart>) {
         (3, Some(_)) => _ = part.sets_out.pop(),
         (4, _) => part.sets_in.extend(elsewhere),
         _ => {
-            let again = VectorPart { namespace: part.namespace, sets_in: Vec::new(), sets_out: Vec::new() };
+            let again = NamespaceVectorChange { namespace: part.namespace, sets_in: Vec::new(), sets_out: Vec::new() };
             parts.push(again);
         }
     }

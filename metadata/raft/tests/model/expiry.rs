@@ -2,13 +2,13 @@
 
 use rand::{RngExt, rngs::SmallRng};
 use siltstone_core::{ChunkId, CommitIndex, Epoch};
-use siltstone_format::command::{CommandBody, CommitExpiry, ExpiryPart};
+use siltstone_format::command::{CommandBody, CommitExpiry, NamespaceExpiry};
 use siltstone_format::manifest::{Manifest, NamespaceManifest};
 use std::collections::BTreeSet;
 
 /// Builds a commit based on `view`.
 pub(crate) fn commit_expiry(rng: &mut SmallRng, view: &Manifest, epoch: Epoch) -> Option<CommandBody> {
-    let mut parts: Vec<ExpiryPart> = view.namespaces.values().filter_map(|namespace| expire(rng, namespace)).collect();
+    let mut parts: Vec<NamespaceExpiry> = view.namespaces.values().filter_map(|namespace| expire(rng, namespace)).collect();
     if rng.random_range(0..5) == 0 {
         spoil(rng, &mut parts);
     }
@@ -16,7 +16,7 @@ pub(crate) fn commit_expiry(rng: &mut SmallRng, view: &Manifest, epoch: Epoch) -
 }
 
 /// Picks old packs that share no segment with other packs.
-fn expire(rng: &mut SmallRng, namespace: &NamespaceManifest) -> Option<ExpiryPart> {
+fn expire(rng: &mut SmallRng, namespace: &NamespaceManifest) -> Option<NamespaceExpiry> {
     let before_ns = rng.random_range(0..1_002_000);
     let mut packs: Vec<_> = namespace.packs.values().filter(|pack| pack.chunks.iter().all(|chunk| chunk.timestamp_max_ns < before_ns)).collect();
     let mut segments = Vec::new();
@@ -35,7 +35,7 @@ fn expire(rng: &mut SmallRng, namespace: &NamespaceManifest) -> Option<ExpiryPar
         packs.retain(|pack| !pack.chunks.iter().any(|chunk| stay.contains(&chunk.chunk)));
     };
     let indexes = namespace.vector_indexes.values().filter(|index| index.chunks.iter().any(|chunk| removed.contains(&chunk)));
-    (!packs.is_empty()).then(|| ExpiryPart {
+    (!packs.is_empty()).then(|| NamespaceExpiry {
         namespace: namespace.id,
         before_ns,
         own_retention: CommitIndex(0),
@@ -46,7 +46,7 @@ fn expire(rng: &mut SmallRng, namespace: &NamespaceManifest) -> Option<ExpiryPar
     })
 }
 
-fn spoil(rng: &mut SmallRng, parts: &mut Vec<ExpiryPart>) {
+fn spoil(rng: &mut SmallRng, parts: &mut Vec<NamespaceExpiry>) {
     let Some(part) = parts.first_mut() else { return };
     match rng.random_range(0..7) {
         // A removed entry is newer than the cutoff.

@@ -5,10 +5,10 @@ use crate::model::{embedder, expiry, naive::Naive, vector_indexer};
 use rand::{Rng, RngExt, SeedableRng, rngs::SmallRng, seq::IndexedRandom};
 use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, NamespaceId, ObjectId, PackId, SegmentId, WriterId};
 use siltstone_format::command::{
-    ChunkEnd, ClientKey, Command, CommandBody, CommitBatch, CommitMerge, CommitSeal, MergePart, Reply, SealPart, SliceCommit,
+    ChunkEnd, ClientKey, Command, CommandBody, CommitBatch, CommitMerge, CommitSeal, NamespaceMerge, Reply, NamespaceSeal, SliceCommit,
 };
 use siltstone_format::manifest::{
-    BatchRecord, ByteRange, CheckedRange, ChunkList, ChunkState, EpochOwner, Fate, Manifest, NamespaceManifest, ObjectRecord, PackChunk, PackChunks,
+    BatchRecord, ByteRange, CheckedRange, ChunkList, ChunkState, EpochOwner, GcStatus, Manifest, NamespaceManifest, ObjectRecord, PackChunk, PackChunks,
     PackRecord, SegmentRecord,
 };
 use siltstone_raft::Machine;
@@ -168,7 +168,7 @@ impl History {
         for stored in std::mem::take(&mut self.stored) {
             let (epoch, id, is_batch) = stored;
             let fate = if is_batch { manifest.batch_fate(epoch, BatchId(id)) } else { manifest.object_fate(epoch, ObjectId(id)) };
-            let place = if matches!(fate, Fate::Garbage | Fate::Retired { .. }) { &mut self.deleted } else { &mut self.stored };
+            let place = if matches!(fate, GcStatus::Garbage | GcStatus::Retired { .. }) { &mut self.deleted } else { &mut self.stored };
             place.insert(stored);
         }
         let mut batches: Vec<_> = manifest.batches_retired_before(i64::MAX).map(|batch| batch.id).collect();
@@ -296,7 +296,7 @@ impl History {
             let inputs = chunks.iter().map(|chunk| ChunkEnd { chunk: chunk.chunk, end_offset: chunk.end_offset }).collect();
             let segments = if self.rng.random_range(0..4) == 0 { vec![] } else { vec![segment(SegmentId(ids.next()?), object.id, &chunks)] };
             let packs = vec![pack(PackId(ids.next()?), object.id, &chunks)];
-            parts.push(SealPart { namespace: namespace.id, inputs, packs, segments });
+            parts.push(NamespaceSeal { namespace: namespace.id, inputs, packs, segments });
         }
         (!parts.is_empty()).then_some(CommandBody::CommitSeal(CommitSeal { epoch, object, parts }))
     }
@@ -336,7 +336,7 @@ impl History {
         expiry::commit_expiry(&mut self.rng, &view, epoch)
     }
 
-    fn merge_part(&mut self, namespace: &NamespaceManifest, object: ObjectId, ids: &mut impl Iterator<Item = u64>) -> Option<MergePart> {
+    fn merge_part(&mut self, namespace: &NamespaceManifest, object: ObjectId, ids: &mut impl Iterator<Item = u64>) -> Option<NamespaceMerge> {
         let segments_in: Vec<_> = namespace.segments.keys().copied().filter(|_| self.rng.random_range(0..2) == 0).collect();
         let packs_in: Vec<_> = namespace.packs.keys().copied().filter(|_| self.rng.random_range(0..3) == 0).collect();
         let sealed: BTreeMap<ChunkId, PackChunk> = namespace.sealed_chunks().map(|(_, chunk)| (chunk.chunk, chunk)).collect();
@@ -355,7 +355,7 @@ impl History {
         packed.sort_by_key(|chunk| chunk.chunk);
         let segments_out = if covered.is_empty() { vec![] } else { vec![segment(SegmentId(ids.next()?), object, &covered)] };
         let packs_out = if packed.is_empty() { vec![] } else { vec![pack(PackId(ids.next()?), object, &packed)] };
-        Some(MergePart { namespace: namespace.id, segments_in, segments_out, packs_in, packs_out })
+        Some(NamespaceMerge { namespace: namespace.id, segments_in, segments_out, packs_in, packs_out })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Vector fields and vector indexes in the naive model.
 
 use siltstone_core::{ChunkId, NamespaceId, ObjectId, VectorIndexId};
-use siltstone_format::command::{ExpiryPart, IndexPart, Reply};
+use siltstone_format::command::{NamespaceExpiry, NamespaceIndexChange, Reply};
 use siltstone_format::manifest::{Manifest, VectorIndexRecord};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ impl Indexes {
     }
 
     /// Returns `None` if an input index is missing, a chunk would have two indexes for a field or lose its only one, or vectors would be lost.
-    pub(crate) fn replace<F>(&mut self, part: &IndexPart, is_sealed: F) -> Option<()>
+    pub(crate) fn replace<F>(&mut self, part: &NamespaceIndexChange, is_sealed: F) -> Option<()>
     where
         F: Fn(ChunkId) -> bool,
     {
@@ -59,7 +59,7 @@ impl Indexes {
     }
 
     /// Returns `None` if an index to remove is missing, or a remaining one covers a removed chunk.
-    pub(crate) fn remove(&mut self, part: &ExpiryPart, removed: &BTreeSet<ChunkId>) -> Option<()> {
+    pub(crate) fn remove(&mut self, part: &NamespaceExpiry, removed: &BTreeSet<ChunkId>) -> Option<()> {
         for id in &part.indexes {
             self.indexes.remove(id).filter(|(namespace, _)| *namespace == part.namespace)?;
         }

@@ -2,7 +2,7 @@
 
 use rand::{RngExt, rngs::SmallRng, seq::IndexedRandom};
 use siltstone_core::{ChunkId, Epoch, NamespaceId, ObjectId, VectorIndexId};
-use siltstone_format::command::{CommandBody, CommitIndexes, IndexPart};
+use siltstone_format::command::{CommandBody, CommitIndexes, NamespaceIndexChange};
 use siltstone_format::manifest::{
     ByteRange, CheckedRange, ChunkList, Manifest, NamespaceManifest, ObjectRecord, VectorFieldRecord, VectorIndexRecord,
 };
@@ -27,7 +27,7 @@ pub(crate) fn commit_indexes(rng: &mut SmallRng, view: &Manifest, epoch: Epoch, 
     let object = ObjectRecord { id: ObjectId(ids.next()?), epoch, len_bytes: 1_000, footer };
     let mut parts = Vec::new();
     for namespace in view.namespaces.values().take(4) {
-        let mut part = IndexPart { namespace: namespace.id, indexes_in: Vec::new(), indexes_out: Vec::new() };
+        let mut part = NamespaceIndexChange { namespace: namespace.id, indexes_in: Vec::new(), indexes_out: Vec::new() };
         for field in namespace.vector_fields.values() {
             index_field(rng, namespace, field, object.id, &mut ids, &mut part)?;
         }
@@ -48,7 +48,7 @@ fn index_field(
     field: &VectorFieldRecord,
     object: ObjectId,
     ids: &mut impl Iterator<Item = u64>,
-    part: &mut IndexPart,
+    part: &mut NamespaceIndexChange,
 ) -> Option<()> {
     let known: Vec<_> = namespace.vector_indexes.values().filter(|index| index.field == field.name).collect();
     let covered: BTreeSet<ChunkId> = known.iter().flat_map(|index| index.chunks.iter()).collect();
@@ -83,7 +83,7 @@ fn index_field(
     Some(())
 }
 
-fn spoil(rng: &mut SmallRng, view: &Manifest, parts: &mut Vec<IndexPart>) {
+fn spoil(rng: &mut SmallRng, view: &Manifest, parts: &mut Vec<NamespaceIndexChange>) {
     let Some(part) = parts.first_mut() else { return };
     let others = view.namespaces.values().filter(|namespace| namespace.id != part.namespace);
     let (mut stray, mut foreign) = (ChunkId(rng.random_range(0..view.counters.chunk + 2)), None);
@@ -110,7 +110,7 @@ fn spoil(rng: &mut SmallRng, view: &Manifest, parts: &mut Vec<IndexPart>) {
             index.chunks = ChunkList::new(&chunks).expect("they rise");
         }
         _ => {
-            let again = IndexPart { namespace: part.namespace, indexes_in: Vec::new(), indexes_out: Vec::new() };
+            let again = NamespaceIndexChange { namespace: part.namespace, indexes_in: Vec::new(), indexes_out: Vec::new() };
             parts.push(again);
         }
     }

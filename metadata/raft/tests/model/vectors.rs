@@ -1,7 +1,7 @@
 //! Models and sets of pattern vectors in the naive model.
 
 use siltstone_core::{ModelId, NamespaceId, ObjectId, VectorSetId};
-use siltstone_format::command::{Reply, VectorPart};
+use siltstone_format::command::{Reply, NamespaceVectorChange};
 use siltstone_format::manifest::{Manifest, ModelState, VectorSetRecord};
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ impl Vectors {
     }
 
     /// Returns `None` if an input set is missing, a model is unknown, or a merge would lose vectors.
-    pub(crate) fn replace(&mut self, part: &VectorPart) -> Option<()> {
+    pub(crate) fn replace(&mut self, part: &NamespaceVectorChange) -> Option<()> {
         for id in &part.sets_in {
             let (_, gone) = self.sets.remove(id).filter(|(namespace, _)| *namespace == part.namespace)?;
             part.sets_out.iter().find(|set| set.model == gone.model && set.patterns >= gone.patterns)?;

@@ -1,6 +1,6 @@
 //! Checks acknowledgements to clients against WA-1 and RA-1.
 
-use super::{Failure, LogCheck};
+use super::{InvariantViolation, LogCheck};
 use std::collections::BTreeMap;
 
 /// The acknowledged commands by log index, and the allocated ids.
@@ -20,22 +20,22 @@ struct Command {
 
 impl Acknowledged {
     /// Records that a command was acknowledged at a log index. `text` is part of its entry's text, and `mark` part of its bytes.
-    pub fn add(&mut self, index: u64, text: &str, mark: &[u8]) -> Result<(), Failure> {
+    pub fn add(&mut self, index: u64, text: &str, mark: &[u8]) -> Result<(), InvariantViolation> {
         let command = Command { text: text.to_owned(), mark: mark.to_owned() };
         match self.commands.insert(index, command) {
-            Some(first) => Err(Failure::new("WA-1", format!("{text} and {} were both acknowledged at position {index}", first.text))),
+            Some(first) => Err(InvariantViolation::new("WA-1", format!("{text} and {} were both acknowledged at position {index}", first.text))),
             None => Ok(()),
         }
     }
 
     /// Records that ids `first..first + count` were allocated to a client.
-    pub fn given(&mut self, kind: &'static str, first: u64, count: u64) -> Result<(), Failure> {
+    pub fn given(&mut self, kind: &'static str, first: u64, count: u64) -> Result<(), InvariantViolation> {
         let end = first + count;
         let before = self.given.range((kind, 0)..(kind, end)).next_back();
         if let Some(((_, other), other_end)) = before
             && *other_end > first
         {
-            return Err(Failure::new("RA-1", format!("{kind} {first}..{end} overlap the earlier allocation {other}..{other_end}")));
+            return Err(InvariantViolation::new("RA-1", format!("{kind} {first}..{end} overlap the earlier allocation {other}..{other_end}")));
         }
         self.given.insert((kind, first), end);
         Ok(())
@@ -65,15 +65,15 @@ impl Acknowledged {
     }
 
     /// Checks that every acknowledged command was committed at its index.
-    pub fn compare(&self, log: &LogCheck) -> Result<(), Failure> {
+    pub fn compare(&self, log: &LogCheck) -> Result<(), InvariantViolation> {
         for (index, Command { text, .. }) in &self.commands {
             match log.committed_text(*index) {
                 Some(committed) if committed.contains(text.as_str()) => {}
                 Some(committed) => {
-                    return Err(Failure::new("WA-1", format!("{text} was acknowledged at position {index}, where {committed} is committed")));
+                    return Err(InvariantViolation::new("WA-1", format!("{text} was acknowledged at position {index}, where {committed} is committed")));
                 }
                 None if log.is_unseen(*index) => {}
-                None => return Err(Failure::new("WA-1", format!("{text} was acknowledged at position {index}, where nothing is committed"))),
+                None => return Err(InvariantViolation::new("WA-1", format!("{text} was acknowledged at position {index}, where nothing is committed"))),
             }
         }
         Ok(())

@@ -3,7 +3,7 @@
 //! A compare-and-swap only succeeds on a version that its proposer has read. So the versions that were read, plus the last one, are all versions
 //! that ever existed.
 
-use super::Failure;
+use super::InvariantViolation;
 use siltstone_core::CommitIndex;
 use siltstone_cost::budget::{Account, Block, Budget, Day, Money};
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ impl BudgetCheck {
     }
 
     /// Checks that no version raises a day or month above its cap, and that the last one accounts for all usage.
-    pub fn check(&self) -> Result<(), Failure> {
+    pub fn check(&self) -> Result<(), InvariantViolation> {
         let mut before = &Budget::default();
         for (index, after) in &self.versions {
             let (daily, monthly) = after.policy.as_ref().map_or((0, 0), |policy| (policy.daily_cap.0, policy.monthly_cap.0));
@@ -36,14 +36,14 @@ impl BudgetCheck {
                 let known = sums(before, period_of);
                 let is_raised_above = |(period, sum): &(_, u64)| *sum > cap.max(known.get(period).copied().unwrap_or(0));
                 if let Some((period, sum)) = sums(after, period_of).into_iter().find(is_raised_above) {
-                    return Err(Failure::new("BG-1", format!("position {index} raises {period:?} to {sum}, above the cap of {cap}")));
+                    return Err(InvariantViolation::new("BG-1", format!("position {index} raises {period:?} to {sum}, above the cap of {cap}")));
                 }
             }
             before = after;
         }
         let booked = sums(before, |day| day.0);
         let unbooked = self.used.iter().find(|((account, day), used)| used.0 > booked.get(&(*account, day.0)).copied().unwrap_or(0));
-        unbooked.map_or(Ok(()), |(period, used)| Err(Failure::new("BG-1", format!("{period:?} has used {used}, more than the ledger records"))))
+        unbooked.map_or(Ok(()), |(period, used)| Err(InvariantViolation::new("BG-1", format!("{period:?} has used {used}, more than the ledger records"))))
     }
 }
 

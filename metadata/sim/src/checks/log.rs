@@ -3,7 +3,7 @@
 //! Entries are observed when a leader sends them, even if the message is lost. Commits are observed when a member applies an entry. Each entry's
 //! predecessor is known, so one applied index determines all earlier entries.
 
-use super::Failure;
+use super::InvariantViolation;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -44,7 +44,7 @@ pub struct SeenEntry {
 pub struct LogCheck {
     /// The process in which each leader (term, member) was observed.
     leaders: BTreeMap<(u64, u64), u64>,
-    entries: BTreeMap<LogId, Known>,
+    entries: BTreeMap<LogId, KnownEntry>,
     committed: BTreeMap<u64, LogId>,
     /// Entries that were applied before being sent, as with a single-voter quorum, and the member that applied them. Their predecessors are unknown.
     unlinked: BTreeMap<LogId, u64>,
@@ -57,7 +57,7 @@ pub struct LogCheck {
 }
 
 #[derive(Debug)]
-struct Known {
+struct KnownEntry {
     before: Option<LogId>,
     text: String,
 }
@@ -75,25 +75,25 @@ impl LogCheck {
     }
 
     /// Records that a member is the leader of a term in the given process.
-    pub fn leads(&mut self, term: u64, member: u64, life: u64) -> Result<(), Failure> {
+    pub fn leads(&mut self, term: u64, member: u64, life: u64) -> Result<(), InvariantViolation> {
         let first = *self.leaders.entry((term, member)).or_insert(life);
         if first == life {
             return Ok(());
         }
-        Err(Failure::new("LD-1", format!("member {member} leads term {term} in process {life}, but already led it in process {first}")))
+        Err(InvariantViolation::new("LD-1", format!("member {member} leads term {term} in process {life}, but already led it in process {first}")))
     }
 
     /// Records that a member sent this vote to another. It must never forget it.
-    pub fn told_vote(&mut self, member: u64, vote: (u64, u64)) {
+    pub fn record_sent_vote(&mut self, member: u64, vote: (u64, u64)) {
         let told = self.votes.entry(member).or_insert(vote);
         *told = vote.max(*told);
     }
 
     /// Checks a member's current vote against the votes that it has sent.
-    pub fn has_vote(&mut self, member: u64, vote: (u64, u64)) -> Result<(), Failure> {
+    pub fn has_vote(&mut self, member: u64, vote: (u64, u64)) -> Result<(), InvariantViolation> {
         match self.votes.get(&member) {
             Some(told) if vote < *told => {
-                Err(Failure::new("WA-1", format!("member {member} has vote {}-{}, but has already sent {}-{}", vote.0, vote.1, told.0, told.1)))
+                Err(InvariantViolation::new("WA-1", format!("member {member} has vote {}-{}, but has already sent {}-{}", vote.0, vote.1, told.0, told.1)))
             }
             _ => Ok(()),
         }
@@ -106,7 +106,7 @@ impl LogCheck {
     }
 
     /// Records that a leader sent entries that follow `before`.
-    pub fn sent<I>(&mut self, before: Option<LogId>, entries: I) -> Result<(), Failure>
+    pub fn sent<I>(&mut self, before: Option<LogId>, entries: I) -> Result<(), InvariantViolation>
     where
         I: IntoIterator<Item = SeenEntry>,
     {
@@ -117,15 +117,15 @@ impl LogCheck {
             }
             match self.entries.entry(id) {
                 Entry::Vacant(place) => {
-                    place.insert(Known { before, text });
+                    place.insert(KnownEntry { before, text });
                     if let Some(member) = self.unlinked.remove(&id) {
                         self.committed_up_to(member, before, id)?;
                     }
                 }
                 Entry::Occupied(known) if known.get().text != text || known.get().before != before => {
-                    let Known { before: first_before, text: first } = known.get();
+                    let KnownEntry { before: first_before, text: first } = known.get();
                     let place = |before: &Option<LogId>| before.map_or_else(|| "nothing".to_owned(), |id| id.to_string());
-                    return Err(Failure::new(
+                    return Err(InvariantViolation::new(
                         "CP-1",
                         format!("entry {id} is sent as {text} after {}, and was {first} after {}", place(&before), place(first_before)),
                     ));
@@ -138,17 +138,17 @@ impl LogCheck {
     }
 
     /// Records that a member has applied the log up to and including `last`.
-    pub fn applied(&mut self, member: u64, last: LogId) -> Result<(), Failure> {
+    pub fn applied(&mut self, member: u64, last: LogId) -> Result<(), InvariantViolation> {
         self.committed_up_to(member, Some(last), last)
     }
 
-    fn committed_up_to(&mut self, member: u64, mut next: Option<LogId>, last: LogId) -> Result<(), Failure> {
+    fn committed_up_to(&mut self, member: u64, mut next: Option<LogId>, last: LogId) -> Result<(), InvariantViolation> {
         while let Some(id) = next {
             match self.committed.entry(id.index) {
                 Entry::Vacant(place) => drop(place.insert(id)),
                 Entry::Occupied(first) if *first.get() == id => return Ok(()),
                 Entry::Occupied(first) => {
-                    return Err(Failure::new(
+                    return Err(InvariantViolation::new(
                         "CP-1",
                         format!("member {member} has applied {id} (up to {last}), where {} was applied before", first.get()),
                     ));
@@ -164,12 +164,12 @@ impl LogCheck {
     }
 
     /// Checks the hash of a member's state at a log index against those of the other members.
-    pub fn state(&mut self, member: u64, version: u64, hash: u64) -> Result<(), Failure> {
+    pub fn state(&mut self, member: u64, version: u64, hash: u64) -> Result<(), InvariantViolation> {
         let first = *self.states.entry(version).or_insert(hash);
         if first == hash {
             return Ok(());
         }
-        Err(Failure::new("CP-1", format!("the state of member {member} at position {version} has hash {hash:016x}, another's had {first:016x}")))
+        Err(InvariantViolation::new("CP-1", format!("the state of member {member} at position {version} has hash {hash:016x}, another's had {first:016x}")))
     }
 
     /// Returns the content of the entry committed at a log index, if known.
@@ -236,8 +236,8 @@ mod tests {
     fn a_vote_that_is_forgotten_is_found() {
         let mut check = LogCheck::default();
         check.has_vote(1, (0, 0)).unwrap();
-        check.told_vote(1, (3, 2));
-        check.told_vote(1, (2, 9));
+        check.record_sent_vote(1, (3, 2));
+        check.record_sent_vote(1, (2, 9));
         check.has_vote(1, (3, 2)).unwrap();
         assert_eq!(check.has_vote(1, (3, 1)).unwrap_err().invariant, "WA-1");
     }

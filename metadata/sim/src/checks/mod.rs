@@ -22,14 +22,14 @@ pub use log::{LogCheck, LogId, SeenEntry};
 /// An invariant violation.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{invariant}: {what}")]
-pub struct Failure {
+pub struct InvariantViolation {
     /// The invariant's id.
     pub invariant: &'static str,
     /// A description of the violation.
     pub what: String,
 }
 
-impl Failure {
+impl InvariantViolation {
     /// Creates a violation of an invariant.
     pub fn new(invariant: &'static str, what: impl Into<String>) -> Self {
         Self { invariant, what: what.into() }

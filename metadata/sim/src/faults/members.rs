@@ -2,7 +2,7 @@
 
 use crate::event;
 use crate::rng::Rng;
-use crate::world::{Standing, World};
+use crate::world::{MembershipStatus, World};
 use siltstone_raft::MembershipError;
 use siltstone_raft::MetadataNode;
 use std::collections::BTreeSet;
@@ -20,7 +20,7 @@ const PAUSE: Duration = Duration::from_millis(150);
 
 /// Adds or removes a member.
 pub(super) fn change(world: &Arc<World>, rng: &mut Rng) {
-    let outside = world.members.values().find(|member| member.standing() == Standing::Outside).map(|member| member.id);
+    let outside = world.members.values().find(|member| member.standing() == MembershipStatus::Outside).map(|member| member.id);
     let inside = world.ids();
     let is_large = inside.len() > VOTERS_MIN;
     let leaving = *rng.pick(&inside);

@@ -3,11 +3,11 @@
 mod members;
 
 use crate::event;
-use crate::net::Weather;
+use crate::net::NetworkConditions;
 use crate::plan::FaultKind;
 use crate::rng::{Rng, Stream};
 use crate::workload::burst;
-use crate::world::{Standing, World};
+use crate::world::{MembershipStatus, World};
 use siltstone_raft::MetadataNode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,7 @@ impl Faults {
     /// Injects faults for the duration that the plan specifies.
     pub async fn run(&mut self) {
         let world = self.world.clone();
-        world.net.set_weather(world.plan.weather.clone());
+        world.net.set_conditions(world.plan.weather.clone());
         let end_ms = world.trace.now_ms() + world.plan.chaos_ms;
         while world.trace.now_ms() < end_ms {
             tokio::time::sleep(Duration::from_millis(self.rng.within(&world.plan.gap_ms))).await;
@@ -58,7 +58,7 @@ impl Faults {
             }
             _ => {
                 event!(world.trace, "fault: network conditions are restored");
-                world.net.set_weather(world.plan.weather.clone());
+                world.net.set_conditions(world.plan.weather.clone());
             }
         }
     }
@@ -126,7 +126,7 @@ impl Faults {
                 event!(world.trace, "fault: the clock of {victim} jumps by {by_ms} ms");
                 member.clock.jump_ms(by_ms);
             }
-            FaultKind::BadWeather => self.change_weather(),
+            FaultKind::BadWeather => self.change_conditions(),
             FaultKind::Transfer => transfer(&world, &mut self.rng),
             FaultKind::Membership => members::change(&world, &mut self.rng),
             FaultKind::Burst => {
@@ -157,9 +157,9 @@ impl Faults {
         }
     }
 
-    fn change_weather(&mut self) {
+    fn change_conditions(&mut self) {
         let rng = &mut self.rng;
-        let weather = Weather {
+        let weather = NetworkConditions {
             delay_ms: rng.pick(&[0..=2, 1..=50, 50..=200]).clone(),
             late_permille: *rng.pick(&[0, 50, 200]),
             late_ms: 100..=3_000,
@@ -167,7 +167,7 @@ impl Faults {
             twice_permille: *rng.pick(&[0, 50, 300]),
         };
         event!(self.world.trace, "fault: network conditions are {weather:?}");
-        self.world.net.set_weather(weather);
+        self.world.net.set_conditions(weather);
     }
 }
 
@@ -193,12 +193,12 @@ async fn hand_over(world: &World, member: u64, node: MetadataNode, patience: Dur
 pub fn calm(world: &World) {
     event!(world.trace, "calm");
     world.net.heal();
-    world.net.set_weather(Weather::calm());
+    world.net.set_conditions(NetworkConditions::calm());
     for member in world.members.values() {
         member.pace.set(CALM_DISK_MS);
         member.crash_at_operation(u64::MAX);
         member.clock.mend();
-        if member.standing() == Standing::Inside {
+        if member.standing() == MembershipStatus::Inside {
             member.set_may_run(true);
         }
     }

@@ -1,7 +1,7 @@
 //! Indexers and an operator spend the GPU budget while the group has its faults. They crash, their clocks jump, and the caps are lowered (BG-1).
 
 use super::{Client, Outcome};
-use crate::checks::{BudgetCheck, Failure};
+use crate::checks::{BudgetCheck, InvariantViolation};
 use crate::faults::{Faults, calm};
 use crate::sabotage::Sabotage;
 use crate::world::World;
@@ -33,7 +33,7 @@ struct Seen {
 }
 
 /// Runs the case.
-pub async fn spend_budget(world: &Arc<World>) -> Result<(), Failure> {
+pub async fn spend_budget(world: &Arc<World>) -> Result<(), InvariantViolation> {
     let seen = Arc::new(Mutex::new(Seen::default()));
     let spender = |number: u64| Spender { client: Client::new(world, 4_000 + number), seen: seen.clone(), clock_error_ms: 0 };
     let mut spenders = JoinSet::new();
@@ -56,7 +56,7 @@ pub async fn spend_budget(world: &Arc<World>) -> Result<(), Failure> {
             sleep(Duration::from_millis(50)).await;
         }
     });
-    let (last, changed_at) = ended.await.map_err(|_| Failure::new("LV-1", format!("the budget saw only {:?}", seen.lock().events)))?;
+    let (last, changed_at) = ended.await.map_err(|_| InvariantViolation::new("LV-1", format!("the budget saw only {:?}", seen.lock().events)))?;
     let check = &mut seen.lock().check;
     check.read(changed_at, &last);
     check.check()
@@ -138,7 +138,7 @@ impl Spender {
                 self.seen.lock().check.read(changed_at, &budget);
                 return (budget, changed_at, BEGIN_MS + self.client.world.trace.now_ms() as i64 * CLOCK_SPEED + self.clock_error_ms);
             }
-            self.client.look_elsewhere();
+            self.client.switch_target();
         }
     }
 

@@ -1,12 +1,12 @@
 //! Epoch holders that renew leases as services do (LE-1): with the leader every third of a lease, and again soon after a failure.
 
 use super::{Client, Outcome};
-use crate::checks::Failure;
+use crate::checks::InvariantViolation;
 use crate::event;
 use crate::world::World;
 use siltstone_core::Epoch;
 use siltstone_format::command::{CommandBody, Reply};
-use siltstone_metadata_client::{MetadataClient, Renewal};
+use siltstone_metadata_client::{MetadataClient, LeaseRenewal};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -81,7 +81,7 @@ impl Holder {
             _ = life.over() => None,
             answer = timeout(third, node.renew(&epochs)) => answer.ok().and_then(Result::ok),
         };
-        let Some(Renewal { over, lease }) = answer else { return self.keep(held) };
+        let Some(LeaseRenewal { over, lease }) = answer else { return self.keep(held) };
         if over.is_empty() {
             self.held = Some(Held { renewed: sent, ..held });
             return true;
@@ -92,14 +92,14 @@ impl Holder {
         let after = held.renewed.elapsed();
         if after < due {
             let what = format!("epoch {} was renewed, but ended {} ms later; a lease is {} ms", held.epoch, after.as_millis(), lease.as_millis());
-            world.fail(Failure::new("LE-1", what));
+            world.fail(InvariantViolation::new("LE-1", what));
         }
         false
     }
 
     fn keep(&mut self, held: Held) -> bool {
         self.held = Some(held);
-        self.client.look_elsewhere();
+        self.client.switch_target();
         false
     }
 }

@@ -5,7 +5,7 @@ mod burst;
 mod holder;
 mod settings;
 
-use crate::checks::Failure;
+use crate::checks::InvariantViolation;
 use crate::event;
 use crate::linear::{JobCall, JobReturn};
 use crate::rng::{Rng, Stream};
@@ -172,7 +172,7 @@ impl Client {
             (JobCall::Allocate(_), Reply::Rejected(Rejection::FencedEpoch { .. })) => Some(JobReturn::Refused),
             (_, Reply::Rejected(Rejection::NotFounded)) => None,
             _ => {
-                world.fail(Failure::new("EP-1", format!("{call:?} was answered {reply:?}")));
+                world.fail(InvariantViolation::new("EP-1", format!("{call:?} was answered {reply:?}")));
                 None
             }
         }
@@ -198,7 +198,7 @@ impl Client {
         if let Outcome::Answered(Reply::Namespace { id, created }) = outcome {
             let world = &self.world;
             if !created {
-                world.fail(Failure::new("RA-1", format!("namespace {name} existed before it was created")));
+                world.fail(InvariantViolation::new("RA-1", format!("namespace {name} existed before it was created")));
             }
             world.require(world.acknowledged.lock().given("namespace", u64::from(id.0), 1));
         }
@@ -207,7 +207,7 @@ impl Client {
     /// Proposes a command to the presumed leader.
     async fn propose(&mut self, body: CommandBody) -> Outcome<Reply> {
         let Some((life, node)) = self.world.running(self.target) else {
-            self.look_elsewhere();
+            self.switch_target();
             return Outcome::Refused;
         };
         let (text, mark) = (format!("{body:?}"), mark(&body));
@@ -220,18 +220,18 @@ impl Client {
                 outcome.unwrap_or_else(|_| Err(ClientError::UnknownOutcome { reason: "timed out".to_owned() }))
             }
         };
-        event!(self.world.trace, "client {} hears {}", self.number, Heard(&outcome));
+        event!(self.world.trace, "client {} hears {}", self.number, OutcomeDisplay(&outcome));
         match outcome {
             Ok((CommitToken { index, .. }, reply)) => {
                 self.world.require(self.world.acknowledged.lock().add(index.0, &text, &mark));
                 Outcome::Answered(reply)
             }
             Err(ClientError::Unavailable { .. } | ClientError::Ended { .. }) => {
-                self.look_elsewhere();
+                self.switch_target();
                 Outcome::Refused
             }
             Err(_) => {
-                self.look_elsewhere();
+                self.switch_target();
                 Outcome::Unknown
             }
         }
@@ -240,7 +240,7 @@ impl Client {
     /// Performs a linearizable read of the manifest.
     async fn read<T>(&mut self, look: impl FnOnce(&Manifest) -> T) -> Outcome<T> {
         let Some((life, node)) = self.world.running(self.target) else {
-            self.look_elsewhere();
+            self.switch_target();
             return Outcome::Refused;
         };
         let is_stale = self.world.sabotage == Sabotage::StaleReads;
@@ -256,15 +256,15 @@ impl Client {
         if let Some(Ok(manifest)) = outcome {
             event!(self.world.trace, "client {} reads position {} of {}", self.number, manifest.version, self.target);
             if is_stale {
-                self.look_elsewhere();
+                self.switch_target();
             }
             return Outcome::Answered(look(&manifest));
         }
-        self.look_elsewhere();
+        self.switch_target();
         Outcome::Refused
     }
 
-    fn look_elsewhere(&mut self) {
+    fn switch_target(&mut self) {
         let leader = self.world.leader().filter(|_| self.rng.chance(700));
         self.target = leader.unwrap_or_else(|| 1 + self.rng.below(self.world.plan.members));
     }
@@ -277,9 +277,9 @@ fn mark(body: &CommandBody) -> Vec<u8> {
     command.encode().map(|bytes| bytes[HEADER_LEN + 1..].to_vec()).unwrap_or_default()
 }
 
-struct Heard<'o>(&'o Result<(CommitToken, Reply), ClientError>);
+struct OutcomeDisplay<'o>(&'o Result<(CommitToken, Reply), ClientError>);
 
-impl std::fmt::Display for Heard<'_> {
+impl std::fmt::Display for OutcomeDisplay<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.0 {
             Ok((token, reply)) => write!(f, "{reply:?} at {}", token.index),

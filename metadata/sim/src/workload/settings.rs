@@ -1,7 +1,7 @@
 //! The clients' calls on settings.
 
 use super::{Client, Outcome};
-use crate::checks::Failure;
+use crate::checks::InvariantViolation;
 use crate::linear::{SettingCall, SettingReturn};
 use siltstone_core::CommitIndex;
 use siltstone_format::command::{CommandBody, Rejection, Reply};
@@ -58,7 +58,7 @@ impl Client {
                 history.settings.end(&id, SettingReturn::Refused, self.world.moment());
             }
             Outcome::Answered(Reply::Rejected(Rejection::NotFounded)) | Outcome::Refused => history.settings.forget(&id),
-            Outcome::Answered(reply) => self.world.fail(Failure::new("LN-1", format!("a change of a setting was answered {reply:?}"))),
+            Outcome::Answered(reply) => self.world.fail(InvariantViolation::new("LN-1", format!("a change of a setting was answered {reply:?}"))),
             Outcome::Unknown => {}
         }
     }

@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use siltstone_disk::{Disk, LossyDisk};
-use siltstone_wal::{ReadLog, Recovery, Slot, Stepper, Wal, WalConfig, WalError, WalParts};
+use siltstone_wal::{ReadLog, WalRecovery, Slot, Stepper, Wal, WalConfig, WalError, WalParts};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
@@ -24,7 +24,7 @@ pub fn dir() -> &'static Path {
     Path::new("/data/raft")
 }
 
-pub fn try_open(disk: &LossyDisk) -> Result<(Wal, Recovery), WalError> {
+pub fn try_open(disk: &LossyDisk) -> Result<(Wal, WalRecovery), WalError> {
     Wal::open(Arc::new(disk.clone()), dir(), config(), |_| {})
 }
 
@@ -111,7 +111,7 @@ impl Contents {
 }
 
 /// Submits a step. `done` is called when it is durable.
-pub fn submit(wal: &Wal, step: &Step, done: siltstone_wal::Done) -> Result<(), WalError> {
+pub fn submit(wal: &Wal, step: &Step, done: siltstone_wal::CompletionCallback) -> Result<(), WalError> {
     match step {
         Step::Append(payload) => wal.append(wal.span().next, vec![Bytes::copy_from_slice(payload)], done),
         Step::Vote(value) => wal.set(Slot::Vote, vec![*value; 9].into(), Some(done)),

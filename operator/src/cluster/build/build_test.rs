@@ -1,6 +1,6 @@
 use super::{Kind, KnownVolume, Object, embedder, indexer, member, parts, restore, restore_volume, start};
 use crate::cluster::names::{ASKED, Component, Names};
-use crate::cluster::observed::Start;
+use crate::cluster::observed::BootstrapMode;
 use crate::crd::{RestoreFrom, SearchCluster};
 use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::{Container, PodSpec};
@@ -74,9 +74,9 @@ fn a_member_is_a_stateful_set_whose_number_is_in_its_name_and_not_its_beginning(
     let spec = read::<StatefulSet>(&set).spec;
     assert_eq!((spec.replicas, spec.pod_management_policy.as_deref()), (Some(1), Some("Parallel")));
     assert_eq!(spec.persistent_volume_claim_retention_policy.unwrap().when_deleted.as_deref(), Some("Retain"));
-    let first = start(&cluster(&json!({})), Start::Found(1)).body["data"]["SILTSTONE_MEMBERS"].clone();
+    let first = start(&cluster(&json!({})), BootstrapMode::Found(1)).body["data"]["SILTSTONE_MEMBERS"].clone();
     assert_eq!(first, "1=logs-metadata-1-0.logs-metadata.obs.svc:7401");
-    assert_eq!(start(&cluster(&json!({})), Start::Join).body["data"], json!({ "SILTSTONE_JOIN": "true" }));
+    assert_eq!(start(&cluster(&json!({})), BootstrapMode::Join).body["data"], json!({ "SILTSTONE_JOIN": "true" }));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::pods::{Process, env, store_env, template, tls_env};
 use super::{Kind, MEMBER_METRICS_PORT, Object};
 use crate::cluster::names::{Component, MEMBER, MEMBER_PORT, Names};
-use crate::cluster::observed::Start;
+use crate::cluster::observed::BootstrapMode;
 use crate::crd::SearchCluster;
 use serde_json::{Value, json};
 
@@ -94,11 +94,11 @@ pub(super) fn claim(cluster: &SearchCluster, number: u64, known: Option<&KnownVo
 
 /// Builds the ConfigMap that determines how members with an empty volume start. Members with data ignore it.
 #[must_use]
-pub(crate) fn start(cluster: &SearchCluster, start: Start) -> Object {
+pub(crate) fn start(cluster: &SearchCluster, start: BootstrapMode) -> Object {
     let names = Names::of(cluster);
     let data = match start {
-        Start::Found(number) => json!({ "SILTSTONE_MEMBERS": format!("{number}={}", names.member_address(number)) }),
-        Start::Join => json!({ "SILTSTONE_JOIN": "true" }),
+        BootstrapMode::Found(number) => json!({ "SILTSTONE_MEMBERS": format!("{number}={}", names.member_address(number)) }),
+        BootstrapMode::Join => json!({ "SILTSTONE_JOIN": "true" }),
     };
     Object::plain(cluster, Component::Metadata, Kind::ConfigMap, names.start(), json!({ "data": data }))
 }

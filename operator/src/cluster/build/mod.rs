@@ -19,7 +19,7 @@ pub(crate) use parts::parts;
 pub(crate) use restore::{restore, restore_volume};
 pub(crate) use stateless::{embedder, indexer};
 
-use super::asked::digest;
+use super::spec_digests::digest;
 use super::names::{ASKED, CHANGED_AT, Component, Names};
 use crate::crd::SearchCluster;
 use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};

@@ -4,13 +4,13 @@
 
 mod plan;
 
-use super::act::{Act, StepError};
-use super::asked::digest;
+use super::act::{StepExecutor, StepError};
+use super::spec_digests::digest;
 use super::build::{Kind, gpu_worker, gpu_worker_name};
 use super::dereference::is_of;
 use super::names::{ASKED, Component, RESTART};
 use super::pod::{is_ready, trouble};
-use crate::watched::{Watched, of_cluster};
+use crate::watched::{WatchCaches, of_cluster};
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use plan::{Worker, plan};
@@ -31,9 +31,9 @@ pub(super) struct PoolState {
     pub(super) next_look: Option<Duration>,
 }
 
-impl Act<'_> {
+impl StepExecutor<'_> {
     /// Starts and stops workers as needed.
-    pub(super) async fn gpu_pool(&self, watched: &Watched, failures: &mut Vec<String>) -> PoolState {
+    pub(super) async fn gpu_pool(&self, watched: &WatchCaches, failures: &mut Vec<String>) -> PoolState {
         let before = PoolState { summary: self.cluster.status.as_ref().and_then(|status| status.gpu_pool.clone()), next_look: None };
         let mut pods = of_cluster(&watched.pods, self.names);
         let is_lost =

@@ -19,14 +19,14 @@ mod simulation_test;
 #[cfg(test)]
 mod world_test;
 
-use super::asked::Asked;
+use super::spec_digests::SpecDigests;
 use super::names::Component;
-use super::observed::{Observed, RestorePhase, Start, Volume};
+use super::observed::{Observed, RestorePhase, BootstrapMode, Volume};
 use jiff::Timestamp;
 
 /// The desired state of a cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Wanted {
+pub(crate) struct DesiredCluster {
     /// The number of voting metadata members.
     pub members: usize,
     /// The number of indexer pods.
@@ -34,14 +34,14 @@ pub(crate) struct Wanted {
     /// The number of embedder pods.
     pub embedders: i32,
     /// The spec digests of the workloads.
-    pub asked: Asked,
+    pub asked: SpecDigests,
     /// The backup to restore.
-    pub restore: Option<WantedRestore>,
+    pub restore: Option<DesiredRestore>,
 }
 
 /// A backup to restore.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct WantedRestore {
+pub(crate) struct DesiredRestore {
     /// Its name.
     pub backup: String,
     /// The digest of the restore spec.
@@ -50,7 +50,7 @@ pub(crate) struct WantedRestore {
 
 /// The next step for a cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum Step {
+pub(crate) enum ReconcileStep {
     /// Nothing to do: the cluster matches the desired state.
     Rest,
     /// Nothing to do until something else completes.
@@ -105,7 +105,7 @@ pub(crate) struct Wait {
     pub since: Option<Timestamp>,
 }
 
-impl Step {
+impl ReconcileStep {
     fn wait(reason: &'static str, message: impl Into<String>, since: Option<Timestamp>) -> Self {
         Self::Wait(Wait { reason, message: message.into(), since })
     }
@@ -113,18 +113,18 @@ impl Step {
 
 /// Returns the next step.
 #[must_use]
-pub(crate) fn next_step(observed: &Observed, wanted: &Wanted) -> Step {
+pub(crate) fn next_step(observed: &Observed, wanted: &DesiredCluster) -> ReconcileStep {
     let restore = wanted.restore.as_ref().filter(|restore| observed.restored_from.as_ref() != Some(&restore.backup));
     let step = match &observed.group {
         None => Some(without_group(observed, wanted, restore)),
         Some(group) => match &group.refusal {
             // The group was bootstrapped on a store that has an owner, or was restored elsewhere. Its state is useless.
             Some(_) if restore.is_some() => members::stop_first(observed),
-            Some(refusal) => Some(Step::Blocked { reason: "StoreOwned", message: store_owned(refusal) }),
+            Some(refusal) => Some(ReconcileStep::Blocked { reason: "StoreOwned", message: store_owned(refusal) }),
             None => after_restore(observed)
-                .or_else(|| end_founding(observed))
+                .or_else(|| end_bootstrap(observed))
                 // Do this before anything slow, so that searches work again.
-                .or_else(|| (group.is_live && observed.indexer.is_none()).then_some(Step::UpdateIndexer))
+                .or_else(|| (group.is_live && observed.indexer.is_none()).then_some(ReconcileStep::UpdateIndexer))
                 .or_else(|| roll::scale(observed, wanted))
                 .or_else(|| members::repair(observed, wanted))
                 .or_else(|| roll::next(observed, wanted))
@@ -132,7 +132,7 @@ pub(crate) fn next_step(observed: &Observed, wanted: &Wanted) -> Step {
                 .or_else(|| roll::settle(observed)),
         },
     };
-    step.unwrap_or(Step::Rest)
+    step.unwrap_or(ReconcileStep::Rest)
 }
 
 fn store_owned(refusal: &str) -> String {
@@ -143,74 +143,74 @@ fn store_owned(refusal: &str) -> String {
 }
 
 /// Plans the next step when no member belongs to a group.
-fn without_group(observed: &Observed, wanted: &Wanted, restore: Option<&WantedRestore>) -> Step {
-    if let Some(step) = go_on_restoring(observed, restore) {
+fn without_group(observed: &Observed, wanted: &DesiredCluster, restore: Option<&DesiredRestore>) -> ReconcileStep {
+    if let Some(step) = continue_restore(observed, restore) {
         return step;
     }
     let started = || observed.members.iter().filter_map(|(number, member)| Some((*number, member.workload.as_ref()?)));
     // Adopt the volumes of a deleted cluster with the same name. The first member's volume may be observed just before its workload.
-    let is_founder = |number: u64| observed.start == Some(Start::Found(number));
+    let is_founder = |number: u64| observed.start == Some(BootstrapMode::Found(number));
     let adopted =
         observed.members.iter().find(|(number, member)| member.workload.is_none() && member.volume == Volume::Used && !is_founder(**number));
     if let Some((number, _)) = adopted {
-        return Step::StartMember(*number);
+        return ReconcileStep::StartMember(*number);
     }
     if started().next().is_none() {
         // A failed attempt resumes in its own volume, because it may already have claimed the store.
         let begun = observed.members.iter().find(|(_, member)| member.volume == Volume::Restoring).map(|(number, _)| *number);
         return match (restore, observed.start, &observed.incarnation) {
-            (Some(_), ..) => Step::Restore(begun.unwrap_or_else(|| observed.next_number())),
-            (None, Some(Start::Found(number)), _) => Step::Found(number),
+            (Some(_), ..) => ReconcileStep::Restore(begun.unwrap_or_else(|| observed.next_number())),
+            (None, Some(BootstrapMode::Found(number)), _) => ReconcileStep::Found(number),
             (None, _, Some(_)) => group_lost(),
-            (None, _, None) => Step::Found(observed.next_number()),
+            (None, _, None) => ReconcileStep::Found(observed.next_number()),
         };
     }
-    let is_founding = matches!(observed.start, Some(Start::Found(_)));
+    let is_founding = matches!(observed.start, Some(BootstrapMode::Found(_)));
     if !is_founding && started().all(|(number, _)| observed.is_empty(number)) {
-        return if restore.is_some() { members::stop_first(observed).unwrap_or(Step::Rest) } else { group_lost() };
+        return if restore.is_some() { members::stop_first(observed).unwrap_or(ReconcileStep::Rest) } else { group_lost() };
     }
     if let Some((number, _)) = started().find(|(number, workload)| workload.asked != wanted.asked.member && observed.is_sick(*number)) {
-        return Step::UpdateMember(number);
+        return ReconcileStep::UpdateMember(number);
     }
     let trouble = started().find_map(|(number, workload)| Some(format!("member {number}: {}", workload.trouble.as_ref()?)));
     let since = started().filter_map(|(_, workload)| workload.changed_at).max();
     let what = if is_founding { "the first metadata member is starting" } else { "no metadata member is responding yet" };
-    Step::wait("MetadataStarts", trouble.unwrap_or_else(|| what.to_owned()), since)
+    ReconcileStep::wait("MetadataStarts", trouble.unwrap_or_else(|| what.to_owned()), since)
 }
 
-fn group_lost() -> Step {
+fn group_lost() -> ReconcileStep {
     let message = "the volumes of all metadata members are lost. The logs are still in the object store: set spec.restoreFrom.backup to a backup \
                    (kubectl get searchbackups), which loses later writes, or reattach the volumes";
-    Step::Blocked { reason: "MetadataLost", message: message.to_owned() }
+    ReconcileStep::Blocked { reason: "MetadataLost", message: message.to_owned() }
 }
 
-fn go_on_restoring(observed: &Observed, wanted: Option<&WantedRestore>) -> Option<Step> {
+fn continue_restore(observed: &Observed, wanted: Option<&DesiredRestore>) -> Option<ReconcileStep> {
     let restore = observed.restore.as_ref()?;
     let started = observed.members.get(&restore.member).is_some_and(|member| member.workload.is_some());
     match &restore.phase {
         RestorePhase::Done if started => None,
-        RestorePhase::Done => Some(Step::StartMember(restore.member)),
+        RestorePhase::Done => Some(ReconcileStep::StartMember(restore.member)),
         // The spec has changed, so start over.
-        _ if wanted.is_none_or(|wanted| wanted.asked != restore.asked) => Some(Step::EndRestore),
-        RestorePhase::Running => Some(Step::wait("Restoring", "restoring the metadata from the backup", None)),
-        RestorePhase::Failed(said) => Some(Step::Blocked { reason: "RestoreFailed", message: said.clone() }),
+        _ if wanted.is_none_or(|wanted| wanted.asked != restore.asked) => Some(ReconcileStep::EndRestore),
+        RestorePhase::Running => Some(ReconcileStep::wait("Restoring", "restoring the metadata from the backup", None)),
+        RestorePhase::Failed(said) => Some(ReconcileStep::Blocked { reason: "RestoreFailed", message: said.clone() }),
     }
 }
 
 /// Once the restored group is running, deletes the restore pod, but only after the status has recorded the backup.
-fn after_restore(observed: &Observed) -> Option<Step> {
+fn after_restore(observed: &Observed) -> Option<ReconcileStep> {
     let restore = observed.restore.as_ref()?;
-    (restore.phase != RestorePhase::Done || observed.restored_from.as_ref() == Some(&restore.backup)).then_some(Step::EndRestore)
+    (restore.phase != RestorePhase::Done || observed.restored_from.as_ref() == Some(&restore.backup)).then_some(ReconcileStep::EndRestore)
 }
 
-fn end_founding(observed: &Observed) -> Option<Step> {
+fn end_bootstrap(observed: &Observed) -> Option<ReconcileStep> {
     let group = observed.group.as_ref()?;
-    if matches!(observed.start, Some(Start::Join)) {
+    if matches!(observed.start, Some(BootstrapMode::Join)) {
         return None;
     }
     if group.owns_store {
-        return Some(Step::EndFounding);
+        return Some(ReconcileStep::EndFounding);
     }
     let trouble = group.store_trouble.clone().unwrap_or_else(|| "the metadata group is opening the object store".to_owned());
-    Some(Step::wait("StoreOpens", trouble, None))
+    Some(ReconcileStep::wait("StoreOpens", trouble, None))
 }

@@ -1,7 +1,7 @@
 use super::world_test::{World, restoring, wanted};
-use super::{Step, Wanted, next_step};
+use super::{ReconcileStep, DesiredCluster, next_step};
 use crate::cluster::names::Component;
-use crate::cluster::observed::{Start, Volume};
+use crate::cluster::observed::{BootstrapMode, Volume};
 
 fn running(members: usize) -> World {
     let mut world = World::default();
@@ -18,17 +18,17 @@ fn one_member_founds_the_group_and_others_learn_before_they_vote() {
     let mut world = World::default();
     let steps = world.settle(&wanted(3, "one"));
     let wanted = [
-        Step::Found(1),
-        Step::EndFounding,
-        Step::UpdateIndexer,
-        Step::StartMember(2),
-        Step::StartMember(3),
-        Step::Admit(2),
-        Step::Admit(3),
-        Step::SetVoters(vec![1, 2, 3]),
+        ReconcileStep::Found(1),
+        ReconcileStep::EndFounding,
+        ReconcileStep::UpdateIndexer,
+        ReconcileStep::StartMember(2),
+        ReconcileStep::StartMember(3),
+        ReconcileStep::Admit(2),
+        ReconcileStep::Admit(3),
+        ReconcileStep::SetVoters(vec![1, 2, 3]),
     ];
     assert_eq!(steps, wanted);
-    assert_eq!(world.start, Some(Start::Join));
+    assert_eq!(world.start, Some(BootstrapMode::Join));
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn a_new_image_comes_to_the_indexer_first_and_to_the_leader_last() {
     let mut world = running(3);
     assert_eq!(world.group.as_ref().unwrap().leader, Some(1));
     let steps = world.settle(&wanted(3, "two"));
-    assert_eq!(steps, [Step::UpdateIndexer, Step::UpdateMember(2), Step::UpdateMember(3), Step::HandOver(1), Step::UpdateMember(1)]);
+    assert_eq!(steps, [ReconcileStep::UpdateIndexer, ReconcileStep::UpdateMember(2), ReconcileStep::UpdateMember(3), ReconcileStep::HandOver(1), ReconcileStep::UpdateMember(1)]);
 }
 
 #[test]
@@ -48,7 +48,7 @@ fn an_image_that_does_not_start_stops_at_the_indexer_and_the_next_one_goes_on() 
         world.step(&bad, 9);
         world.pass();
     }
-    assert!(matches!(world.step(&bad, 9), Step::Wait(wait) if wait.reason == "IndexerStarts" && wait.message.contains("failed to start")));
+    assert!(matches!(world.step(&bad, 9), ReconcileStep::Wait(wait) if wait.reason == "IndexerStarts" && wait.message.contains("failed to start")));
     assert_eq!(world.voters_up(), 3);
     assert!(world.members.values().all(|member| member.asked == "one"));
     world.settle(&wanted(3, "three"));
@@ -59,14 +59,14 @@ fn an_image_that_does_not_start_stops_at_the_indexer_and_the_next_one_goes_on() 
 fn a_sick_member_gets_the_new_image_before_the_healthy_ones() {
     let mut world = running(3);
     world.members.get_mut(&2).unwrap().is_broken = true;
-    assert_eq!(world.settle(&wanted(3, "two"))[0], Step::UpdateMember(2));
+    assert_eq!(world.settle(&wanted(3, "two"))[0], ReconcileStep::UpdateMember(2));
 }
 
 #[test]
 fn while_a_member_is_away_no_other_one_is_restarted() {
     let mut world = running(3);
     let roll = wanted(3, "two");
-    while !matches!(world.step(&roll, 9), Step::UpdateMember(2)) {
+    while !matches!(world.step(&roll, 9), ReconcileStep::UpdateMember(2)) {
         world.pass();
     }
     // It does not come back, as on a lost node.
@@ -74,7 +74,7 @@ fn while_a_member_is_away_no_other_one_is_restarted() {
     for _ in 0..20 {
         world.pass();
         let step = world.step(&roll, 9);
-        assert!(matches!(step, Step::Wait(_)), "{step:?}");
+        assert!(matches!(step, ReconcileStep::Wait(_)), "{step:?}");
     }
     assert_eq!(world.voters_up(), 2);
 }
@@ -82,14 +82,14 @@ fn while_a_member_is_away_no_other_one_is_restarted() {
 #[test]
 fn a_group_of_one_restarts_without_a_successor() {
     let mut world = running(1);
-    assert_eq!(world.settle(&wanted(1, "two")), [Step::UpdateIndexer, Step::UpdateMember(1)]);
+    assert_eq!(world.settle(&wanted(1, "two")), [ReconcileStep::UpdateIndexer, ReconcileStep::UpdateMember(1)]);
 }
 
 #[test]
 fn members_lose_their_votes_then_their_membership_then_their_pods() {
     let mut world = running(5);
     let steps = world.settle(&wanted(3, "one"));
-    assert_eq!(steps, [Step::SetVoters(vec![1, 2, 3]), Step::Dismiss(4), Step::StopMember(4), Step::Dismiss(5), Step::StopMember(5)]);
+    assert_eq!(steps, [ReconcileStep::SetVoters(vec![1, 2, 3]), ReconcileStep::Dismiss(4), ReconcileStep::StopMember(4), ReconcileStep::Dismiss(5), ReconcileStep::StopMember(5)]);
     assert_eq!((world.volumes[&4].0, world.volumes[&5].0), (Volume::Left, Volume::Left));
     world.settle(&wanted(5, "one"));
     assert_eq!(voters(&world), [1, 2, 3, 6, 7], "numbers are never used again");
@@ -100,7 +100,7 @@ fn a_lost_volume_brings_a_new_member_with_a_new_number() {
     let mut world = running(3);
     world.volumes.insert(2, (Volume::Used, None));
     let steps = world.settle(&wanted(3, "one"));
-    assert_eq!(steps, [Step::StartMember(4), Step::Admit(4), Step::SetVoters(vec![1, 3, 4]), Step::Dismiss(2), Step::StopMember(2)]);
+    assert_eq!(steps, [ReconcileStep::StartMember(4), ReconcileStep::Admit(4), ReconcileStep::SetVoters(vec![1, 3, 4]), ReconcileStep::Dismiss(2), ReconcileStep::StopMember(2)]);
 }
 
 #[test]
@@ -110,14 +110,14 @@ fn after_all_volumes_are_lost_nothing_is_founded_anew() {
         volume.1 = None;
     }
     let steps = world.settle(&wanted(3, "one"));
-    assert!(matches!(&steps[..], [Step::Blocked { reason: "MetadataLost", message }] if message.contains("restoreFrom")), "{steps:?}");
+    assert!(matches!(&steps[..], [ReconcileStep::Blocked { reason: "MetadataLost", message }] if message.contains("restoreFrom")), "{steps:?}");
     world.volumes.clear();
     world.members.clear();
-    assert!(matches!(world.settle(&wanted(3, "one"))[..], [Step::Blocked { reason: "MetadataLost", .. }]));
+    assert!(matches!(world.settle(&wanted(3, "one"))[..], [ReconcileStep::Blocked { reason: "MetadataLost", .. }]));
     assert_eq!(world.foundings, 1);
     let steps = world.settle(&restoring(3, "one", "monday"));
-    assert_eq!(steps[..2], [Step::Restore(1), Step::StartMember(1)]);
-    assert!(steps.contains(&Step::EndRestore), "{steps:?}");
+    assert_eq!(steps[..2], [ReconcileStep::Restore(1), ReconcileStep::StartMember(1)]);
+    assert!(steps.contains(&ReconcileStep::EndRestore), "{steps:?}");
     assert_eq!((world.foundings, voters(&world).len()), (1, 3));
     assert_eq!(world.settle(&restoring(3, "one", "monday")), [], "it is not restored twice");
 }
@@ -129,7 +129,7 @@ fn lost_members_are_stopped_before_a_backup_is_restored() {
         volume.1 = None;
     }
     let steps = world.settle(&restoring(1, "one", "monday"));
-    let wanted = [Step::StopMember(1), Step::StopMember(2), Step::StopMember(3), Step::Restore(4), Step::StartMember(4), Step::EndRestore];
+    let wanted = [ReconcileStep::StopMember(1), ReconcileStep::StopMember(2), ReconcileStep::StopMember(3), ReconcileStep::Restore(4), ReconcileStep::StartMember(4), ReconcileStep::EndRestore];
     assert_eq!(steps, wanted);
 }
 
@@ -151,8 +151,8 @@ fn a_cluster_that_is_made_anew_goes_on_with_its_volumes() {
 fn a_store_with_another_owner_is_told_and_taken_over_by_a_restore_alone() {
     let mut world = running(1);
     world.group.as_mut().unwrap().refusal = Some("it belongs to another group".to_owned());
-    assert!(matches!(next_step(&world.observe(), &wanted(1, "one")), Step::Blocked { reason: "StoreOwned", .. }));
-    assert_eq!(next_step(&world.observe(), &restoring(1, "one", "monday")), Step::StopMember(1));
+    assert!(matches!(next_step(&world.observe(), &wanted(1, "one")), ReconcileStep::Blocked { reason: "StoreOwned", .. }));
+    assert_eq!(next_step(&world.observe(), &restoring(1, "one", "monday")), ReconcileStep::StopMember(1));
 }
 
 #[test]
@@ -161,26 +161,26 @@ fn an_embedder_comes_and_goes() {
     let mut with = wanted(1, "one");
     with.asked.embedder = Some("one".to_owned());
     with.embedders = 1;
-    assert_eq!(world.settle(&with), [Step::UpdateEmbedder]);
+    assert_eq!(world.settle(&with), [ReconcileStep::UpdateEmbedder]);
     with.embedders = 2;
-    assert_eq!(world.settle(&with), [Step::Scale(Component::Embedder, 2)]);
-    assert_eq!(world.settle(&wanted(1, "one")), [Step::StopEmbedder]);
+    assert_eq!(world.settle(&with), [ReconcileStep::Scale(Component::Embedder, 2)]);
+    assert_eq!(world.settle(&wanted(1, "one")), [ReconcileStep::StopEmbedder]);
 }
 
 #[test]
 fn indexers_are_scaled_without_a_new_template() {
     let mut world = running(1);
     for indexers in [3, 2] {
-        assert_eq!(world.settle(&Wanted { indexers, ..wanted(1, "one") }), [Step::Scale(Component::Indexer, indexers)]);
+        assert_eq!(world.settle(&DesiredCluster { indexers, ..wanted(1, "one") }), [ReconcileStep::Scale(Component::Indexer, indexers)]);
     }
-    let both = Wanted { indexers: 5, ..wanted(1, "two") };
-    assert_eq!(world.settle(&both), [Step::UpdateIndexer, Step::UpdateMember(1)], "a new image brings the number along");
+    let both = DesiredCluster { indexers: 5, ..wanted(1, "two") };
+    assert_eq!(world.settle(&both), [ReconcileStep::UpdateIndexer, ReconcileStep::UpdateMember(1)], "a new image brings the number along");
 }
 
 #[test]
 fn an_indexer_without_a_port_for_peers_stays_until_it_shall_have_peers() {
     let mut observed = running(1).observe();
     observed.indexer.as_mut().unwrap().has_peer_port = false;
-    assert_eq!(next_step(&observed, &wanted(1, "one")), Step::Rest);
-    assert_eq!(next_step(&observed, &Wanted { indexers: 3, ..wanted(1, "one") }), Step::UpdateIndexer);
+    assert_eq!(next_step(&observed, &wanted(1, "one")), ReconcileStep::Rest);
+    assert_eq!(next_step(&observed, &DesiredCluster { indexers: 3, ..wanted(1, "one") }), ReconcileStep::UpdateIndexer);
 }

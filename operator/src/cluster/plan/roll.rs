@@ -1,11 +1,11 @@
 //! The rollout order for a new image or settings: unhealthy members, indexers and embedders, metadata followers one at a time, and finally the
 //! leader, after it has transferred leadership. A member is restarted only while the others form a quorum.
 
-use super::{Step, Wanted};
+use super::{ReconcileStep, DesiredCluster};
 use crate::cluster::names::Component;
-use crate::cluster::observed::{Group, Observed, Pool};
+use crate::cluster::observed::{ObservedGroup, Observed, Pool};
 
-pub(super) fn next(observed: &Observed, wanted: &Wanted) -> Option<Step> {
+pub(super) fn next(observed: &Observed, wanted: &DesiredCluster) -> Option<ReconcileStep> {
     let group = observed.group.as_ref()?;
     let outdated = |number: &u64| {
         let workload = observed.members.get(number).and_then(|member| member.workload.as_ref());
@@ -15,7 +15,7 @@ pub(super) fn next(observed: &Observed, wanted: &Wanted) -> Option<Step> {
     if observed.indexer.is_some()
         && let Some(sick) = outdated.iter().find(|number| observed.is_sick(**number))
     {
-        return Some(Step::UpdateMember(*sick));
+        return Some(ReconcileStep::UpdateMember(*sick));
     }
     if let Some(step) = stateless(observed, wanted) {
         return Some(step);
@@ -28,20 +28,20 @@ pub(super) fn next(observed: &Observed, wanted: &Wanted) -> Option<Step> {
         return Some(step);
     }
     match outdated.iter().find(|number| Some(**number) != group.leader) {
-        Some(follower) if is_dispensable(observed, group, *follower) => Some(Step::UpdateMember(*follower)),
+        Some(follower) if is_dispensable(observed, group, *follower) => Some(ReconcileStep::UpdateMember(*follower)),
         None => {
             let leader = outdated[0];
             let has_successor = group.voters().any(|number| number != leader && observed.has_caught_up(number));
-            Some(if has_successor { Step::HandOver(leader) } else { Step::UpdateMember(leader) })
+            Some(if has_successor { ReconcileStep::HandOver(leader) } else { ReconcileStep::UpdateMember(leader) })
         }
         Some(follower) => {
-            Some(Step::wait("QuorumAtRisk", format!("cannot restart metadata member {follower}: the others do not form a quorum"), None))
+            Some(ReconcileStep::wait("QuorumAtRisk", format!("cannot restart metadata member {follower}: the others do not form a quorum"), None))
         }
     }
 }
 
 /// Whether the group keeps its quorum while this member restarts. A sole voter is restarted anyway.
-fn is_dispensable(observed: &Observed, group: &Group, number: u64) -> bool {
+fn is_dispensable(observed: &Observed, group: &ObservedGroup, number: u64) -> bool {
     let others = group.voters().filter(|other| *other != number && observed.has_caught_up(*other)).count();
     others >= group.majority() || group.voters().all(|voter| voter == number)
 }
@@ -52,39 +52,39 @@ fn is_current(pool: &Pool, asked: &str, replicas: i32) -> bool {
 }
 
 /// Scaling restarts no pods, so it never waits. A pool that needs a new template gets its replica count with that update.
-pub(super) fn scale(observed: &Observed, wanted: &Wanted) -> Option<Step> {
+pub(super) fn scale(observed: &Observed, wanted: &DesiredCluster) -> Option<ReconcileStep> {
     let pools = [
         (Component::Indexer, &observed.indexer, Some(&wanted.asked.indexer), wanted.indexers),
         (Component::Embedder, &observed.embedder, wanted.asked.embedder.as_ref(), wanted.embedders),
     ];
     pools.into_iter().find_map(|(component, pool, asked, replicas)| {
         let pool = pool.as_ref()?;
-        (pool.replicas != replicas && is_current(pool, asked?, replicas)).then_some(Step::Scale(component, replicas))
+        (pool.replicas != replicas && is_current(pool, asked?, replicas)).then_some(ReconcileStep::Scale(component, replicas))
     })
 }
 
-fn stateless(observed: &Observed, wanted: &Wanted) -> Option<Step> {
+fn stateless(observed: &Observed, wanted: &DesiredCluster) -> Option<ReconcileStep> {
     if !observed.indexer.as_ref().is_some_and(|pool| is_current(pool, &wanted.asked.indexer, wanted.indexers)) {
-        return Some(Step::UpdateIndexer);
+        return Some(ReconcileStep::UpdateIndexer);
     }
     match (&wanted.asked.embedder, &observed.embedder) {
         (Some(asked), Some(pool)) if is_current(pool, asked, wanted.embedders) => None,
-        (Some(_), _) => Some(Step::UpdateEmbedder),
-        (None, Some(_)) => Some(Step::StopEmbedder),
+        (Some(_), _) => Some(ReconcileStep::UpdateEmbedder),
+        (None, Some(_)) => Some(ReconcileStep::StopEmbedder),
         (None, None) => None,
     }
 }
 
-fn settle_stateless(observed: &Observed) -> Option<Step> {
+fn settle_stateless(observed: &Observed) -> Option<ReconcileStep> {
     let pools = [("IndexerStarts", "an indexer", &observed.indexer), ("EmbedderStarts", "an embedder", &observed.embedder)];
     pools.into_iter().find_map(|(reason, name, pool)| {
         let workload = pool.as_ref().map(|pool| &pool.workload).filter(|workload| !workload.is_rolled)?;
         let message = workload.trouble.as_ref().map_or_else(|| format!("{name} is starting"), |trouble| format!("{name} failed to start: {trouble}"));
-        Some(Step::wait(reason, message, workload.changed_at))
+        Some(ReconcileStep::wait(reason, message, workload.changed_at))
     })
 }
 
-fn settle_members(observed: &Observed, group: &Group) -> Option<Step> {
+fn settle_members(observed: &Observed, group: &ObservedGroup) -> Option<ReconcileStep> {
     let is_settled = |number: u64| {
         let is_rolled = observed.members.get(&number).and_then(|member| member.workload.as_ref()).is_some_and(|workload| workload.is_rolled);
         is_rolled && observed.has_caught_up(number)
@@ -95,10 +95,10 @@ fn settle_members(observed: &Observed, group: &Group) -> Option<Step> {
     let trouble = workload.and_then(|workload| workload.trouble.as_ref());
     let message =
         trouble.map_or_else(|| format!("metadata member {number} is starting"), |trouble| format!("metadata member {number} failed to start: {trouble}"));
-    Some(Step::wait("MemberStarts", message, workload.and_then(|workload| workload.changed_at)))
+    Some(ReconcileStep::wait("MemberStarts", message, workload.and_then(|workload| workload.changed_at)))
 }
 
 /// Returns what is still rolling out when no step is needed.
-pub(super) fn settle(observed: &Observed) -> Option<Step> {
+pub(super) fn settle(observed: &Observed) -> Option<ReconcileStep> {
     settle_stateless(observed).or_else(|| settle_members(observed, observed.group.as_ref()?))
 }

@@ -1,9 +1,9 @@
 //! A small model of workloads, volumes and the metadata group, for testing the planner.
 
-use super::{Step, Wanted, WantedRestore, next_step};
-use crate::cluster::asked::Asked;
+use super::{ReconcileStep, DesiredCluster, DesiredRestore, next_step};
+use crate::cluster::spec_digests::SpecDigests;
 use crate::cluster::names::Component;
-use crate::cluster::observed::{Group, Member, Observed, Pool, Restore, RestorePhase, Says, Start, Volume, Workload};
+use crate::cluster::observed::{ObservedGroup, Member, Observed, Pool, Restore, RestorePhase, ReportedMemberState, BootstrapMode, Volume, Workload};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Ticks until a restarted pod is up, and until a learner has caught up.
@@ -22,8 +22,8 @@ pub(super) struct World {
     pub(super) members: BTreeMap<u64, Process>,
     /// The volumes, and the incarnation whose data each holds.
     pub(super) volumes: BTreeMap<u64, (Volume, Option<u64>)>,
-    pub(super) group: Option<Group>,
-    pub(super) start: Option<Start>,
+    pub(super) group: Option<ObservedGroup>,
+    pub(super) start: Option<BootstrapMode>,
     pub(super) indexer: Option<Process>,
     pub(super) embedder: Option<Process>,
     indexers: i32,
@@ -38,12 +38,12 @@ pub(super) struct World {
     given: BTreeSet<u64>,
 }
 
-pub(super) fn wanted(members: usize, image: &str) -> Wanted {
-    Wanted { members, indexers: 1, embedders: 0, asked: Asked { member: image.to_owned(), indexer: image.to_owned(), embedder: None }, restore: None }
+pub(super) fn wanted(members: usize, image: &str) -> DesiredCluster {
+    DesiredCluster { members, indexers: 1, embedders: 0, asked: SpecDigests { member: image.to_owned(), indexer: image.to_owned(), embedder: None }, restore: None }
 }
 
-pub(super) fn restoring(members: usize, image: &str, backup: &str) -> Wanted {
-    Wanted { restore: Some(WantedRestore { backup: backup.to_owned(), asked: backup.to_owned() }), ..wanted(members, image) }
+pub(super) fn restoring(members: usize, image: &str, backup: &str) -> DesiredCluster {
+    DesiredCluster { restore: Some(DesiredRestore { backup: backup.to_owned(), asked: backup.to_owned() }), ..wanted(members, image) }
 }
 
 impl World {
@@ -85,13 +85,13 @@ impl World {
         if self.group.is_none() {
             for number in &up {
                 let (_, data) = self.volumes[number];
-                if data.is_none() && self.start == Some(Start::Found(*number)) {
+                if data.is_none() && self.start == Some(BootstrapMode::Found(*number)) {
                     self.foundings += 1;
                     self.volumes.get_mut(number).unwrap().1 = Some(1);
                 }
                 if let Some(life) = self.volumes[number].1 {
                     let members = BTreeMap::from([(*number, true)]);
-                    self.group = Some(Group { incarnation: life, members, owns_store: true, ..Group::default() });
+                    self.group = Some(ObservedGroup { incarnation: life, members, owns_store: true, ..ObservedGroup::default() });
                 }
             }
         }
@@ -121,9 +121,9 @@ impl World {
         let member = |number: u64| {
             let data = self.volumes.get(&number).and_then(|(_, data)| *data);
             let says = match data {
-                _ if !self.is_up(number) => Says::Nothing,
-                None => Says::Empty { since_ms: 60_000 },
-                Some(incarnation) => Says::Part { incarnation, not_ready: String::new(), applied: 0 },
+                _ if !self.is_up(number) => ReportedMemberState::Nothing,
+                None => ReportedMemberState::Empty { since_ms: 60_000 },
+                Some(incarnation) => ReportedMemberState::Part { incarnation, not_ready: String::new(), applied: 0 },
             };
             let volume = self.volumes.get(&number).map_or(Volume::None, |(volume, _)| *volume);
             Member {
@@ -147,22 +147,22 @@ impl World {
     }
 
     /// Executes a step. Only its first `writes` writes happen, as if the operator were killed then.
-    pub(super) fn act(&mut self, step: &Step, wanted: &Wanted, writes: usize) {
+    pub(super) fn act(&mut self, step: &ReconcileStep, wanted: &DesiredCluster, writes: usize) {
         let new = self.process(&wanted.asked.member);
         match step {
-            Step::Rest | Step::Wait(_) | Step::Blocked { .. } => {}
-            Step::Found(number) => {
-                self.start = Some(Start::Found(*number));
+            ReconcileStep::Rest | ReconcileStep::Wait(_) | ReconcileStep::Blocked { .. } => {}
+            ReconcileStep::Found(number) => {
+                self.start = Some(BootstrapMode::Found(*number));
                 if writes > 1 {
                     self.begin(*number, new);
                 }
             }
-            Step::EndFounding => self.start = Some(Start::Join),
-            Step::StartMember(number) => self.begin(*number, new),
+            ReconcileStep::EndFounding => self.start = Some(BootstrapMode::Join),
+            ReconcileStep::StartMember(number) => self.begin(*number, new),
             // Applying it twice restarts it only once.
-            Step::UpdateMember(number) if self.members.get(number).is_some_and(|process| process.asked == new.asked) => {}
-            Step::UpdateMember(number) => drop(self.members.insert(*number, new)),
-            Step::StopMember(number) => {
+            ReconcileStep::UpdateMember(number) if self.members.get(number).is_some_and(|process| process.asked == new.asked) => {}
+            ReconcileStep::UpdateMember(number) => drop(self.members.insert(*number, new)),
+            ReconcileStep::StopMember(number) => {
                 if let Some(volume) = self.volumes.get_mut(number) {
                     volume.0 = Volume::Left;
                 }
@@ -170,7 +170,7 @@ impl World {
                     self.members.remove(number);
                 }
             }
-            Step::Restore(number) => {
+            ReconcileStep::Restore(number) => {
                 self.volumes.entry(*number).or_insert((Volume::Restoring, None));
                 // The old group's member IDs can be reused in the new one.
                 self.given.clear();
@@ -179,32 +179,32 @@ impl World {
                     self.restore = Some(Restore { member: *number, backup: backup.backup, asked: backup.asked, phase: RestorePhase::Running });
                 }
             }
-            Step::EndRestore => self.restore = None,
-            Step::Admit(number) => drop(self.decide().members.insert(*number, false)),
-            Step::SetVoters(voters) => {
+            ReconcileStep::EndRestore => self.restore = None,
+            ReconcileStep::Admit(number) => drop(self.decide().members.insert(*number, false)),
+            ReconcileStep::SetVoters(voters) => {
                 assert!(voters.len() % 2 == 1 && voters.iter().all(|number| self.is_up(*number) && self.has_data(*number)), "{voters:?}: {self:?}");
                 self.decide().members.iter_mut().for_each(|(number, votes)| *votes = voters.contains(number));
             }
-            Step::Dismiss(number) => {
+            ReconcileStep::Dismiss(number) => {
                 let group = self.decide();
                 assert_eq!(group.members.remove(number), Some(false), "a member loses its vote first");
                 group.removed.insert(*number);
             }
-            Step::HandOver(leader) => {
+            ReconcileStep::HandOver(leader) => {
                 let next =
                     self.group.iter().flat_map(|group| group.voters().collect::<Vec<_>>()).find(|number| number != leader && self.is_up(*number));
                 self.decide().leader = Some(next.expect("there is another"));
             }
-            Step::UpdateIndexer => (self.indexer, self.indexers) = (Some(self.process(&wanted.asked.indexer)), wanted.indexers),
-            Step::UpdateEmbedder => (self.embedder, self.embedders) = (Some(self.process(wanted.asked.embedder.as_ref().unwrap())), wanted.embedders),
-            Step::Scale(Component::Indexer, replicas) => self.indexers = *replicas,
-            Step::Scale(_, replicas) => self.embedders = *replicas,
-            Step::StopEmbedder => self.embedder = None,
+            ReconcileStep::UpdateIndexer => (self.indexer, self.indexers) = (Some(self.process(&wanted.asked.indexer)), wanted.indexers),
+            ReconcileStep::UpdateEmbedder => (self.embedder, self.embedders) = (Some(self.process(wanted.asked.embedder.as_ref().unwrap())), wanted.embedders),
+            ReconcileStep::Scale(Component::Indexer, replicas) => self.indexers = *replicas,
+            ReconcileStep::Scale(_, replicas) => self.embedders = *replicas,
+            ReconcileStep::StopEmbedder => self.embedder = None,
         }
     }
 
     /// Returns the group for a change, which requires a quorum.
-    fn decide(&mut self) -> &mut Group {
+    fn decide(&mut self) -> &mut ObservedGroup {
         assert!(self.has_quorum(), "nobody confirms the change: {self:?}");
         self.group.as_mut().unwrap()
     }
@@ -223,7 +223,7 @@ impl World {
     /// Updates the facts that the status records.
     fn note(&mut self) {
         let Some(group) = self.group.as_ref().filter(|group| group.is_live) else { return };
-        if self.start == Some(Start::Join) {
+        if self.start == Some(BootstrapMode::Join) {
             self.incarnation = Some(format!("{:x}", group.incarnation));
         }
         if let Some(restore) = self.restore.as_ref().filter(|restore| restore.phase == RestorePhase::Done) {
@@ -232,7 +232,7 @@ impl World {
     }
 
     /// Runs one reconciliation.
-    pub(super) fn step(&mut self, wanted: &Wanted, writes: usize) -> Step {
+    pub(super) fn step(&mut self, wanted: &DesiredCluster, writes: usize) -> ReconcileStep {
         let step = next_step(&self.observe(), wanted);
         self.act(&step, wanted, writes);
         if writes > 1 {
@@ -242,19 +242,19 @@ impl World {
     }
 
     /// Reconciles until nothing is left to do. Returns the steps, without waits.
-    pub(super) fn settle(&mut self, wanted: &Wanted) -> Vec<Step> {
+    pub(super) fn settle(&mut self, wanted: &DesiredCluster) -> Vec<ReconcileStep> {
         let (mut steps, mut rests) = (Vec::new(), 0);
         for _ in 0..200 {
             let step = self.step(wanted, 9);
             match step {
                 // Facts recorded in the status since the last reconciliation may trigger another step.
-                Step::Rest if rests > 0 => return steps,
-                Step::Rest => rests += 1,
-                Step::Blocked { .. } => {
+                ReconcileStep::Rest if rests > 0 => return steps,
+                ReconcileStep::Rest => rests += 1,
+                ReconcileStep::Blocked { .. } => {
                     steps.push(step);
                     return steps;
                 }
-                Step::Wait(_) => {}
+                ReconcileStep::Wait(_) => {}
                 step => steps.push(step),
             }
             self.pass();

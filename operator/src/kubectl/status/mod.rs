@@ -5,7 +5,7 @@
 
 mod pods;
 mod tree;
-mod trouble;
+mod problems;
 
 #[cfg(test)]
 mod status_test;
@@ -19,7 +19,7 @@ use kube::api::ListParams;
 use tree::Tree;
 
 /// The objects of one cluster. A list that the user cannot read holds the error instead.
-struct Found {
+struct ClusterObjects {
     cluster: SearchCluster,
     pods: Result<Vec<Pod>, String>,
     backups: Result<Vec<SearchBackup>, String>,
@@ -42,7 +42,7 @@ impl Kubernetes {
                 backups.retain(|backup| backup.spec.cluster == name.name);
                 backups
             };
-            let found = Found {
+            let found = ClusterObjects {
                 cluster,
                 pods: pods.map(|list| list.items).map_err(reason),
                 backups: backups.map(|list| of_cluster(list.items)).map_err(reason),
@@ -58,9 +58,9 @@ impl Kubernetes {
 }
 
 /// Returns a cluster's number of problems, and its tree.
-fn describe(found: &Found) -> (usize, Tree) {
-    let Found { cluster, pods, backups } = found;
-    let troubles = trouble::of(found);
+fn describe(found: &ClusterObjects) -> (usize, Tree) {
+    let ClusterObjects { cluster, pods, backups } = found;
+    let troubles = problems::of(found);
     let status = cluster.status.clone().unwrap_or_default();
     let mut head = vec![name_of(cluster).to_string()];
     head.extend(status.version.map(|version| format!("version {version}")));

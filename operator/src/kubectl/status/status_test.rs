@@ -31,7 +31,7 @@ fn waits(reason: &str, message: &str) -> Value {
     }]})
 }
 
-fn told(found: &Found) -> String {
+fn told(found: &ClusterObjects) -> String {
     describe(found).1.lines().join("\n")
 }
 
@@ -46,7 +46,7 @@ fn a_healthy_cluster_is_a_tree_of_what_there_is() {
         "metadata": {"name": "nightly"}, "spec": {"cluster": "logs", "schedule": "0 2 * * *"},
         "status": {"phase": "Done", "newest": "nightly-7", "takenAt": "2026-12-24T02:00:00Z", "keeps": "1.2GB"},
     });
-    let found = Found {
+    let found = ClusterObjects {
         cluster: cluster(status),
         pods: Ok(vec![pod("logs-indexer-x", "indexer", ready()), pod("logs-metadata-1-0", "metadata", ready())]),
         backups: Ok(vec![serde_json::from_value(backup).expect("a backup")]),
@@ -79,7 +79,7 @@ fn trouble_stands_on_top_with_what_to_do() {
         pod("c", "indexer", killed),
         pod("d", "indexer", waits("CrashLoopBackOff", "back-off")),
     ];
-    let text = told(&Found { cluster: cluster(status), pods: Ok(pods), backups: Err("not visible to you".to_owned()) });
+    let text = told(&ClusterObjects { cluster: cluster(status), pods: Ok(pods), backups: Err("not visible to you".to_owned()) });
     let troubles: Vec<&str> = text.lines().filter(|line| line.contains("! ")).collect();
     let wanted = [
         "├─ ! no indexer is ready",
@@ -98,7 +98,7 @@ fn an_operator_that_is_away_is_told_and_old_words_of_it_are_not() {
         "observedGeneration": 1,
         "conditions": [{"type": "Ready", "status": "False", "reason": "Old", "message": "long ago", "lastTransitionTime": ""}],
     });
-    let text = told(&Found { cluster: cluster(status), pods: Ok(Vec::new()), backups: Ok(Vec::new()) });
+    let text = told(&ClusterObjects { cluster: cluster(status), pods: Ok(Vec::new()), backups: Ok(Vec::new()) });
     assert!(text.contains("the operator has not processed the latest change") && !text.contains("long ago"), "{text}");
 }
 
@@ -107,7 +107,7 @@ fn a_sick_part_is_trouble_while_the_rest_goes_on_and_a_change_is_none() {
     let conditions = |reason: &str| json!([{"type": "Progressing", "status": "True", "reason": reason, "message": "", "lastTransitionTime": ""}]);
     let found = |reason: &str, message: &str| {
         let status = json!({"observedGeneration": 2, "message": message, "conditions": conditions(reason)});
-        told(&Found { cluster: cluster(status), pods: Ok(Vec::new()), backups: Ok(Vec::new()) })
+        told(&ClusterObjects { cluster: cluster(status), pods: Ok(Vec::new()), backups: Ok(Vec::new()) })
     };
     assert!(found("Done", "metadata member 2: it does not answer").contains("! metadata member 2"));
     let changes = found("Changing", "the indexer gets the new settings");
@@ -119,6 +119,6 @@ fn pods_that_were_never_made_count_as_missing() {
     let mut cluster = cluster(json!({"observedGeneration": 2}));
     cluster.spec.indexers.get_or_insert_default().replicas = Some(3);
     cluster.spec.embedders.get_or_insert_default().replicas = Some(2);
-    let text = told(&Found { cluster, pods: Ok(vec![pod("a", "indexer", ready())]), backups: Ok(Vec::new()) });
+    let text = told(&ClusterObjects { cluster, pods: Ok(vec![pod("a", "indexer", ready())]), backups: Ok(Vec::new()) });
     assert!(text.contains("indexers: 1 of 3 ready") && text.contains("embedders: 0 of 2 ready"), "{text}");
 }

@@ -1,11 +1,11 @@
 //! Kernels for AVX2 with POPCNT: eight 256-bit registers per block.
 
-use super::{Block, Kernels, LIST_MAX, Level, scalar};
+use super::{Block, Kernels, LIST_MAX, SimdLevel, scalar};
 use crate::bitmap::Run;
 use std::arch::x86_64::*;
 
 pub(super) static KERNELS: Kernels = Kernels {
-    level: Level::Avx2,
+    level: SimdLevel::Avx2,
     and,
     or,
     and_not,

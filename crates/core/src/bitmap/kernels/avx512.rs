@@ -1,7 +1,7 @@
 //! Kernels for AVX-512: a block is four registers, a list is one. Two tables: with F and BW
 //! alone, and with VPOPCNTDQ, VBMI and VBMI2.
 
-use super::{Block, Kernels, LIST_MAX, Level, avx2, scalar};
+use super::{Block, Kernels, LIST_MAX, SimdLevel, avx2, scalar};
 use std::arch::x86_64::*;
 
 const LANES: usize = 4;
@@ -221,7 +221,7 @@ pub(super) mod popcnt {
 }
 
 pub(super) static KERNELS: Kernels = Kernels {
-    level: Level::Avx512,
+    level: SimdLevel::Avx512,
     and: plain::and,
     or: plain::or,
     and_not: plain::and_not,
@@ -236,7 +236,7 @@ pub(super) static KERNELS: Kernels = Kernels {
 };
 
 pub(super) static KERNELS_POPCNT: Kernels = Kernels {
-    level: Level::Avx512Popcnt,
+    level: SimdLevel::Avx512Popcnt,
     and: popcnt::and,
     or: popcnt::or,
     and_not: popcnt::and_not,

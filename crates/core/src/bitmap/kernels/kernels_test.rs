@@ -1,6 +1,6 @@
 //! Tests every SIMD kernel against its scalar equivalent.
 
-use super::{Kernels, LIST_SLACK, Level, active, force_level};
+use super::{Kernels, LIST_SLACK, SimdLevel, active, force_level};
 use crate::bitmap::sample::{chunk, every_kernels, print_levels};
 use crate::bitmap::{BitmapError, Block, Run};
 use proptest::prelude::*;
@@ -8,7 +8,7 @@ use proptest::prelude::*;
 type Combine = fn(&Kernels, &Block, &Block, &mut Block) -> u32;
 
 fn plain() -> &'static Kernels {
-    Kernels::at(Level::Scalar).expect("plain kernels run anywhere")
+    Kernels::at(SimdLevel::Scalar).expect("plain kernels run anywhere")
 }
 
 #[test]
@@ -88,8 +88,8 @@ proptest! {
 
 #[test]
 fn a_level_is_forced_and_set_free() {
-    let best = Level::available().last().expect("plain kernels run anywhere");
-    for level in Level::ALL {
+    let best = SimdLevel::available().last().expect("plain kernels run anywhere");
+    for level in SimdLevel::ALL {
         let forced = force_level(Some(level));
         if level.is_available() {
             assert_eq!(forced, Ok(()));

@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 /// An instruction set for which kernels exist, from the most basic to the fastest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[repr(u8)]
-pub enum Level {
+pub enum SimdLevel {
     /// Plain Rust: any CPU.
     Scalar = 1,
     /// AVX2 and POPCNT.
@@ -28,7 +28,7 @@ pub enum Level {
     Avx512Popcnt = 4,
 }
 
-impl Level {
+impl SimdLevel {
     /// All levels, the most basic first.
     pub const ALL: [Self; 4] = [Self::Scalar, Self::Avx2, Self::Avx512, Self::Avx512Popcnt];
 
@@ -91,7 +91,7 @@ impl Level {
 
 /// The kernels for one instruction set. Obtained through [`Kernels::at`], which checks CPU support.
 pub struct Kernels {
-    level: Level,
+    level: SimdLevel,
     and: unsafe fn(&Block, &Block, &mut Block) -> u32,
     or: unsafe fn(&Block, &Block, &mut Block) -> u32,
     and_not: unsafe fn(&Block, &Block, &mut Block) -> u32,
@@ -117,13 +117,13 @@ pub fn active() -> &'static Kernels {
     // Relaxed: all tables return the same results, so it does not matter when another thread sees a change.
     match ACTIVE.load(Ordering::Relaxed) {
         0 => choose(),
-        level => Level::ALL[usize::from(level) - 1].kernels(),
+        level => SimdLevel::ALL[usize::from(level) - 1].kernels(),
     }
 }
 
 #[cold]
 fn choose() -> &'static Kernels {
-    let best = Level::available().last().unwrap_or(Level::Scalar);
+    let best = SimdLevel::available().last().unwrap_or(SimdLevel::Scalar);
     ACTIVE.store(best as u8, Ordering::Relaxed);
     best.kernels()
 }
@@ -132,7 +132,7 @@ fn choose() -> &'static Kernels {
 ///
 /// # Errors
 /// [`BitmapError::LevelMissing`] when this CPU lacks the instructions.
-pub fn force_level(level: Option<Level>) -> Result<(), BitmapError> {
+pub fn force_level(level: Option<SimdLevel>) -> Result<(), BitmapError> {
     if let Some(level) = level.filter(|level| !level.is_available()) {
         return Err(BitmapError::LevelMissing { level: level.as_str() });
     }
@@ -143,13 +143,13 @@ pub fn force_level(level: Option<Level>) -> Result<(), BitmapError> {
 impl Kernels {
     /// The kernels of `level`, when this CPU has the instructions.
     #[must_use]
-    pub fn at(level: Level) -> Option<&'static Self> {
+    pub fn at(level: SimdLevel) -> Option<&'static Self> {
         level.is_available().then(|| level.kernels())
     }
 
     /// Which instruction set these are for.
     #[must_use]
-    pub fn level(&self) -> Level {
+    pub fn level(&self) -> SimdLevel {
         self.level
     }
 

@@ -5,12 +5,12 @@ use std::ops::Range;
 
 /// A range of an object that is fetched and cached as a unit. Never empty.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(super) struct Block {
+pub(super) struct CacheBlock {
     pub(super) key: ObjectKey,
     pub(super) range: Range<u64>,
 }
 
-impl Block {
+impl CacheBlock {
     /// Returns the blocks of `part` that cover `wanted`, in ascending order. Returns none if `wanted` is empty or not within the part.
     ///
     /// Blocks are aligned to the end of the part, so that one block holds a pack's footer, its patterns and its newest chunks.

@@ -1,6 +1,6 @@
 use super::*;
 use siltstone_disk::{Disk, LossyDisk, RealDisk};
-use siltstone_store::{CountingStore, Effect, FaultRule, FaultyStore, MemoryStore, StoreMetrics};
+use siltstone_store::{CountingStore, FaultEffect, FaultRule, FaultyStore, MemoryStore, StoreMetrics};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ impl Bed {
     }
 
     fn requests(&self) -> u64 {
-        self.metrics.of(Operation::GetRange).requests
+        self.metrics.of(StoreOperation::GetRange).requests
     }
 
     fn files(&self) -> Vec<(PathBuf, u64)> {
@@ -66,7 +66,7 @@ async fn any_range_has_the_bytes_of_the_store_and_each_block_is_fetched_once() {
             bed.read(*start..*end).await;
         }
     }
-    assert_eq!((bed.requests(), bed.metrics.of(Operation::GetRange).bytes), (10, PART.end - PART.start));
+    assert_eq!((bed.requests(), bed.metrics.of(StoreOperation::GetRange).bytes), (10, PART.end - PART.start));
     for outside in [0..2_000, PART.end - 1..PART.end + 1, edge..edge] {
         assert_eq!(bed.read(outside).await, 1);
     }
@@ -75,7 +75,7 @@ async fn any_range_has_the_bytes_of_the_store_and_each_block_is_fetched_once() {
 #[tokio::test(start_paused = true)]
 async fn all_who_ask_at_once_share_one_read_even_if_the_first_hangs_up() {
     let bed = Bed::new(RealDisk, 100).await;
-    bed.store.inject(FaultRule::new(Effect::Delay(Duration::from_millis(60))));
+    bed.store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_millis(60))));
     assert!(tokio::time::timeout(Duration::from_millis(10), bed.touch(0)).await.is_err());
     futures::future::join_all((1..50).map(|len| bed.read(PART.end - len..PART.end))).await;
     assert_eq!(bed.requests(), 1);
@@ -84,7 +84,7 @@ async fn all_who_ask_at_once_share_one_read_even_if_the_first_hangs_up() {
 #[tokio::test]
 async fn a_failure_of_the_store_is_told_and_not_kept() {
     let bed = Bed::new(RealDisk, 100).await;
-    for effect in [Effect::Fail(Fault::NotFound), Effect::Cut(5)] {
+    for effect in [FaultEffect::Fail(StoreFault::NotFound), FaultEffect::Cut(5)] {
         bed.store.inject(FaultRule::new(effect));
         assert!(bed.cache.read(&bed.key, &PART, PART.end - 9..PART.end).await.is_err());
         bed.store.heal();
@@ -128,9 +128,9 @@ async fn a_full_disk_is_passed_by_and_later_takes_new_blocks_for_old_ones() {
     }
     disk.set_space_left(Some(0));
     bed.touch(3).await;
-    let before = bed.metrics.of(Operation::GetRange).bytes;
+    let before = bed.metrics.of(StoreOperation::GetRange).bytes;
     assert_eq!((bed.touch(3).await, bed.touch(2).await, bed.files().len()), (1, 0, 1));
-    assert_eq!(bed.metrics.of(Operation::GetRange).bytes - before, 1, "no block is fetched that could not be kept");
+    assert_eq!(bed.metrics.of(StoreOperation::GetRange).bytes - before, 1, "no block is fetched that could not be kept");
     disk.set_space_left(Some(2 * BLOCK));
     tokio::time::sleep(files::WRITE_PAUSE).await;
     assert_eq!((bed.touch(3).await, bed.touch(3).await), (1, 0));

@@ -2,7 +2,7 @@
 //!
 //! Names and checksums are held in memory, so nothing on disk is trusted and nothing needs a sync. No lock is held during disk I/O.
 
-use super::block::Block;
+use super::block::CacheBlock;
 use bytes::Bytes;
 use lru::LruCache;
 use parking_lot::Mutex;
@@ -52,7 +52,7 @@ struct BlockFile {
 }
 
 struct State {
-    files: LruCache<Block, BlockFile>,
+    files: LruCache<CacheBlock, BlockFile>,
     counts: FileCounts,
     next_number: u64,
     write_failed_at: Option<Instant>,
@@ -79,11 +79,11 @@ impl BlockFiles {
         self.state.lock().counts
     }
 
-    pub(super) fn contains(&self, block: &Block) -> bool {
+    pub(super) fn contains(&self, block: &CacheBlock) -> bool {
         self.state.lock().files.contains(block)
     }
 
-    pub(super) fn blocks(&self) -> Vec<Block> {
+    pub(super) fn blocks(&self) -> Vec<CacheBlock> {
         self.state.lock().files.iter().map(|(block, _)| block.clone()).collect()
     }
 
@@ -92,7 +92,7 @@ impl BlockFiles {
     }
 
     /// Reads a range of a block if it is cached and intact. A corrupt block is removed.
-    pub(super) fn read(&self, block: &Block, within: Range<usize>) -> Option<Bytes> {
+    pub(super) fn read(&self, block: &CacheBlock, within: Range<usize>) -> Option<Bytes> {
         let file = self.state.lock().files.get(block)?.clone();
         let error = match self.read_pages(&file, block.len() as usize, within) {
             Ok(bytes) => return Some(bytes),
@@ -117,7 +117,7 @@ impl BlockFiles {
     }
 
     /// Stores a block that is not cached yet. Disk errors are only logged and counted.
-    pub(super) fn write(&self, block: Block, bytes: &[u8]) {
+    pub(super) fn write(&self, block: CacheBlock, bytes: &[u8]) {
         let Some(number) = self.reserve(allocated_bytes(&block)) else { return };
         let CacheDirectory { disk, path } = &self.directory;
         match disk.create_dir_all(path).and_then(|()| disk.create_new(&self.path(number))?.write_all_at(bytes, 0)) {
@@ -161,7 +161,7 @@ impl BlockFiles {
         self.delete(file.number, allocated_bytes(&block))
     }
 
-    pub(super) fn remove(&self, block: &Block) {
+    pub(super) fn remove(&self, block: &CacheBlock) {
         let Some(file) = self.state.lock().files.pop(block) else { return };
         self.delete(file.number, allocated_bytes(block));
     }
@@ -227,6 +227,6 @@ fn checksums(bytes: &[u8]) -> impl Iterator<Item = u32> {
     bytes.chunks(PAGE_BYTES).map(crc32c::crc32c)
 }
 
-const fn allocated_bytes(block: &Block) -> u64 {
+const fn allocated_bytes(block: &CacheBlock) -> u64 {
     block.len().next_multiple_of(ALLOCATION_BYTES)
 }

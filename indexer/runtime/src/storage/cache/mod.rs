@@ -13,15 +13,15 @@ mod sweep;
 pub use files::CacheDirectory;
 
 use crate::usage::WorkContext;
-use block::Block;
+use block::CacheBlock;
 use bytes::Bytes;
 use files::BlockFiles;
 use futures::future::{BoxFuture, FutureExt, Shared};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
-use siltstone_metrics::Families;
-use siltstone_store::{Fault, ObjectKey, ObjectStore, Operation, StoreError};
+use siltstone_metrics::MetricFamilies;
+use siltstone_store::{StoreFault, ObjectKey, ObjectStore, StoreOperation, StoreError};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -55,7 +55,7 @@ const TRANSFER_UNIT_BYTES: u64 = 256 << 10;
 const READ_SHARE: u64 = 4;
 
 /// The number of blocks of one read that are fetched concurrently.
-const BLOCKS_AT_ONCE: usize = 32;
+const CONCURRENT_BLOCK_READS: usize = 32;
 
 /// A block being fetched from the store. Yields `None` if the process is shutting down.
 type Transfer = Shared<BoxFuture<'static, Option<Result<Bytes, StoreError>>>>;
@@ -71,7 +71,7 @@ struct Inner {
     store: Arc<dyn ObjectStore>,
     files: BlockFiles,
     /// A block stays here until its file is written, so that it is always in one of the two places.
-    transfers: Mutex<FxHashMap<Block, Transfer>>,
+    transfers: Mutex<FxHashMap<CacheBlock, Transfer>>,
     transfer_units: Semaphore,
     prefetch_units: Arc<Semaphore>,
     hits: AtomicU64,
@@ -128,7 +128,7 @@ impl DiskCache {
             [block] => self.read_block(block, &wanted).await,
             blocks => {
                 let reads: Vec<_> = blocks.iter().map(|block| self.read_block(block, &wanted)).collect();
-                let mut reads = stream::iter(reads).buffered(BLOCKS_AT_ONCE);
+                let mut reads = stream::iter(reads).buffered(CONCURRENT_BLOCK_READS);
                 let mut bytes = Vec::with_capacity((wanted.end - wanted.start) as usize);
                 while let Some(read) = reads.try_next().await? {
                     bytes.extend_from_slice(&read);
@@ -165,7 +165,7 @@ impl DiskCache {
     }
 
     /// Adds the cache's Prometheus metrics.
-    pub fn families(&self, families: &mut Families) {
+    pub fn families(&self, families: &mut MetricFamilies) {
         let Inner { config, files, hits, misses, prefetches, .. } = self.inner.as_ref();
         let counts = files.counts();
         families.gauge("disk_cache_bytes", "Bytes in the disk cache.", counts.bytes as f64);
@@ -177,13 +177,13 @@ impl DiskCache {
     }
 
     /// Returns the blocks that cover `wanted`, or none if the read should bypass the cache.
-    fn blocks(&self, key: &ObjectKey, part: &Range<u64>, wanted: &Range<u64>) -> Vec<Block> {
-        let blocks = Block::covering(key, part, wanted, self.inner.config.block_bytes);
-        if blocks.iter().map(Block::len).sum::<u64>() <= self.inner.config.bytes_max / READ_SHARE { blocks } else { Vec::new() }
+    fn blocks(&self, key: &ObjectKey, part: &Range<u64>, wanted: &Range<u64>) -> Vec<CacheBlock> {
+        let blocks = CacheBlock::covering(key, part, wanted, self.inner.config.block_bytes);
+        if blocks.iter().map(CacheBlock::len).sum::<u64>() <= self.inner.config.bytes_max / READ_SHARE { blocks } else { Vec::new() }
     }
 
     /// Reads the part of `wanted` that is in a block.
-    async fn read_block(&self, block: &Block, wanted: &Range<u64>) -> Result<Bytes, StoreError> {
+    async fn read_block(&self, block: &CacheBlock, wanted: &Range<u64>) -> Result<Bytes, StoreError> {
         let wanted = wanted.start.max(block.range.start)..wanted.end.min(block.range.end);
         let within = (wanted.start - block.range.start) as usize..(wanted.end - block.range.start) as usize;
         let mut lookup = self.look_up(block);
@@ -205,7 +205,7 @@ impl DiskCache {
     }
 
     /// Locates a block. On a miss, starts a transfer if the cache currently accepts writes.
-    fn look_up(&self, block: &Block) -> Lookup {
+    fn look_up(&self, block: &CacheBlock) -> Lookup {
         let mut transfers = self.inner.transfers.lock();
         if let Some(transfer) = transfers.get(block) {
             self.inner.hits.fetch_add(1, Ordering::Relaxed);
@@ -224,7 +224,7 @@ impl DiskCache {
     }
 
     /// Fetches a block in its own task, because the first reader may cancel while others wait. Readers get the bytes before they are written to disk.
-    fn transfer(&self, block: Block, prefetch_permit: Option<OwnedSemaphorePermit>) -> Transfer {
+    fn transfer(&self, block: CacheBlock, prefetch_permit: Option<OwnedSemaphorePermit>) -> Transfer {
         let (cache, (sender, receiver)) = (self.clone(), oneshot::channel());
         tokio::spawn(WorkContext::current().detached().scope(async move {
             let _permits = (prefetch_permit, cache.inner.transfer_units.acquire_many(units_of(block.len())).await);
@@ -245,10 +245,10 @@ impl DiskCache {
         receiver.map(Result::ok).boxed().shared()
     }
 
-    async fn fetch(&self, block: &Block) -> Result<Bytes, StoreError> {
+    async fn fetch(&self, block: &CacheBlock) -> Result<Bytes, StoreError> {
         let bytes = self.inner.store.get_range(&block.key, block.range.clone()).await?;
         let (want, got) = (block.len(), bytes.len() as u64);
-        if want == got { Ok(bytes) } else { Err(Fault::ShortRead { want, got }.at(Operation::GetRange, &block.key)) }
+        if want == got { Ok(bytes) } else { Err(StoreFault::ShortRead { want, got }.at(StoreOperation::GetRange, &block.key)) }
     }
 
     /// Runs file operations on a blocking thread. Returns `None` if the process is shutting down.

@@ -1,7 +1,7 @@
 //! Removes cached blocks that the manifest no longer references, because some process expired, dropped, sealed or merged their data.
 
 use super::DiskCache;
-use super::block::Block;
+use super::block::CacheBlock;
 use rustc_hash::FxHashMap;
 use siltstone_core::{BatchId, ObjectId};
 use siltstone_format::manifest::{ByteRange, Manifest, NamespaceManifest};
@@ -36,7 +36,7 @@ impl DiskCache {
 }
 
 /// Returns the blocks that are not within any part of the manifest.
-fn unnamed(mut blocks: Vec<Block>, manifest: &Manifest) -> Vec<Block> {
+fn unnamed(mut blocks: Vec<CacheBlock>, manifest: &Manifest) -> Vec<CacheBlock> {
     if blocks.is_empty() {
         return blocks;
     }
@@ -47,12 +47,12 @@ fn unnamed(mut blocks: Vec<Block>, manifest: &Manifest) -> Vec<Block> {
             parts.insert(range.offset, range.end());
         }
     }
-    let end_of_part = |block: &Block| Some(*named.get(&container_of(block)?)?.range(..=block.range.start).next_back()?.1);
+    let end_of_part = |block: &CacheBlock| Some(*named.get(&container_of(block)?)?.range(..=block.range.start).next_back()?.1);
     blocks.retain(|block| end_of_part(block).is_none_or(|end| end < block.range.end));
     blocks
 }
 
-fn container_of(block: &Block) -> Option<Container> {
+fn container_of(block: &CacheBlock) -> Option<Container> {
     match ObjectPath::parse(&block.key).ok()? {
         ObjectPath::Batch { batch, .. } => Some(Container::Batch(batch)),
         ObjectPath::Object { object, .. } => Some(Container::Object(object)),

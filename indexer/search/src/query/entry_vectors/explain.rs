@@ -1,7 +1,7 @@
 //! Vector search plans by namespace.
 
 use super::indexed::{explain_index, filtered, indexes_of};
-use super::{EntryVectorAsk, Resolved, Routing};
+use super::{EntryVectorQuery, ResolvedVectorQuery, GpuRouting};
 use crate::gpu::GpuPool;
 use crate::query::{QueryError, RowFilter};
 use crate::view::NamespaceView;
@@ -15,7 +15,7 @@ use std::fmt::Write;
 pub fn explain_entry_vectors(
     views: &[NamespaceView],
     filter: &RowFilter,
-    ask: &EntryVectorAsk,
+    ask: &EntryVectorQuery,
     limit: usize,
     pool: &GpuPool,
 ) -> Result<String, QueryError> {
@@ -37,12 +37,12 @@ pub fn explain_entry_vectors(
     Ok(text)
 }
 
-fn explain_in(view: &NamespaceView, asked: &Resolved, expr: &Expr, limit: usize, pool: &GpuPool, text: &mut String) -> Result<(), QueryError> {
+fn explain_in(view: &NamespaceView, asked: &ResolvedVectorQuery, expr: &Expr, limit: usize, pool: &GpuPool, text: &mut String) -> Result<(), QueryError> {
     let mut line = |line: String| writeln!(text, "{line}").expect("writing to a String cannot fail");
     let rows = filtered(view, expr)?;
     let left = rows.as_ref().map_or("all rows".to_owned(), |rows| format!("{} rows", rows.len()));
     line(format!("  namespace {}: the filter leaves {left}", view.name()));
-    if let Some(verdict) = (Routing { pool, view, asked, rows: rows.as_deref(), limit }).explain()? {
+    if let Some(verdict) = (GpuRouting { pool, view, asked, rows: rows.as_deref(), limit }).explain()? {
         line(format!("    {verdict}"));
     }
     let (indexes, damaged) = indexes_of(view, asked)?;

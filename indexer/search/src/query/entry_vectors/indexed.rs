@@ -1,19 +1,19 @@
 //! Search in vector indexes. The index supplies candidates, and their distances are recomputed from the stored vectors.
 
-use super::ask::{Resolved, Way};
-use super::{Filtered, Neighbour, matching};
+use super::request::{ResolvedVectorQuery, VectorSearchMode};
+use super::{FilteredRows, Neighbour, matching};
 use crate::query::QueryError;
 use crate::view::NamespaceView;
 use siltstone_core::RowAddress;
 use siltstone_query::Expr;
 use siltstone_runtime::read::{OpenedIndex, ViewError};
 use siltstone_vector::plan::{PlanInput, effort, plan};
-use siltstone_vector::{Filter, IndexKind, Metric, Plan, Request, Strategy, VectorError, run};
+use siltstone_vector::{Filter, IndexKind, Metric, VectorPlan, VectorIndexRequest, Strategy, VectorError, run};
 use std::sync::Arc;
 
 /// Returns the indexes that a search uses and a message for each damaged one. None are used for an exact search or a metric other than cosine.
-pub(super) fn indexes_of(view: &NamespaceView, asked: &Resolved) -> Result<(Vec<Arc<OpenedIndex>>, Vec<String>), QueryError> {
-    if asked.target.metric() != Metric::Cosine || asked.way == Way::Exact {
+pub(super) fn indexes_of(view: &NamespaceView, asked: &ResolvedVectorQuery) -> Result<(Vec<Arc<OpenedIndex>>, Vec<String>), QueryError> {
+    if asked.target.metric() != Metric::Cosine || asked.way == VectorSearchMode::Exact {
         return Ok((Vec::new(), Vec::new()));
     }
     Ok(view.open_vector_indexes(&asked.field)?)
@@ -31,12 +31,12 @@ pub(super) const ROUNDING: f32 = 1e-4;
 pub(super) fn search_index(
     view: &NamespaceView,
     opened: &OpenedIndex,
-    asked: &Resolved,
+    asked: &ResolvedVectorQuery,
     rows: Option<&[RowAddress]>,
     limit: usize,
 ) -> Result<Vec<Neighbour>, ViewError> {
     let local = rows.map(|rows| local_rows(&opened.addresses, rows));
-    let request = Request {
+    let request = VectorIndexRequest {
         vector: asked.target.values(),
         filter: local.as_deref().map_or(Filter::All, Filter::Rows),
         limit: candidates(limit),
@@ -55,7 +55,7 @@ pub(super) fn search_index(
 }
 
 /// Computes the distances of rows of an index from their stored vectors.
-pub(super) fn score_rows(view: &NamespaceView, opened: &OpenedIndex, asked: &Resolved, mut rows: Vec<u32>) -> Result<Vec<Neighbour>, ViewError> {
+pub(super) fn score_rows(view: &NamespaceView, opened: &OpenedIndex, asked: &ResolvedVectorQuery, mut rows: Vec<u32>) -> Result<Vec<Neighbour>, ViewError> {
     // Sort so that each block is fetched once.
     rows.sort_unstable();
     let (mut found, mut block, mut fetched) = (Vec::with_capacity(rows.len()), None, None);
@@ -76,7 +76,7 @@ pub(super) fn score_rows(view: &NamespaceView, opened: &OpenedIndex, asked: &Res
 }
 
 /// Returns the strategy for searching an index and the reason for it.
-pub(super) fn explain_index(opened: &OpenedIndex, asked: &Resolved, rows: Option<&[RowAddress]>, limit: usize) -> Plan {
+pub(super) fn explain_index(opened: &OpenedIndex, asked: &ResolvedVectorQuery, rows: Option<&[RowAddress]>, limit: usize) -> VectorPlan {
     let local = rows.map(|rows| local_rows(&opened.addresses, rows));
     let (all, limit) = (u64::from(opened.index.rows()), candidates(limit));
     let input = PlanInput {
@@ -90,13 +90,13 @@ pub(super) fn explain_index(opened: &OpenedIndex, asked: &Resolved, rows: Option
     };
     let mut planned = plan(&input);
     if let Some(strategy) = forced(opened, asked.way, local.as_deref()) {
-        planned = Plan { strategy, reason: format!("requested; otherwise {}: {}", planned.strategy, planned.reason), ..planned };
+        planned = VectorPlan { strategy, reason: format!("requested; otherwise {}: {}", planned.strategy, planned.reason), ..planned };
     }
     planned
 }
 
-fn forced(opened: &OpenedIndex, way: Way, local: Option<&[u32]>) -> Option<Strategy> {
-    let is_possible = way == Way::Graph && opened.index.kind() == IndexKind::Hnsw && local.is_none_or(|local| !local.is_empty());
+fn forced(opened: &OpenedIndex, way: VectorSearchMode, local: Option<&[u32]>) -> Option<Strategy> {
+    let is_possible = way == VectorSearchMode::Graph && opened.index.kind() == IndexKind::Hnsw && local.is_none_or(|local| !local.is_empty());
     is_possible.then_some(if local.is_some() { Strategy::GraphUnderBitmap } else { Strategy::GraphThenCheck })
 }
 
@@ -122,7 +122,7 @@ pub(super) fn local_rows(addresses: &[RowAddress], rows: &[RowAddress]) -> Vec<u
 }
 
 /// Returns the rows that pass the filter in ascending order, or `None` for all rows.
-pub(super) fn filtered(view: &NamespaceView, expr: &Expr) -> Result<Filtered, QueryError> {
+pub(super) fn filtered(view: &NamespaceView, expr: &Expr) -> Result<FilteredRows, QueryError> {
     if *expr == Expr::All { Ok(None) } else { matching(view, expr).map(Some) }
 }
 

@@ -1,21 +1,21 @@
 //! Search and count by entry vectors.
 //!
-//! Every returned distance is computed from the full vector by [`Target`], so it does not depend on where a row is stored or how it was found
+//! Every returned distance is computed from the full vector by [`VectorTarget`], so it does not depend on where a row is stored or how it was found
 //! (RK-1). A search uses the indexes and scans the rows that are not indexed or whose index is damaged. Ties go to the higher address. A count
 //! compares every vector that passes the filter. Not handled here: pattern vectors (`near`).
 
-mod ask;
+mod request;
 mod cost_model;
 mod explain;
 mod indexed;
 mod routing;
 mod target;
 
-use ask::Resolved;
-pub use ask::{EntryVectorAsk, Like, Way};
+use request::ResolvedVectorQuery;
+pub use request::{EntryVectorQuery, VectorSource, VectorSearchMode};
 pub use explain::explain_entry_vectors;
-use routing::Routing;
-use target::Target;
+use routing::GpuRouting;
+use target::VectorTarget;
 
 use super::search::Hit;
 use super::{Counts, QueryError, RowFilter, in_namespace};
@@ -42,17 +42,17 @@ impl Neighbour {
 }
 
 /// The rows that pass a filter in ascending order, or `None` for all rows.
-type Filtered = Option<Vec<RowAddress>>;
+type FilteredRows = Option<Vec<RowAddress>>;
 
 /// Collects the nearest rows.
-struct Nearest {
+struct NeighbourCollector {
     limit: usize,
     rows: Vec<Neighbour>,
     /// Rows farther than this cannot be among the nearest.
     bound: f32,
 }
 
-impl Nearest {
+impl NeighbourCollector {
     fn new(limit: usize) -> Self {
         Self { limit, rows: Vec::new(), bound: f32::INFINITY }
     }
@@ -97,7 +97,7 @@ pub struct EntryVectorRows {
 pub fn search_entry_vectors(
     views: &[NamespaceView],
     filter: &RowFilter,
-    ask: &EntryVectorAsk,
+    ask: &EntryVectorQuery,
     limit: usize,
     pool: &GpuPool,
 ) -> Result<EntryVectorRows, QueryError> {
@@ -105,9 +105,9 @@ pub fn search_entry_vectors(
     let mut found: Vec<(usize, Neighbour)> = Vec::new();
     let mut answer = EntryVectorRows::default();
     for (at, view) in views.iter().enumerate() {
-        let mut nearest = Nearest::new(limit);
+        let mut nearest = NeighbourCollector::new(limit);
         if let Some(rows) = rows_of(view, filter, &asked)? {
-            let used = search_indexes(&Routing { pool, view, asked: &asked, rows: rows.as_deref(), limit }, &mut nearest, &mut answer)?;
+            let used = search_indexes(&GpuRouting { pool, view, asked: &asked, rows: rows.as_deref(), limit }, &mut nearest, &mut answer)?;
             scan_rows(view, &asked, rows.as_deref(), &used, |neighbour| nearest.offer(neighbour))?;
         }
         found.extend(nearest.finish().into_iter().map(|neighbour| (at, neighbour)));
@@ -122,7 +122,7 @@ pub fn search_entry_vectors(
 
 /// Counts the matching rows that have a vector, within the requested distance if any. Equals the result size of an unlimited
 /// [`search_entry_vectors`] (CT-1).
-pub fn count_entry_vectors(views: &[NamespaceView], filter: &RowFilter, ask: &EntryVectorAsk) -> Result<Counts, QueryError> {
+pub fn count_entry_vectors(views: &[NamespaceView], filter: &RowFilter, ask: &EntryVectorQuery) -> Result<Counts, QueryError> {
     let asked = ask.resolve(views)?;
     let mut counts = Counts::default();
     for view in views {
@@ -134,7 +134,7 @@ pub fn count_entry_vectors(views: &[NamespaceView], filter: &RowFilter, ask: &En
 }
 
 /// Returns the rows that pass the filter, or `None` if the namespace cannot match.
-fn rows_of(view: &NamespaceView, filter: &RowFilter, asked: &Resolved) -> Result<Option<Filtered>, QueryError> {
+fn rows_of(view: &NamespaceView, filter: &RowFilter, asked: &ResolvedVectorQuery) -> Result<Option<FilteredRows>, QueryError> {
     let expr = filter.for_namespace(view.name());
     if expr == Expr::Nothing || view.vector_dimension(&asked.field).is_none() {
         return Ok(None);
@@ -143,8 +143,8 @@ fn rows_of(view: &NamespaceView, filter: &RowFilter, asked: &Resolved) -> Result
 }
 
 /// Searches the indexes on the GPU pool or locally. Returns those that succeeded, whose rows need no scan.
-fn search_indexes(routing: &Routing<'_>, nearest: &mut Nearest, answer: &mut EntryVectorRows) -> Result<Vec<Arc<OpenedIndex>>, QueryError> {
-    let Routing { view, asked, rows, limit, .. } = *routing;
+fn search_indexes(routing: &GpuRouting<'_>, nearest: &mut NeighbourCollector, answer: &mut EntryVectorRows) -> Result<Vec<Arc<OpenedIndex>>, QueryError> {
+    let GpuRouting { view, asked, rows, limit, .. } = *routing;
     let mut used = routing.search(nearest, answer)?;
     let (mut indexes, damaged) = indexed::indexes_of(view, asked)?;
     answer.degraded.extend(damaged);
@@ -162,7 +162,7 @@ fn search_indexes(routing: &Routing<'_>, nearest: &mut Nearest, answer: &mut Ent
 }
 
 /// Compares every vector of the field that passes the filter.
-fn scan<F>(view: &NamespaceView, filter: &RowFilter, asked: &Resolved, visit: F) -> Result<(), QueryError>
+fn scan<F>(view: &NamespaceView, filter: &RowFilter, asked: &ResolvedVectorQuery, visit: F) -> Result<(), QueryError>
 where
     F: FnMut(Neighbour),
 {
@@ -175,7 +175,7 @@ where
 /// Compares the vectors of `rows`, or of all rows, that these indexes do not cover.
 fn scan_rows<F>(
     view: &NamespaceView,
-    asked: &Resolved,
+    asked: &ResolvedVectorQuery,
     rows: Option<&[RowAddress]>,
     indexes: &[Arc<OpenedIndex>],
     mut visit: F,

@@ -1,10 +1,10 @@
 //! Offloads expensive searches to the GPU pool. Workers return candidates, which are rescored locally from the stored vectors.
 
-use super::ask::{Resolved, Way};
+use super::request::{ResolvedVectorQuery, VectorSearchMode};
 use super::cost_model::ScanCost;
 use super::indexed::{ROUNDING, explain_index, local_rows, score_rows};
-use super::{EntryVectorRows, Nearest};
-use crate::gpu::{GpuPool, Scan};
+use super::{EntryVectorRows, NeighbourCollector};
+use crate::gpu::{GpuPool, VectorScan};
 use crate::query::QueryError;
 use crate::view::NamespaceView;
 use siltstone_core::{RowAddress, VectorIndexId};
@@ -14,17 +14,17 @@ use siltstone_vector::{Metric, Strategy};
 use std::sync::Arc;
 
 /// A search of one namespace.
-pub(super) struct Routing<'a> {
+pub(super) struct GpuRouting<'a> {
     pub(super) pool: &'a GpuPool,
     pub(super) view: &'a NamespaceView,
-    pub(super) asked: &'a Resolved,
+    pub(super) asked: &'a ResolvedVectorQuery,
     pub(super) rows: Option<&'a [RowAddress]>,
     pub(super) limit: usize,
 }
 
-impl Routing<'_> {
+impl GpuRouting<'_> {
     /// Runs the scans on the pool if they are expensive and the budget allows. Returns the completed indexes; the CPU searches the rest.
-    pub(super) fn search(&self, nearest: &mut Nearest, answer: &mut EntryVectorRows) -> Result<Vec<Arc<OpenedIndex>>, QueryError> {
+    pub(super) fn search(&self, nearest: &mut NeighbourCollector, answer: &mut EntryVectorRows) -> Result<Vec<Arc<OpenedIndex>>, QueryError> {
         let mut done = Vec::new();
         let Some(policy) = self.pool.policy() else { return Ok(done) };
         let (scanned, cost) = self.scans()?;
@@ -77,7 +77,7 @@ impl Routing<'_> {
     /// Returns the indexes whose rows the CPU would scan, and the cost of that.
     fn scans(&self) -> Result<(Vec<VectorIndexId>, ScanCost), QueryError> {
         let Self { pool, view, asked, rows, limit } = *self;
-        let (dimension, is_exact) = (asked.target.values().len(), asked.way == Way::Exact);
+        let (dimension, is_exact) = (asked.target.values().len(), asked.way == VectorSearchMode::Exact);
         let mut cost = ScanCost { indexes: 0, rows: 0, selected: 0, dimension, is_exact, queries_per_core: pool.queries_per_core() };
         let mut scanned = Vec::new();
         if asked.target.metric() != Metric::Cosine {
@@ -106,13 +106,13 @@ impl Routing<'_> {
         Ok((scanned, cost))
     }
 
-    fn scan_of(&self, opened: &OpenedIndex) -> Scan {
+    fn scan_of(&self, opened: &OpenedIndex) -> VectorScan {
         let filter = self.rows.map(|rows| {
             let mut bits = vec![0; opened.addresses.len().div_ceil(8)];
             local_rows(&opened.addresses, rows).into_iter().for_each(|row| bits[row as usize / 8] |= 1 << (row % 8));
             bits
         });
         let (vector, within) = (self.asked.target.values().to_vec(), self.asked.within.map(|within| within + ROUNDING));
-        Scan { namespace: self.view.id(), index: opened.record.id, vector, limit: self.limit, within, filter }
+        VectorScan { namespace: self.view.id(), index: opened.record.id, vector, limit: self.limit, within, filter }
     }
 }

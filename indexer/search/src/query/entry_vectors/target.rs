@@ -4,7 +4,7 @@ use siltstone_vector::Metric;
 
 /// A query vector and a metric. This is the only definition of distance, wherever a row is stored (RK-1).
 #[derive(Clone, PartialEq, Debug)]
-pub(super) struct Target {
+pub(super) struct VectorTarget {
     values: Vec<f32>,
     length: f64,
     metric: Metric,
@@ -13,7 +13,7 @@ pub(super) struct Target {
 /// The number of independent accumulators, which break the loop's dependency chain.
 const LANES: usize = 8;
 
-impl Target {
+impl VectorTarget {
     /// Creates a target from a query vector.
     #[must_use]
     pub(super) fn new(values: Vec<f32>, metric: Metric) -> Self {
@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn distances_are_those_of_the_definitions() {
         let vector = [3.0, 0.0, 4.0];
-        let distance = |metric, other: [f32; 3]| Target::new(vector.to_vec(), metric).distance(&other);
+        let distance = |metric, other: [f32; 3]| VectorTarget::new(vector.to_vec(), metric).distance(&other);
         assert_eq!(distance(Metric::Cosine, [6.0, 0.0, 8.0]), 0.0);
         assert_eq!(distance(Metric::Cosine, [-3.0, 0.0, -4.0]), 2.0);
         assert_eq!(distance(Metric::Cosine, [0.0, 1.0, 0.0]), 1.0);
@@ -86,6 +86,6 @@ mod tests {
         assert_eq!(distance(Metric::InnerProduct, [1.0, 5.0, 2.0]), -11.0);
         let long: Vec<f32> = (0..1_001).map(|number| (number % 7) as f32).collect();
         let expected: f32 = long.iter().map(|number| number * number).sum();
-        assert_eq!(Target::new(long.clone(), Metric::InnerProduct).distance(&long), -expected);
+        assert_eq!(VectorTarget::new(long.clone(), Metric::InnerProduct).distance(&long), -expected);
     }
 }

@@ -1,13 +1,13 @@
 //! Sends a call to those who hold some segments, and gathers their replies: from the first copy, else from the second, else from the object store.
 
-use super::holder::Holder;
-use super::part::{Call, Part, Reply};
+use super::holder::SegmentHolder;
+use super::part::{SegmentCall, QueryPart, SegmentReply};
 use super::{Placement, unanswered};
 use futures::future::{BoxFuture, try_join_all};
 use parking_lot::Mutex;
 use siltstone_core::Epoch;
 use siltstone_format::manifest::SegmentRecord;
-use siltstone_runtime::cluster::{Member, Method, decode, encode};
+use siltstone_runtime::cluster::{Member, PeerMethod, decode, encode};
 use siltstone_runtime::usage::WorkContext;
 use siltstone_segment::SegmentError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use tokio::runtime::Handle;
 
 /// A segment, and the members that it is placed on.
-pub(super) struct Placed {
+pub(super) struct PlacedSegment {
     pub(super) record: Arc<SegmentRecord>,
     /// The first and the last time of its rows.
     pub(super) bounds_ns: (i64, i64),
@@ -24,7 +24,7 @@ pub(super) struct Placed {
 
 /// Who has answered so far.
 #[derive(Clone, Default)]
-pub(in crate::view) struct Answered {
+pub(in crate::view) struct GatherStats {
     pub(in crate::view) peers: BTreeSet<Epoch>,
     pub(in crate::view) retries: u32,
 }
@@ -32,19 +32,19 @@ pub(in crate::view) struct Answered {
 /// Segments of one namespace of a view that are asked where they are placed.
 pub(in crate::view) struct Gather {
     pub(super) placement: Arc<Placement>,
-    pub(super) here: Holder,
-    pub(super) segments: Vec<Placed>,
+    pub(super) here: SegmentHolder,
+    pub(super) segments: Vec<PlacedSegment>,
     pub(super) runtime: Handle,
-    pub(super) answered: Mutex<Answered>,
+    pub(super) answered: Mutex<GatherStats>,
 }
 
 impl Gather {
-    pub(in crate::view) fn answered(&self) -> Answered {
+    pub(in crate::view) fn answered(&self) -> GatherStats {
         self.answered.lock().clone()
     }
 
     /// A reply of each segment, in no order. Blocks. When the query is cancelled all calls are dropped, which cancels them at the peers.
-    pub(super) fn ask(self: &Arc<Self>, segments: Vec<&Placed>, call: Call) -> Result<Vec<Reply>, SegmentError> {
+    pub(super) fn ask(self: &Arc<Self>, segments: Vec<&PlacedSegment>, call: SegmentCall) -> Result<Vec<SegmentReply>, SegmentError> {
         self.warm(&segments);
         let (call, query) = (Arc::new(call), WorkContext::current());
         self.runtime.block_on(async {
@@ -56,8 +56,8 @@ impl Gather {
         })
     }
 
-    fn ask_copy<'a>(&'a self, segments: Vec<&'a Placed>, copy: usize, call: &'a Arc<Call>) -> BoxFuture<'a, Result<Vec<Reply>, SegmentError>> {
-        let mut parts: BTreeMap<Option<Epoch>, (Option<&Member>, Vec<&Placed>)> = BTreeMap::new();
+    fn ask_copy<'a>(&'a self, segments: Vec<&'a PlacedSegment>, copy: usize, call: &'a Arc<SegmentCall>) -> BoxFuture<'a, Result<Vec<SegmentReply>, SegmentError>> {
+        let mut parts: BTreeMap<Option<Epoch>, (Option<&Member>, Vec<&PlacedSegment>)> = BTreeMap::new();
         for segment in segments {
             let peer = segment.holders.get(copy).filter(|member| !self.placement.cluster.is_me(member));
             parts.entry(peer.map(|peer| peer.id)).or_insert((peer, Vec::new())).1.push(segment);
@@ -66,7 +66,7 @@ impl Gather {
         Box::pin(async { Ok(try_join_all(asked).await?.into_iter().flatten().collect()) })
     }
 
-    async fn ask_part(&self, peer: Option<&Member>, segments: Vec<&Placed>, copy: usize, call: &Arc<Call>) -> Result<Vec<Reply>, SegmentError> {
+    async fn ask_part(&self, peer: Option<&Member>, segments: Vec<&PlacedSegment>, copy: usize, call: &Arc<SegmentCall>) -> Result<Vec<SegmentReply>, SegmentError> {
         let records: Vec<_> = segments.iter().map(|segment| segment.record.clone()).collect();
         let Some(peer) = peer else { return self.here.answer(&records, call).await };
         let first = async {
@@ -89,19 +89,19 @@ impl Gather {
     }
 
     /// `None` where the peer fails. Why is no concern of the query: an error that lasts comes again where the part is answered here.
-    async fn call(&self, peer: &Member, segments: &[Arc<SegmentRecord>], call: &Call) -> Option<Vec<Reply>> {
+    async fn call(&self, peer: &Member, segments: &[Arc<SegmentRecord>], call: &SegmentCall) -> Option<Vec<SegmentReply>> {
         let ids = segments.iter().map(|segment| segment.id).collect();
-        let part = Part { version: self.here.manifest.version, namespace: self.here.namespace.id, segments: ids };
-        let replies = async { decode::<Vec<Reply>>(&self.placement.cluster.call(peer, Method::Part, encode(&(part, call))?).await?) };
+        let part = QueryPart { version: self.here.manifest.version, namespace: self.here.namespace.id, segments: ids };
+        let replies = async { decode::<Vec<SegmentReply>>(&self.placement.cluster.call(peer, PeerMethod::Part, encode(&(part, call))?).await?) };
         let replies = replies.await.inspect_err(|error| tracing::debug!(%error, "query part failed; retrying on another indexer"));
         replies.ok().filter(|replies| replies.len() == segments.len())
     }
 
     /// Has both holders open what they have not been told of yet, so that the second copy is there before it is needed.
-    pub(super) fn warm(self: &Arc<Self>, segments: &[&Placed]) {
+    pub(super) fn warm(self: &Arc<Self>, segments: &[&PlacedSegment]) {
         let mut parts: BTreeMap<Epoch, (&Member, Vec<_>)> = BTreeMap::new();
-        for Placed { record, holders, .. } in segments {
-            for holder in holders.iter().filter(|holder| self.placement.is_news(record.id, holder)) {
+        for PlacedSegment { record, holders, .. } in segments {
+            for holder in holders.iter().filter(|holder| self.placement.mark_warmed(record.id, holder)) {
                 parts.entry(holder.id).or_insert((holder, Vec::new())).1.push(record.clone());
             }
         }
@@ -116,8 +116,8 @@ impl Gather {
         self.runtime.spawn(async move {
             let Self { placement, here, .. } = gather.as_ref();
             match peer {
-                Some(peer) => drop(gather.call(&peer, &records, &Call::Open).await),
-                None => drop(placement.usage.run_part(&here.namespace.name, None, here.answer(&records, &Arc::new(Call::Open))).await),
+                Some(peer) => drop(gather.call(&peer, &records, &SegmentCall::Open).await),
+                None => drop(placement.usage.run_part(&here.namespace.name, None, here.answer(&records, &Arc::new(SegmentCall::Open))).await),
             }
         });
     }

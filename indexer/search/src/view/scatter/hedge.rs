@@ -7,13 +7,13 @@ use tokio::sync::Semaphore;
 const SLOW: Duration = Duration::from_millis(250);
 
 /// Where all peers are slow because they are busy, second calls would double their work: only so many are under way.
-const AT_ONCE_MAX: usize = 8;
+const CONCURRENT_HEDGES_MAX: usize = 8;
 
 pub(super) struct Hedges(Semaphore);
 
 impl Default for Hedges {
     fn default() -> Self {
-        Self(Semaphore::new(AT_ONCE_MAX))
+        Self(Semaphore::new(CONCURRENT_HEDGES_MAX))
     }
 }
 

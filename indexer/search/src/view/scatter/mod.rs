@@ -12,18 +12,18 @@ mod slices;
 mod source;
 
 pub(super) use gather::Gather;
-pub(super) use holder::Holder;
+pub(super) use holder::SegmentHolder;
 pub(super) use source::ScatteredSource;
 
-use super::{Segments, ViewError, Views};
-use gather::Placed;
+use super::{SegmentCache, ViewError, Views};
+use gather::PlacedSegment;
 use hedge::Hedges;
 use quick_cache::sync::Cache;
 use rustc_hash::FxHashMap;
 use siltstone_core::{Epoch, ErrorKind, NamespaceId, SegmentId};
 use siltstone_format::manifest::{NamespaceManifest, SegmentRecord};
-use siltstone_runtime::cluster::{Cluster, Member, Method};
-use siltstone_runtime::usage::Usage;
+use siltstone_runtime::cluster::{Cluster, Member, PeerMethod};
+use siltstone_runtime::usage::UsageTracker;
 use siltstone_segment::{FetchError, SegmentError};
 use std::cell::LazyCell;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ const REMEMBERED_MAX: usize = 16_384;
 /// What a process knows of where segments are.
 pub(super) struct Placement {
     cluster: Cluster,
-    usage: Usage,
+    usage: UsageTracker,
     hedges: Hedges,
     /// The first and last time of segments, which take a walk over all chunks of their namespace to find.
     bounds_ns: Cache<SegmentId, (i64, i64)>,
@@ -55,7 +55,7 @@ pub(super) struct Placement {
 
 /// How much memory all segments of a view take.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Size {
+enum ViewSize {
     /// What this process has of them, it searches itself.
     Small,
     /// They are searched on all members side by side, which open them at once.
@@ -65,16 +65,16 @@ enum Size {
 }
 
 /// Where the segments of one namespace of a view are searched.
-pub(super) struct Split {
+pub(super) struct SegmentSplit {
     pub(super) namespace: Arc<NamespaceManifest>,
     pub(super) here: Vec<Arc<SegmentRecord>>,
     scattered: Vec<Arc<SegmentRecord>>,
-    size: Size,
+    size: ViewSize,
 }
 
 impl Views {
     /// From now on views ask the peers of a cluster, and these are answered.
-    pub fn join(&self, cluster: &Cluster, usage: &Usage) {
+    pub fn join(&self, cluster: &Cluster, usage: &UsageTracker) {
         if cluster.id().is_none() {
             return;
         }
@@ -83,25 +83,25 @@ impl Views {
             Arc::new(Placement { cluster: cluster.clone(), usage: usage.clone(), hedges: Hedges::default(), bounds_ns, told, asked })
         });
         let (views, usage, live) = (self.clone(), usage.clone(), self.inner.live.clone());
-        cluster.serve(Method::Part, move |request| Box::pin(holder::serve(views.clone(), usage.clone(), request)));
-        cluster.serve(Method::FetchSlices, move |request| Box::pin(slices::serve(live.clone(), request)));
+        cluster.serve(PeerMethod::Part, move |request| Box::pin(holder::serve(views.clone(), usage.clone(), request)));
+        cluster.serve(PeerMethod::FetchSlices, move |request| Box::pin(slices::serve(live.clone(), request)));
     }
 
-    pub(super) fn split(&self, namespaces: &[&Arc<NamespaceManifest>]) -> Vec<Split> {
+    pub(super) fn split(&self, namespaces: &[&Arc<NamespaceManifest>]) -> Vec<SegmentSplit> {
         let config = &self.inner.config;
-        let bytes: u64 = namespaces.iter().flat_map(|namespace| namespace.segments.values()).map(|record| Segments::memory_bytes(record)).sum();
+        let bytes: u64 = namespaces.iter().flat_map(|namespace| namespace.segments.values()).map(|record| SegmentCache::memory_bytes(record)).sum();
         let size = match bytes {
-            _ if bytes <= config.small_view_bytes_max.min(config.segment_bytes_max / SMALL_SHARE) => Size::Small,
-            _ if bytes <= config.segment_bytes_max => Size::Medium,
-            _ => Size::Large,
+            _ if bytes <= config.small_view_bytes_max.min(config.segment_bytes_max / SMALL_SHARE) => ViewSize::Small,
+            _ if bytes <= config.segment_bytes_max => ViewSize::Medium,
+            _ => ViewSize::Large,
         };
         let is_here = |record: &Arc<SegmentRecord>| {
             let Some(Placement { cluster, .. }) = self.inner.placement.get().map(Arc::as_ref) else { return true };
-            size == Size::Small && (self.inner.segments.is_open(record.id) || cluster.holders(record.id.0).iter().any(|holder| cluster.is_me(holder)))
+            size == ViewSize::Small && (self.inner.segments.is_open(record.id) || cluster.holders(record.id.0).iter().any(|holder| cluster.is_me(holder)))
         };
         let split = |namespace: &&Arc<NamespaceManifest>| {
             let (here, scattered) = namespace.segments.values().cloned().partition(is_here);
-            Split { namespace: Arc::clone(namespace), here, scattered, size }
+            SegmentSplit { namespace: Arc::clone(namespace), here, scattered, size }
         };
         namespaces.iter().map(split).collect()
     }
@@ -109,22 +109,22 @@ impl Views {
 
 impl Placement {
     /// What asks the scattered segments of a namespace, if it has any.
-    pub(super) fn scatter(self: &Arc<Self>, split: &Split, here: impl FnOnce() -> Holder) -> Option<Arc<Gather>> {
+    pub(super) fn scatter(self: &Arc<Self>, split: &SegmentSplit, here: impl FnOnce() -> SegmentHolder) -> Option<Arc<Gather>> {
         if split.scattered.is_empty() {
             return None;
         }
         let (segments, runtime) = (self.place(split), tokio::runtime::Handle::current());
         let gather = Arc::new(Gather { placement: self.clone(), here: here(), segments, runtime, answered: Default::default() });
-        if split.size != Size::Large {
+        if split.size != ViewSize::Large {
             gather.warm(&Vec::from_iter(&gather.segments));
         }
-        if split.size == Size::Small && self.has_become_hot(split.namespace.id) {
+        if split.size == ViewSize::Small && self.has_become_hot(split.namespace.id) {
             gather.open_in_background(None, split.scattered.clone());
         }
         Some(gather)
     }
 
-    fn place(&self, split: &Split) -> Vec<Placed> {
+    fn place(&self, split: &SegmentSplit) -> Vec<PlacedSegment> {
         let chunks = LazyCell::new(|| -> FxHashMap<_, _> {
             split.namespace.sealed_chunks().map(|(_, chunk)| (chunk.chunk, (chunk.timestamp_min_ns, chunk.timestamp_max_ns))).collect()
         });
@@ -136,18 +136,18 @@ impl Placement {
                 self.bounds_ns.insert(record.id, bounds_ns);
                 bounds_ns
             });
-            Placed { record: record.clone(), bounds_ns, holders: self.cluster.holders(record.id.0) }
+            PlacedSegment { record: record.clone(), bounds_ns, holders: self.cluster.holders(record.id.0) }
         };
         split.scattered.iter().map(place).collect()
     }
 
     /// Whether a holder has not been told of a segment. It counts as told from now on.
-    fn is_news(&self, segment: SegmentId, holder: &Member) -> bool {
-        let is_news = self.told.get(&(segment, holder.id)).is_none();
-        if is_news {
+    fn mark_warmed(&self, segment: SegmentId, holder: &Member) -> bool {
+        let mark_warmed = self.told.get(&(segment, holder.id)).is_none();
+        if mark_warmed {
             self.told.insert((segment, holder.id), ());
         }
-        is_news
+        mark_warmed
     }
 
     /// Counts a view. Two at the same moment may count as one.

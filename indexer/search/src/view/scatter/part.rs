@@ -1,19 +1,19 @@
-//! A part of a query as it travels: one call of [`Source`] on some segments, and what each of them answers. Pure.
+//! A part of a query as it travels: one call of [`RowSource`] on some segments, and what each of them answers. Pure.
 
 use serde::{Deserialize, Serialize};
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{CommitIndex, NamespaceId, RowAddress, SegmentId};
 use siltstone_query::Expr;
 use siltstone_segment::{
-    Column, GroupCounts, GroupValues, MemoryBudget, PatternCount, PatternRows, Plan, Position, ScoredRow, ScoringTerms, SegmentError, SelectedRows,
-    Selection, Source, SourcePatterns, TextStatistics, TimeBuckets, TimeOrder,
+    GroupColumn, GroupCounts, GroupValues, MemoryBudget, PatternCount, PatternRows, SourcePlan, RowPosition, ScoredRow, ScoringTerms, SegmentError, SelectedRows,
+    ColumnSelection, RowSource, SourcePatterns, TextStatistics, TimeBuckets, TimeOrder,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Which segments a call is for. They never change, so whoever answers reads exactly the rows that the asker's view has.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Part {
+pub(super) struct QueryPart {
     /// The asker's view: a peer that is behind it may not know the segments yet.
     pub(super) version: CommitIndex,
     pub(super) namespace: NamespaceId,
@@ -22,7 +22,7 @@ pub(super) struct Part {
 
 /// What each segment is asked.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) enum Call {
+pub(super) enum SegmentCall {
     /// Nothing yet: it is to be in memory when it is.
     Open,
     Rows(Expr),
@@ -39,7 +39,7 @@ pub(super) enum Call {
         expr: Expr,
         order: TimeOrder,
         limit: usize,
-        after: Option<Position>,
+        after: Option<RowPosition>,
     },
     Patterns(Expr),
     PatternBytes(Expr),
@@ -52,74 +52,74 @@ pub(super) enum Call {
     },
     Groups {
         expr: Expr,
-        columns: Vec<Column>,
+        columns: Vec<GroupColumn>,
         cuts_ns: Vec<i64>,
         cells_max: usize,
     },
-    Select(Expr, Selection),
+    Select(Expr, ColumnSelection),
     AttributeNames,
     FieldNames,
     Explain(Expr),
 }
 
 /// What the rows of a group have, and how many they are in each part of time.
-pub(super) type Group = (Vec<Option<String>>, Vec<u64>);
+pub(super) type WireGroup = (Vec<Option<String>>, Vec<u64>);
 
-/// What one segment answers to the [`Call`] of the same name.
+/// What one segment answers to the [`SegmentCall`] of the same name.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Reply {
+pub(super) enum SegmentReply {
     Open,
     Rows(Vec<RowAddress>),
     Count(u64),
     Statistics(TextStatistics),
     TopK(Vec<ScoredRow>),
-    ByTime(Vec<Position>),
+    ByTime(Vec<RowPosition>),
     Patterns(Vec<PatternRows>),
     PatternBytes(Vec<(PatternHash, Vec<u8>)>),
     PatternCounts(Vec<PatternCount>),
     PatternsOf(Vec<Option<PatternHash>>),
     Histogram((u64, Vec<(i64, u64)>)),
-    Groups(Option<Vec<Group>>),
+    Groups(Option<Vec<WireGroup>>),
     Select(Option<SelectedRows>),
     AttributeNames(Option<BTreeSet<String>>),
     FieldNames(BTreeSet<String>),
     Explain(Vec<(u64, bool, String)>),
 }
 
-impl Call {
-    pub(super) fn answer(&self, source: &dyn Source, memory: Arc<dyn MemoryBudget>) -> Result<Reply, SegmentError> {
+impl SegmentCall {
+    pub(super) fn answer(&self, source: &dyn RowSource, memory: Arc<dyn MemoryBudget>) -> Result<SegmentReply, SegmentError> {
         Ok(match self {
-            Self::Open => Reply::Open,
-            Self::Rows(expr) => Reply::Rows(source.rows(expr)?.iter().collect()),
-            Self::Count(expr) => Reply::Count(source.count(expr)?),
-            Self::Statistics(terms) => Reply::Statistics(source.statistics(terms)?),
-            Self::TopK { expr, terms, statistics, limit } => Reply::TopK(source.top_k(expr, terms, statistics, *limit)?),
-            Self::ByTime { expr, order, limit, after } => Reply::ByTime(source.by_time(expr, *order, *limit, *after)?),
-            Self::Patterns(expr) => Reply::Patterns(source.patterns(expr)?.rows),
+            Self::Open => SegmentReply::Open,
+            Self::Rows(expr) => SegmentReply::Rows(source.rows(expr)?.iter().collect()),
+            Self::Count(expr) => SegmentReply::Count(source.count(expr)?),
+            Self::Statistics(terms) => SegmentReply::Statistics(source.statistics(terms)?),
+            Self::TopK { expr, terms, statistics, limit } => SegmentReply::TopK(source.top_k(expr, terms, statistics, *limit)?),
+            Self::ByTime { expr, order, limit, after } => SegmentReply::ByTime(source.by_time(expr, *order, *limit, *after)?),
+            Self::Patterns(expr) => SegmentReply::Patterns(source.patterns(expr)?.rows),
             Self::PatternBytes(expr) => {
                 let SourcePatterns { rows, lookup } = source.patterns(expr)?;
                 let bytes = rows.iter().map(|pattern| lookup.bytes(pattern.number).map(|bytes| (pattern.hash, bytes.to_vec())));
-                Reply::PatternBytes(bytes.collect::<Result<_, _>>()?)
+                SegmentReply::PatternBytes(bytes.collect::<Result<_, _>>()?)
             }
             Self::PatternCounts(expr) => {
                 let SourcePatterns { rows, lookup } = source.patterns(expr)?;
-                Reply::PatternCounts(rows.iter().map(|pattern| lookup.pattern(pattern.number)).collect::<Result<_, _>>()?)
+                SegmentReply::PatternCounts(rows.iter().map(|pattern| lookup.pattern(pattern.number)).collect::<Result<_, _>>()?)
             }
-            Self::PatternsOf(addresses) => Reply::PatternsOf(source.patterns_of(addresses)?),
+            Self::PatternsOf(addresses) => SegmentReply::PatternsOf(source.patterns_of(addresses)?),
             Self::Histogram { expr, step_ns, buckets_max } => {
                 let mut buckets = TimeBuckets::new(*step_ns, *buckets_max);
                 source.histogram(expr, &mut buckets)?;
-                Reply::Histogram(buckets.finish())
+                SegmentReply::Histogram(buckets.finish())
             }
             Self::Groups { expr, columns, cuts_ns, cells_max } => {
                 let mut counts = GroupCounts::new(columns.clone(), cuts_ns.clone(), *cells_max).within(memory);
                 source.count_groups(expr, &mut counts)?;
-                Reply::Groups(counts.finish().map(|groups| groups.into_iter().map(|(values, rows)| (texts_of(&values), rows)).collect()))
+                SegmentReply::Groups(counts.finish().map(|groups| groups.into_iter().map(|(values, rows)| (texts_of(&values), rows)).collect()))
             }
-            Self::Select(expr, selection) => Reply::Select(source.select(expr, selection)?),
-            Self::AttributeNames => Reply::AttributeNames(source.attribute_names()?),
-            Self::FieldNames => Reply::FieldNames(source.field_names()?),
-            Self::Explain(expr) => Reply::Explain(steps_of(source.explain(expr)?, 0)),
+            Self::Select(expr, selection) => SegmentReply::Select(source.select(expr, selection)?),
+            Self::AttributeNames => SegmentReply::AttributeNames(source.attribute_names()?),
+            Self::FieldNames => SegmentReply::FieldNames(source.field_names()?),
+            Self::Explain(expr) => SegmentReply::Explain(steps_of(source.explain(expr)?, 0)),
         })
     }
 }
@@ -133,7 +133,7 @@ pub(super) fn values_of(texts: Vec<Option<String>>) -> GroupValues {
 }
 
 /// A plan as a list of indented steps, which takes no recursion to read.
-fn steps_of(plan: Plan, depth: usize) -> Vec<(u64, bool, String)> {
+fn steps_of(plan: SourcePlan, depth: usize) -> Vec<(u64, bool, String)> {
     let step = (plan.rows, plan.is_exact, format!("{}{}", "  ".repeat(depth), plan.action));
     std::iter::once(step).chain(plan.parts.into_iter().flat_map(|part| steps_of(part, depth + 1))).collect()
 }
@@ -155,10 +155,10 @@ mod tests {
     proptest! {
         #[test]
         fn any_bytes_are_refused_or_a_message_that_is_no_longer(bytes in proptest::collection::vec(prop_oneof![0..16_u8, any::<u8>()], 0..64)) {
-            if let Ok(call) = decode::<(Part, Call)>(&bytes) {
+            if let Ok(call) = decode::<(QueryPart, SegmentCall)>(&bytes) {
                 prop_assert!(encode(&call).unwrap().len() <= bytes.len());
             }
-            if let Ok(replies) = decode::<Vec<Reply>>(&bytes) {
+            if let Ok(replies) = decode::<Vec<SegmentReply>>(&bytes) {
                 prop_assert!(encode(&replies).unwrap().len() <= bytes.len());
             }
         }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use siltstone_core::{BatchId, ErrorKind};
 use siltstone_format::batch::{BatchWriter, decode_slice};
 use siltstone_format::manifest::{CheckedRange, NamespaceManifest};
-use siltstone_runtime::cluster::{Member, Method, PeerError, decode, encode};
+use siltstone_runtime::cluster::{Member, PeerMethod, PeerError, decode, encode};
 use siltstone_runtime::read::LiveRows;
 use siltstone_runtime::usage;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ const ANSWER_BYTES_MAX: usize = 16 << 20;
 type SliceId = (BatchId, u64);
 
 /// Slices, each with its place in the bytes.
-type Fetched = (Vec<(SliceId, CheckedRange)>, Vec<u8>);
+type FetchedSlices = (Vec<(SliceId, CheckedRange)>, Vec<u8>);
 
 impl Placement {
     /// Gets what is missing here of a namespace's live rows. What its holders do not give is read from the object store afterwards.
@@ -37,9 +37,9 @@ impl Placement {
 
     /// How many of the slices a peer gave.
     async fn fetch_from(&self, peer: Option<&Member>, slices: &[SliceId], live: &Arc<LiveRows>) -> Option<usize> {
-        let (answer, live) = (self.cluster.call(peer?, Method::FetchSlices, encode(&slices).ok()?).await.ok()?, live.clone());
+        let (answer, live) = (self.cluster.call(peer?, PeerMethod::FetchSlices, encode(&slices).ok()?).await.ok()?, live.clone());
         let keep = move || {
-            let (slices, bytes): Fetched = decode(&answer).ok()?;
+            let (slices, bytes): FetchedSlices = decode(&answer).ok()?;
             for ((batch, offset), range) in &slices {
                 let slice = bytes.get(usize::try_from(range.offset).ok()?..)?.get(..range.len as usize)?;
                 live.insert(*batch, *offset, Arc::new(decode_slice(slice, range).ok()?));
@@ -59,7 +59,7 @@ pub(super) async fn serve(live: Arc<LiveRows>, request: Bytes) -> Result<Bytes, 
                 slices.push(((batch, offset), writer.add_slice(&rows)));
             }
         }
-        encode::<Fetched>(&(slices, writer.finish().bytes))
+        encode::<FetchedSlices>(&(slices, writer.finish().bytes))
     };
     usage::spawn_blocking(answer)
         .await

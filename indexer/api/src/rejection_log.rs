@@ -1,0 +1,304 @@
+//! Records the entries and requests rejected in the last day, with sender and reason. Most senders discard such responses, so the server also
+//! reports them in its status and in its log, with at most one line per reason, sender and minute.
+//!
+//! A caller that can read a namespace sees its rejections. A rejection without a namespace is visible only to its sender and to administrators of
+//! all namespaces. The records are held in bounded memory.
+
+use axum::http::{HeaderMap, header};
+use parking_lot::Mutex;
+use siltstone_core::{CallerScope, Clock, Principal};
+use siltstone_format::manifest::is_namespace_name;
+use siltstone_ingest::RejectedEntry;
+use siltstone_proto::v1::RefusedEntries;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The maximum number of distinct combinations of reason and source.
+const KEPT_MAX: usize = 200;
+
+/// The maximum number of combinations from one request. The rest are counted by reason only.
+const KEPT_OF_REQUEST: usize = 20;
+
+/// A record expires this long after its last occurrence.
+const KEPT_MS: i64 = 24 * 3_600_000;
+
+const MINUTE_MS: i64 = 60_000;
+
+/// The maximum number of log lines per minute across all senders.
+const LINES_MAX: usize = 30;
+
+/// The maximum number of characters in a sender-supplied text or a message.
+const TEXT_MAX: usize = 400;
+
+/// The recent rejections. Clones share state.
+#[derive(Clone)]
+pub(super) struct RejectionLog {
+    kept: Arc<Mutex<RejectionLogState>>,
+    clock: Arc<dyn Clock>,
+}
+
+#[derive(Default)]
+struct RejectionLogState {
+    refusals: Vec<RejectionRecord>,
+    /// The times of the recent log lines.
+    lines_ms: Vec<i64>,
+}
+
+/// A rejection and its repeats.
+struct RejectionRecord {
+    told: RefusedEntries,
+    /// When it was last logged. `unlogged` counts the entries or whole requests rejected since.
+    logged_ms: Option<i64>,
+    unlogged: u64,
+}
+
+/// The permissions of a caller that lists rejections.
+pub(super) struct RejectionViewer<'a> {
+    pub(super) reads: &'a CallerScope,
+    pub(super) administers: &'a CallerScope,
+    /// The call restricts itself to some namespaces, so it may be made on behalf of another user.
+    pub(super) is_narrowed: bool,
+}
+
+/// Returns the sender's user agent.
+pub(super) fn agent_of(headers: &HeaderMap) -> &str {
+    headers.get(header::USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}
+
+impl RejectionLog {
+    pub(super) fn new(clock: Arc<dyn Clock>) -> Self {
+        Self { kept: Arc::default(), clock }
+    }
+
+    /// Records the rejected entries of a request.
+    pub(super) fn note(&self, principal: &Principal, agent: &str, refusals: &[RejectedEntry]) {
+        let mut groups: BTreeMap<(&str, &str, &str), (u64, &RejectedEntry)> = BTreeMap::new();
+        for refusal in refusals {
+            let (reason, namespace) = (refusal.reason.code(), refusal.namespace.as_str());
+            let key = (reason, if is_namespace_name(namespace) { namespace } else { "" }, refusal.deployment.as_str());
+            let key = if groups.len() < KEPT_OF_REQUEST || groups.contains_key(&key) { key } else { (reason, "", "") };
+            groups.entry(key).or_insert((0, refusal)).0 += 1;
+        }
+        for ((reason, namespace, deployment), (entries, example)) in groups {
+            self.add(RefusedEntries {
+                reason: reason.to_owned(),
+                entries,
+                namespace: namespace.to_owned(),
+                principal: principal.0.clone(),
+                user_agent: plain(agent),
+                deployment: plain(deployment),
+                message: plain(&example.reason.to_string()),
+                ..RefusedEntries::default()
+            });
+        }
+    }
+
+    /// Records a request that was rejected as a whole.
+    pub(super) fn note_request(&self, principal: Option<&Principal>, agent: &str, reason: &str, message: &str) {
+        self.add(RefusedEntries {
+            reason: reason.to_owned(),
+            principal: principal.map(|principal| principal.0.clone()).unwrap_or_default(),
+            user_agent: plain(agent),
+            message: plain(message),
+            ..RefusedEntries::default()
+        });
+    }
+
+    fn add(&self, new: RefusedEntries) {
+        let now_ms = self.clock.now_ms();
+        if let Some((count, new)) = self.kept.lock().add(new, now_ms) {
+            let RefusedEntries { reason, namespace, principal, user_agent, deployment, message, .. } = new;
+            tracing::warn!(reason, count, principal, user_agent, deployment, namespace, message, "rejected data that the sender will not retry");
+        }
+    }
+
+    /// Returns the namespaces of the rejected entries.
+    pub(super) fn namespaces(&self) -> BTreeSet<String> {
+        self.kept.lock().refusals.iter().map(|known| known.told.namespace.clone()).filter(|name| !name.is_empty()).collect()
+    }
+
+    /// Returns the rejections that a caller may see, newest first.
+    pub(super) fn told(&self, sees: &RejectionViewer<'_>) -> Vec<RefusedEntries> {
+        let since_ms = self.clock.now_ms() - KEPT_MS;
+        let kept = self.kept.lock();
+        let all = kept.refusals.iter().map(|known| &known.told);
+        let mut told: Vec<_> = all.filter(|told| told.last_at_ms > since_ms && sees.may_see(told)).cloned().collect();
+        told.sort_by_key(|told| Reverse(told.last_at_ms));
+        told
+    }
+}
+
+impl RejectionLogState {
+    /// Counts a rejection. If a log line is due, returns the number of similar rejections not logged yet.
+    fn add(&mut self, new: RefusedEntries, now_ms: i64) -> Option<(u64, RefusedEntries)> {
+        let at = self.refusals.iter().position(|known| is_same(&known.told, &new)).unwrap_or_else(|| {
+            self.make_room(now_ms);
+            let told = RefusedEntries { entries: 0, first_at_ms: now_ms, ..new.clone() };
+            self.refusals.push(RejectionRecord { told, logged_ms: None, unlogged: 0 });
+            self.refusals.len() - 1
+        });
+        let known = &mut self.refusals[at];
+        known.told.entries += new.entries;
+        known.told.requests += 1;
+        known.told.last_at_ms = now_ms;
+        known.told.message.clone_from(&new.message);
+        known.unlogged += new.entries.max(1);
+
+        let is_recent = |ms: &i64| now_ms - *ms < MINUTE_MS;
+        let is_alike =
+            |known: &RejectionRecord| (&known.told.reason, &known.told.principal, &known.told.user_agent) == (&new.reason, &new.principal, &new.user_agent);
+        self.lines_ms.retain(is_recent);
+        let was_logged = self.refusals.iter().any(|known| is_alike(known) && known.logged_ms.as_ref().is_some_and(is_recent));
+        if was_logged || self.lines_ms.len() >= LINES_MAX {
+            return None;
+        }
+        self.lines_ms.push(now_ms);
+        self.refusals[at].logged_ms = Some(now_ms);
+        let count = self.refusals.iter_mut().filter(|known| is_alike(known)).map(|known| std::mem::take(&mut known.unlogged)).sum();
+        Some((count, new))
+    }
+
+    /// Evicts expired records and, if still full, the oldest record of the sender with the most, so that one sender cannot displace others.
+    fn make_room(&mut self, now_ms: i64) {
+        self.refusals.retain(|known| now_ms - known.told.last_at_ms < KEPT_MS);
+        if self.refusals.len() < KEPT_MAX {
+            return;
+        }
+        let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+        self.refusals.iter().for_each(|known| *counts.entry(&known.told.principal).or_default() += 1);
+        let least = self.refusals.iter().enumerate().max_by_key(|(_, known)| (counts[known.told.principal.as_str()], Reverse(known.told.last_at_ms)));
+        if let Some(least) = least.map(|(at, _)| at) {
+            self.refusals.swap_remove(least);
+        }
+    }
+}
+
+/// Whether two rejections differ only in counts, times and message.
+fn is_same(left: &RefusedEntries, right: &RefusedEntries) -> bool {
+    fn key(told: &RefusedEntries) -> [&str; 5] {
+        [&told.reason, &told.principal, &told.user_agent, &told.namespace, &told.deployment]
+    }
+    key(left) == key(right)
+}
+
+impl RejectionViewer<'_> {
+    fn may_see(&self, told: &RefusedEntries) -> bool {
+        let is_own = !self.is_narrowed && !told.principal.is_empty() && self.reads.principal().0 == told.principal;
+        is_own || self.administers.administers_all() || (!told.namespace.is_empty() && self.reads.may_read(&told.namespace))
+    }
+}
+
+/// Truncates untrusted text and replaces its control characters.
+fn plain(text: &str) -> String {
+    text.chars().take(TEXT_MAX).map(|letter| if letter.is_control() { ' ' } else { letter }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_core::{ManualClock, NamespaceSet};
+    use siltstone_ingest::RejectReason;
+
+    struct Bed {
+        refused: RejectionLog,
+        clock: Arc<ManualClock>,
+    }
+
+    impl Bed {
+        fn new() -> Self {
+            let clock = Arc::new(ManualClock::at_ns(1_700_000_000_000_000_000));
+            Self { refused: RejectionLog::new(clock.clone()), clock }
+        }
+
+        fn note(&self, principal: &str, agent: &str, namespaces: &[&str]) {
+            let refusal = |(index, namespace): (usize, &&str)| {
+                let reason = if namespace.is_empty() { RejectReason::MissingNamespace } else { RejectReason::UnknownNamespace((*namespace).to_owned()) };
+                RejectedEntry { index, reason, namespace: (*namespace).to_owned(), deployment: "web".to_owned() }
+            };
+            self.refused.note(&Principal(principal.to_owned()), agent, &namespaces.iter().enumerate().map(refusal).collect::<Vec<_>>());
+        }
+
+        /// The rejections visible to a caller with these read and administer scopes.
+        fn told(&self, principal: &str, reads: &[&str], administers: NamespaceSet, is_narrowed: bool) -> Vec<(String, u64)> {
+            let reads = NamespaceSet::Only(reads.iter().map(|name| (*name).to_owned()).collect());
+            let scope = CallerScope::from_authenticator(Principal(principal.to_owned()), reads, NamespaceSet::All, administers);
+            let told = self.refused.told(&RejectionViewer { reads: &scope, administers: &scope, is_narrowed });
+            told.into_iter().map(|told| (told.namespace, told.entries)).collect()
+        }
+    }
+
+    fn nothing() -> NamespaceSet {
+        NamespaceSet::Only(BTreeSet::new())
+    }
+
+    #[test]
+    fn whoever_reads_a_namespace_sees_its_refusals_and_what_names_none_only_its_sender() {
+        let bed = Bed::new();
+        bed.note("agent", "collector", &["", "", "shop"]);
+        bed.clock.advance_ns(1_000_000);
+        bed.note("other", "sdk", &["bank", "Not A Name", ""]);
+        let told = |principal, reads: &[&str]| bed.told(principal, reads, nothing(), false);
+        assert_eq!(told("alice", &["shop"]), [("shop".to_owned(), 1)]);
+        assert_eq!(told("alice", &[]), []);
+        assert_eq!(told("agent", &[]).len(), 2, "it was told before");
+        assert_eq!(told("agent", &["bank"]).len(), 3);
+        assert_eq!(bed.told("agent", &["shop"], nothing(), true), [("shop".to_owned(), 1)], "a narrowed call may be made for somebody else");
+        assert_eq!(bed.told("admin", &[], NamespaceSet::All, false).len(), 5);
+        assert_eq!(bed.told("admin", &[], NamespaceSet::Only(["bank".to_owned()].into()), false), []);
+        assert_eq!(bed.refused.namespaces(), ["bank".to_owned(), "shop".to_owned()].into());
+    }
+
+    #[test]
+    fn a_request_that_was_refused_as_a_whole_is_shown_to_its_sender_and_to_administrators() {
+        let bed = Bed::new();
+        bed.refused.note_request(Some(&Principal("agent".to_owned())), "collector", "request_too_large", "it has\u{1b}[31m 9 bytes");
+        bed.refused.note_request(None, "sdk", "request_unauthenticated", "no token");
+        let all = NamespaceSet::All;
+        assert_eq!((bed.told("agent", &[], nothing(), false).len(), bed.told("", &[], nothing(), false).len()), (1, 0));
+        assert_eq!(bed.told("admin", &[], all.clone(), false).len(), 2);
+        let scope = CallerScope::from_authenticator(Principal("admin".to_owned()), all.clone(), all.clone(), all);
+        let told = bed.refused.told(&RejectionViewer { reads: &scope, administers: &scope, is_narrowed: false });
+        let large = told.iter().find(|told| told.reason == "request_too_large").expect("it is told");
+        assert_eq!((large.requests, large.entries, large.message.as_str()), (1, 0, "it has [31m 9 bytes"));
+    }
+
+    #[test]
+    fn the_log_has_one_line_a_reason_sender_and_minute() {
+        let mut kept = RejectionLogState::default();
+        let new = |reason: &str, agent: &str, deployment: &str| RefusedEntries {
+            reason: reason.to_owned(),
+            user_agent: agent.to_owned(),
+            deployment: deployment.to_owned(),
+            entries: 10,
+            ..RefusedEntries::default()
+        };
+        let mut add = |new: RefusedEntries, now_ms| kept.add(new, now_ms).map(|(count, _)| count);
+        assert_eq!(add(new("missing_namespace", "sdk", "web"), 0), Some(10));
+        assert_eq!(add(new("missing_namespace", "sdk", "api"), 1), None);
+        assert_eq!(add(new("missing_namespace", "sdk", "web"), 59_999), None);
+        assert_eq!(add(new("not_allowed", "sdk", "web"), 59_999), Some(10));
+        assert_eq!(add(new("missing_namespace", "collector", "web"), 59_999), Some(10));
+        assert_eq!(add(new("missing_namespace", "sdk", "web"), 60_000), Some(30), "with what came meanwhile");
+        let lines = (0..1_000).filter(|number| add(new("not_allowed", &format!("agent {number}"), ""), 200_000).is_some()).count();
+        assert_eq!(lines, LINES_MAX);
+    }
+
+    #[test]
+    fn memory_is_bounded_and_nobody_pushes_others_out() {
+        let bed = Bed::new();
+        bed.note("agent", "collector", &["shop"]);
+        for number in 0..1_000 {
+            bed.clock.advance_ns(1_000_000);
+            bed.note("noise", &format!("agent {number}"), &[""]);
+        }
+        assert_eq!(bed.told("admin", &[], NamespaceSet::All, false).len(), KEPT_MAX);
+        assert_eq!(bed.told("alice", &["shop"], nothing(), false), [("shop".to_owned(), 1)]);
+        let many: Vec<_> = (0..1_000).map(|number| format!("n{number}")).collect();
+        bed.note("one", "collector", &many.iter().map(String::as_str).collect::<Vec<_>>());
+        let told = bed.told("one", &[], nothing(), false);
+        assert_eq!((told.len(), told.iter().map(|(_, entries)| entries).sum::<u64>()), (KEPT_OF_REQUEST + 1, 1_000), "all are counted");
+        bed.clock.advance_ns(KEPT_MS * 1_000_000);
+        assert_eq!(bed.told("admin", &[], NamespaceSet::All, false), []);
+    }
+}

@@ -1,0 +1,61 @@
+//! Converts gRPC search messages to internal requests.
+
+use super::convert::row_bytes;
+use siltstone_proto::v1::{Metric as WireMetric, Order as WireOrder, QuerySpec, SearchRequest, SearchWay, VectorQuery};
+use siltstone_search::answer::{SearchError, SearchRequest, PageParams, PartSize, RowsRequest, commit_token_of, like_of, model_id_of};
+use siltstone_search::query::{EntryVectorQuery, Order, VectorSearchMode};
+use siltstone_vector::Metric;
+
+/// Converts the fields common to all requests.
+pub(super) fn search_request_of(spec: QuerySpec) -> Result<SearchRequest, SearchError> {
+    Ok(SearchRequest {
+        min_commit: commit_token_of(&spec.min_commit)?,
+        model: model_id_of(&spec.model)?,
+        entry_vectors: spec.vector.map(entry_vector_query_of).transpose()?,
+        namespaces: spec.namespaces,
+        query: spec.query,
+        start_ns: spec.start_ns,
+        end_ns: spec.end_ns,
+        wait_pattern_vectors: spec.wait_vectors,
+        max_cost: spec.max_cost_micros.map(siltstone_cost::Micros),
+    })
+}
+
+pub(super) fn rows_request_of(ask: SearchRequest, message: &SearchRequest) -> RowsRequest {
+    let order = match message.order() {
+        WireOrder::Unspecified => Order::Natural,
+        WireOrder::Best => Order::Best,
+        WireOrder::Newest => Order::Newest,
+        WireOrder::Oldest => Order::Oldest,
+    };
+    RowsRequest { ask, limit: message.limit, order, collapse_patterns: message.collapse_patterns, with_entry_vectors: message.with_vectors }
+}
+
+/// The size limit for the rows of one message. gRPC clients accept 4 MiB by default, and the rest is left for metadata.
+const PAGE: PartSize = PartSize { bytes_max: 3 << 20, bytes_of: row_bytes };
+
+/// The size limit for one message of a stream, small so that the first rows arrive quickly.
+pub(super) const STREAM_PART: PartSize = PartSize { bytes_max: 256 << 10, bytes_of: row_bytes };
+
+/// Returns the requested page, or `None` if the request is not paginated.
+pub(super) fn page_params_of(message: &SearchRequest) -> Result<Option<PageParams>, SearchError> {
+    if message.page.is_empty() {
+        return Ok(message.paged.then_some(PageParams { after: None, size: PAGE, is_limit_per_page: message.limit_per_page }));
+    }
+    Ok(Some(PageParams { after: Some(message.page.parse()?), size: PAGE, is_limit_per_page: message.limit_per_page }))
+}
+
+fn entry_vector_query_of(query: VectorQuery) -> Result<EntryVectorQuery, SearchError> {
+    let metric = match query.metric() {
+        WireMetric::Unspecified | WireMetric::Cosine => Metric::Cosine,
+        WireMetric::L2 => Metric::L2,
+        WireMetric::Dot => Metric::InnerProduct,
+    };
+    let way = match query.way() {
+        SearchWay::Unspecified => VectorSearchMode::Planned,
+        SearchWay::Exact => VectorSearchMode::Exact,
+        SearchWay::Graph => VectorSearchMode::Graph,
+    };
+    let VectorQuery { field, values, like, within, .. } = query;
+    Ok(EntryVectorQuery { like: like_of(values, like)?, field: (!field.is_empty()).then_some(field), metric, within, way })
+}

@@ -1,0 +1,80 @@
+//! An authorized view, for query languages with their own execution (`logql`).
+//!
+//! They can read rows only through this type, so every row passes the same final namespace check (NS-2).
+
+use super::validated::authorize_row;
+use super::error::NAMESPACES_MAX;
+use super::semantic::SemanticTarget;
+use super::service::on_query_thread;
+use super::{SearchError, SearchEngine};
+use crate::query::{self, FoundRow, ResumePoint, Hit, Order, QueryError, RowFilter};
+use crate::view::{NamespaceView, View};
+use siltstone_core::CallerScope;
+use siltstone_core::pattern::PatternHash;
+use siltstone_segment::RowPosition;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A view of namespaces that the caller may read.
+pub(crate) struct AuthorizedView {
+    scope: CallerScope,
+    names: BTreeSet<String>,
+    view: View,
+}
+
+impl SearchEngine {
+    /// Returns the existing namespaces that a caller may read.
+    pub(crate) fn readable_namespaces(&self, scope: &CallerScope) -> Vec<String> {
+        let manifest = self.views.metadata().manifest();
+        let names = manifest.names.iter().map(|(name, _)| AsRef::<str>::as_ref(name));
+        names.filter(|name| scope.may_read(name)).map(str::to_owned).collect()
+    }
+
+    /// Opens the newest view of these namespaces. The list may be empty.
+    pub(crate) async fn open(&self, scope: &CallerScope, names: Vec<String>) -> Result<AuthorizedView, SearchError> {
+        if names.len() > NAMESPACES_MAX {
+            return Err(SearchError::TooManyNamespaces);
+        }
+        if !names.is_empty() {
+            scope.check_read(names.iter().map(String::as_str))?;
+        }
+        self.admit(&names, None).await?;
+        let view = self.views.open(&names, None).await?;
+        Ok(AuthorizedView { scope: scope.clone(), names: names.into_iter().collect(), view })
+    }
+
+    /// Returns the patterns of a view that are most similar to a text, sorted by hash.
+    pub(crate) async fn nearest_patterns(&self, opened: &Arc<AuthorizedView>, text: &str, count: usize) -> Result<Arc<[PatternHash]>, SearchError> {
+        let meaning = SemanticTarget { text: text.to_owned(), words: None };
+        let near = self.near(&opened.view, None, &meaning, false).await?.ok_or(SearchError::NoModel)?;
+        let opened = Arc::clone(opened);
+        on_query_thread(move || query::nearest_patterns(&opened.view.namespaces, &near, count).map(Into::into)).await
+    }
+}
+
+impl AuthorizedView {
+    /// The namespaces that exist. The scope covers them, so counts over them may be returned to the caller.
+    pub(crate) fn namespaces(&self) -> &[NamespaceView] {
+        &self.view.namespaces
+    }
+
+    /// Finds the first rows in time order, or those that follow `after`.
+    pub(crate) fn find(&self, filter: &RowFilter, order: Order, limit: usize, after: Option<RowPosition>) -> Result<Vec<Hit>, QueryError> {
+        let hits = query::find(&self.view.namespaces, filter, order, limit, after.map(|last| ResumePoint { rows: 0, last }))?;
+        query::prefetch(&self.view.namespaces, &hits);
+        Ok(hits)
+    }
+
+    /// Resets the memory reservation for a caller that reads rows in parts.
+    pub(crate) fn begin_part(&self) {
+        self.view.begin_part();
+    }
+
+    /// Reads a row found in this view and authorizes it for the caller.
+    pub(crate) fn read(&self, hit: &Hit) -> Result<FoundRow, SearchError> {
+        let mut row = hit.read(&self.view.namespaces)?;
+        let is_asked = self.names.contains(&row.entry.namespace);
+        authorize_row(&self.scope, is_asked, &mut row, false)?;
+        Ok(row)
+    }
+}

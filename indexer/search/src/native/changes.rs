@@ -1,0 +1,81 @@
+//! Change detection: chooses the periods to compare and adds hints about them.
+
+use super::request::limit_of;
+use super::{QueryResponse, SearchError, SearchEngine, SearchRequest};
+use crate::changes::{PARTS, ComparisonPeriods};
+use crate::query::{self, Changes, Rollouts, RowFilter};
+use crate::view::NamespaceView;
+use siltstone_core::CallerScope;
+use siltstone_query::TimeRange;
+use siltstone_runtime::usage::{self, WorkContext};
+
+/// A request to compare a time window with the baseline before it.
+#[derive(Clone, PartialEq, Debug)]
+pub struct ChangesParams {
+    /// The rows to compare. The time range runs from the start of the baseline to the end of the window.
+    pub ask: SearchRequest,
+    /// The start of the window. Default: one hour before its end.
+    pub new_since_ns: Option<i64>,
+    /// The maximum number of changes; 0 means 20.
+    pub limit: u32,
+    /// Return all patterns of the window by count, including unchanged ones.
+    pub all_patterns: bool,
+}
+
+/// The result of a comparison.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Comparison {
+    /// The periods that were compared.
+    pub periods: ComparisonPeriods,
+    /// Pattern changes.
+    pub changes: Changes,
+    /// Deployment rollouts.
+    pub rollouts: Rollouts,
+}
+
+impl SearchEngine {
+    /// Returns the patterns that appeared, disappeared or changed rate, and the rollouts in the same period.
+    pub async fn changes(&self, scope: &CallerScope, ask: ChangesParams) -> Result<QueryResponse<Comparison>, SearchError> {
+        self.as_query(async {
+            let ChangesParams { ask, new_since_ns, limit, all_patterns } = ask;
+            let (baseline_ns, end_ns) = (ask.start_ns, ask.end_ns);
+            let asked = self.asked(scope, ask, false)?;
+            asked.reject_near("detect changes")?;
+            asked.reject_entry_vectors("detect changes")?;
+            if ![baseline_ns, new_since_ns, end_ns].iter().flatten().is_sorted_by(|earlier, later| earlier < later) {
+                return Err(SearchError::NewSince);
+            }
+            let (limit, now_ns) = (limit_of(limit)?, asked.now_ns);
+            WorkContext::current().mark_parallel();
+            let compare = move |views: &[NamespaceView], filter: &RowFilter| {
+                let logs_ns = query::extent(views.iter(), &TimeRange::ALL).map(|(range, _)| (range.start_ns, range.end_ns - 1));
+                let mut periods = ComparisonPeriods::choose(baseline_ns, new_since_ns, end_ns, logs_ns.unwrap_or((now_ns, now_ns)), now_ns);
+                let hint = match logs_ns {
+                    Some((_, last_ns)) if last_ns < periods.start_ns => Some(format!("the newest entry is older than the time range: {}", time_text(last_ns))),
+                    Some((first_ns, _)) if !periods.has_baseline() && !all_patterns => {
+                        periods = periods.with_own_baseline();
+                        Some(format!("the logs only begin at {}, so the first fifth of the time range is used as the baseline", time_text(first_ns)))
+                    }
+                    _ => None,
+                };
+                let (changes, rollouts) =
+                    usage::join(|| query::changes(views, &filter.expr, &periods, all_patterns, limit), || query::rollouts(views, &periods));
+                let silent_ns = logs_ns.map(|(_, last_ns)| last_ns).filter(|last_ns| *last_ns < periods.cut_ns(PARTS - 1));
+                let hint = hint.or(silent_ns.map(|last_ns| format!("nothing was logged in these namespaces after {}", time_text(last_ns))));
+                Ok((Comparison { periods, changes: changes?, rollouts: rollouts? }, hint))
+            };
+            let (QueryResponse { found: (mut found, hint), mut info }, _) = self.ask(&asked, compare, |(found, _)| found.changes.rows_total == 0).await?;
+            info.hints.extend(hint);
+            info.hints.extend(found.rollouts.is_partial.then(|| "not all rollouts are shown: select fewer namespaces or a shorter time range".to_owned()));
+            for change in &mut found.changes.changes {
+                asked.authorize_rows(std::slice::from_mut(&mut change.example), false)?;
+            }
+            Ok(QueryResponse { found, info })
+        })
+        .await
+    }
+}
+
+fn time_text(time_ns: i64) -> String {
+    format!("{:.0}", jiff::Timestamp::from_nanosecond(time_ns.into()).unwrap_or_default())
+}

@@ -1,0 +1,61 @@
+//! Field names and their most frequent values.
+
+use super::request::limit_of;
+use super::{QueryResponse, SearchError, SearchEngine, SearchRequest};
+use crate::query::{self, ValueCounts};
+use siltstone_core::CallerScope;
+use siltstone_query::similar_name;
+use std::collections::BTreeSet;
+
+/// The fields that exist in every namespace.
+const TAGS: [&str; 5] = ["container", "deployment", "namespace", "pod", "severity"];
+
+/// A request to count rows by the values of a field.
+#[derive(Clone, PartialEq, Debug)]
+pub struct CountByParams {
+    /// The rows to count.
+    pub ask: SearchRequest,
+    /// A tag, an attribute or a field parsed from the body.
+    pub field: String,
+    /// The maximum number of values; 0 means 20.
+    pub limit: u32,
+    /// If set, also counts per time step of this width; 0 lets the service choose.
+    pub step_ns: Option<i64>,
+}
+
+impl SearchEngine {
+    /// Returns the most frequent values of a field. All values plus the rows without the field add up to the total count (CT-1).
+    pub async fn count_by(&self, scope: &CallerScope, ask: CountByParams) -> Result<QueryResponse<ValueCounts>, SearchError> {
+        self.as_query(async {
+            let CountByParams { ask, field, limit, step_ns } = ask;
+            let asked = self.asked(scope, ask, false)?;
+            asked.reject_near("count by a field")?;
+            asked.reject_entry_vectors("count by a field")?;
+            let (limit, step_ns) = (limit_of(limit)?, step_ns.map(u64::try_from).transpose().map_err(|_| SearchError::Step)?);
+            let count = move |views: &[_], filter: &_| {
+                let found = query::count_by(views, filter, &field, step_ns, limit)?;
+                if found.values_total > 0 || found.rows_total == 0 {
+                    return Ok((found, None));
+                }
+                let names = query::field_names(views)?;
+                let meant = similar_name(&field, names.iter().map(String::as_str).chain(TAGS)).filter(|meant| *meant != field);
+                let meant = meant.map(|name| format!(": did you mean {name}?")).unwrap_or_default();
+                Ok((found, Some(format!("no matching entry has the field {field:?}{meant}"))))
+            };
+            let (QueryResponse { found: (found, hint), mut info }, _) = self.ask(&asked, count, |(found, _)| found.rows_total == 0).await?;
+            info.hints.extend(hint);
+            Ok(QueryResponse { found, info })
+        })
+        .await
+    }
+
+    /// Returns the names of tags, attributes and fields parsed from bodies.
+    pub async fn fields(&self, scope: &CallerScope, ask: SearchRequest) -> Result<QueryResponse<BTreeSet<String>>, SearchError> {
+        self.as_query(async {
+            let (mut answer, _) = self.ask(&self.asked(scope, ask, false)?, |views, _| query::field_names(views), |_| false).await?;
+            answer.found.extend(TAGS.map(str::to_owned));
+            Ok(answer)
+        })
+        .await
+    }
+}

@@ -1,0 +1,120 @@
+//! Pagination. A token identifies the start of the next page, and the server retains the query's view for a few minutes.
+
+use super::SearchError;
+use crate::query::{FoundRow, ResumePoint};
+use parking_lot::Mutex;
+use siltstone_core::{CommitToken, RowAddress};
+use siltstone_format::manifest::Manifest;
+use siltstone_segment::RowPosition;
+use std::collections::VecDeque;
+use std::fmt;
+use std::str::FromStr;
+
+/// How long a view is retained. Its objects stay in the store for longer.
+const KEPT_NS: i64 = 10 * 60 * 1_000_000_000;
+
+/// The maximum number of retained views. They share most of their memory.
+const KEPT_MAX: usize = 64;
+
+/// The size limit for one part of a response, measured in the transport's encoding.
+#[derive(Clone, Copy, Debug)]
+pub struct PartSize {
+    /// The maximum number of bytes. A single larger row is still returned.
+    pub bytes_max: usize,
+    /// Returns the encoded size of a row.
+    pub bytes_of: fn(&FoundRow) -> usize,
+}
+
+impl PartSize {
+    /// No limit: everything is one part.
+    pub const ALL: Self = Self { bytes_max: usize::MAX, bytes_of: |_| 0 };
+}
+
+/// Selects a page.
+#[derive(Clone, Copy, Debug)]
+pub struct PageParams {
+    /// The token returned with the previous page, or `None` for the first page.
+    pub after: Option<PageToken>,
+    /// The size limit of the page.
+    pub size: PartSize,
+    /// Whether the row limit applies to each page instead of to all pages together.
+    pub is_limit_per_page: bool,
+}
+
+/// A page of rows.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Page {
+    /// The rows, in the requested order.
+    pub rows: Vec<FoundRow>,
+    /// The token for the next page, if there is one.
+    pub next: Option<PageToken>,
+}
+
+/// The start of the next page. Its text form is opaque to clients.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct PageToken {
+    pub(super) view: CommitToken,
+    pub(super) now_ns: i64,
+    pub(super) given: ResumePoint,
+}
+
+impl fmt::Display for PageToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { view, now_ns, given: ResumePoint { rows, last } } = self;
+        write!(f, "{view}.{now_ns}.{rows}.{}.{}", last.timestamp_ns, last.address)
+    }
+}
+
+impl FromStr for PageToken {
+    type Err = SearchError;
+
+    fn from_str(text: &str) -> Result<Self, SearchError> {
+        let read = || {
+            let mut parts = text.split('.');
+            let mut next = || parts.next();
+            let view = next()?.parse().ok()?;
+            let now_ns = next()?.parse().ok()?;
+            let rows = next()?.parse::<u32>().ok()? as usize;
+            let timestamp_ns = next()?.parse().ok()?;
+            let address = RowAddress::from_u64(u64::from_str_radix(next()?, 16).ok()?);
+            let token = Self { view, now_ns, given: ResumePoint { rows, last: RowPosition { timestamp_ns, address } } };
+            parts.next().is_none().then_some(token)
+        };
+        read().ok_or(SearchError::Page)
+    }
+}
+
+/// The views of paginated queries, most recently used last.
+#[derive(Default)]
+pub(super) struct RetainedViews(Mutex<VecDeque<(i64, Manifest)>>);
+
+impl RetainedViews {
+    pub(super) fn keep(&self, manifest: &Manifest, now_ns: i64) {
+        let mut kept = self.0.lock();
+        kept.retain(|(used_ns, other)| other.token() != manifest.token() && now_ns.saturating_sub(*used_ns) < KEPT_NS);
+        kept.push_back((now_ns, manifest.clone()));
+        if kept.len() > KEPT_MAX {
+            kept.pop_front();
+        }
+    }
+
+    pub(super) fn get(&self, view: CommitToken) -> Option<Manifest> {
+        self.0.lock().iter().find(|(_, manifest)| manifest.token() == view).map(|(_, manifest)| manifest.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_comes_back_as_it_was_and_nothing_else_is_one() {
+        let last = RowPosition { timestamp_ns: -5, address: RowAddress::from_u64(0xabc) };
+        let token = PageToken { view: "7e09f474ac3c-35".parse().expect("a commit"), now_ns: 7, given: ResumePoint { rows: 20, last } };
+        let text = token.to_string();
+        assert_eq!(text.parse::<PageToken>().expect("a token"), token);
+        for wrong in ["", "7e09f474ac3c-35", &text[1..text.len() - 17], &format!("{text}.1"), &text.replace("20", "-20"), "1-1.1.1.1.x"] {
+            assert!(matches!(wrong.parse::<PageToken>(), Err(SearchError::Page)), "{wrong}");
+        }
+    }
+}

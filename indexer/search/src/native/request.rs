@@ -1,0 +1,109 @@
+//! What can be asked, and how the parts of it are read that every transport has as text.
+
+use super::SearchError;
+use crate::query::{EntryVectorQuery, VectorSource, Order};
+use siltstone_core::{CommitToken, ModelId, RowAddress};
+use siltstone_cost::Micros;
+
+/// Rows or patterns of one answer when nobody says how many, and at most.
+pub(super) const LIMIT_DEFAULT: u32 = 20;
+pub(super) const LIMIT_MAX: u32 = 10_000;
+
+/// What every request says: where to look, for what, and how recent the answer must be.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct SearchRequest {
+    /// Where: at least one.
+    pub namespaces: Vec<String>,
+    /// A query, or a question in plain English where rows are searched without an order. Empty for everything.
+    pub query: String,
+    /// Entries from this time on.
+    pub start_ns: Option<i64>,
+    /// Entries before this time.
+    pub end_ns: Option<i64>,
+    /// What the answer must cover.
+    pub min_commit: Option<CommitToken>,
+    /// Where patterns rank by meaning: wait until each has its vector.
+    pub wait_pattern_vectors: bool,
+    /// The model whose vectors rank; `None` for the one that serves.
+    pub model: Option<ModelId>,
+    /// Entries by their own vectors.
+    pub entry_vectors: Option<EntryVectorQuery>,
+    /// It is refused if its estimate is above this.
+    pub max_cost: Option<Micros>,
+}
+
+/// Rows, the first ones of an order.
+#[derive(Clone, PartialEq, Debug)]
+pub struct RowsRequest {
+    /// Which.
+    pub ask: SearchRequest,
+    /// Rows at most; 0 for 20.
+    pub limit: u32,
+    /// Which come first. [`Order::Natural`] lets the query decide, which may then be a question or ask for vectors.
+    pub order: Order,
+    /// One row a pattern, where patterns rank by meaning.
+    pub collapse_patterns: bool,
+    /// Rows carry the numbers of their vectors, not the fields alone.
+    pub with_entry_vectors: bool,
+}
+
+/// The patterns of rows.
+#[derive(Clone, PartialEq, Debug)]
+pub struct PatternsParams {
+    /// Of which.
+    pub ask: SearchRequest,
+    /// Patterns at most; 0 for 20.
+    pub limit: u32,
+}
+
+/// How many rows there are in each step of time.
+#[derive(Clone, PartialEq, Debug)]
+pub struct HistogramParams {
+    /// Of which.
+    pub ask: SearchRequest,
+    /// The width of a step; 0 lets the service choose.
+    pub step_ns: i64,
+}
+
+/// Rows as they arrive.
+#[derive(Clone, PartialEq, Debug)]
+pub struct TailParams {
+    /// Which.
+    pub ask: SearchRequest,
+    /// The newest ones that are there, to begin with.
+    pub backlog: u32,
+}
+
+impl From<SearchRequest> for RowsRequest {
+    fn from(ask: SearchRequest) -> Self {
+        Self { ask, limit: 0, order: Order::Natural, collapse_patterns: false, with_entry_vectors: false }
+    }
+}
+
+/// The commit that a text names; `None` for an empty one.
+pub fn commit_token_of(text: &str) -> Result<Option<CommitToken>, SearchError> {
+    if text.is_empty() { Ok(None) } else { Ok(Some(text.parse()?)) }
+}
+
+/// The model that a text names; `None` for an empty one.
+pub fn model_id_of(text: &str) -> Result<Option<ModelId>, SearchError> {
+    if text.is_empty() { Ok(None) } else { Ok(Some(ModelId::new(text)?)) }
+}
+
+/// What entries are to be like, of which exactly one is given: numbers, or an entry's address.
+pub fn like_of(values: Vec<f32>, address: Option<u64>) -> Result<VectorSource, SearchError> {
+    match (values.is_empty(), address) {
+        (false, None) => Ok(VectorSource::Vector(values)),
+        (true, Some(address)) => Ok(VectorSource::Row(RowAddress::from_u64(address))),
+        (true, None) => Err(SearchError::Like { what: "specify a vector, or the address of an entry that has one" }),
+        (false, Some(_)) => Err(SearchError::Like { what: "specify a vector or the address of an entry, not both" }),
+    }
+}
+
+pub(super) fn limit_of(limit: u32) -> Result<usize, SearchError> {
+    match limit {
+        0 => Ok(LIMIT_DEFAULT as usize),
+        limit if limit <= LIMIT_MAX => Ok(limit as usize),
+        limit => Err(SearchError::Limit { limit }),
+    }
+}

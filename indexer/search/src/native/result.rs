@@ -1,0 +1,61 @@
+//! Query results and their metadata.
+
+use crate::query::FoundRow;
+use crate::view::SearchStats;
+use siltstone_core::{CommitToken, ModelId};
+use siltstone_runtime::costs::CostEstimate;
+use std::time::Duration;
+
+/// A query result with its metadata.
+#[derive(Clone, PartialEq, Debug)]
+pub struct QueryResponse<T> {
+    /// The result.
+    pub found: T,
+    /// The metadata.
+    pub info: ResponseInfo,
+}
+
+/// Metadata about a query result.
+#[derive(Clone, PartialEq, Debug)]
+pub struct ResponseInfo {
+    /// The view that the query ran on.
+    pub view: CommitToken,
+    /// The time since the last contact with the metadata group when the view was opened.
+    pub view_age: Duration,
+    /// The data that the view covers and the members that searched it.
+    pub searched: SearchStats,
+    /// The query duration.
+    pub elapsed: Duration,
+    /// Hints about input that is valid but may be unintended.
+    pub hints: Vec<String>,
+    /// Requested namespaces that do not exist. They are treated as empty.
+    pub unknown_namespaces: Vec<String>,
+    /// For semantic search, the number of patterns without a vector. They are ranked by words alone.
+    pub patterns_waiting: u64,
+    /// For semantic search, the model used for ranking.
+    pub model: Option<ModelId>,
+    /// Reasons why the query was slower than normal. The result is still correct.
+    pub degraded: Vec<String>,
+    /// For vector search, `gpu` if the GPU pool took part and `cpu` otherwise.
+    pub ran_on: Option<&'static str>,
+}
+
+/// How a query is interpreted and would be executed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Explanation {
+    /// The query in canonical form.
+    pub canonical: String,
+    /// The plan, one indented line per step.
+    pub plan: String,
+    /// The estimated cost.
+    pub estimate: CostEstimate,
+}
+
+/// One message of a live tail.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct TailFrame {
+    /// The new rows, oldest first.
+    pub rows: Vec<FoundRow>,
+    /// The number of rows dropped before these because the client reads too slowly.
+    pub dropped: u64,
+}

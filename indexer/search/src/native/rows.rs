@@ -1,0 +1,202 @@
+//! Result rows. All hits are found first and then read on demand: together, a page at a time, or as a stream. All three return the same rows in
+//! the same order.
+
+use super::validated::ValidatedRequest;
+use super::pages::{Page, PageParams, PageToken, PartSize};
+use super::request::{LIMIT_MAX, limit_of};
+use super::service::on_query_thread;
+use super::{QueryResponse, SearchError, ResponseInfo, SearchEngine, RowsRequest};
+use crate::query::{self, EntryVectorRows, FoundRow, ResumePoint, Hit, SemanticRows, Order, QueryError};
+use crate::view::View;
+use siltstone_core::CallerScope;
+use siltstone_segment::RowPosition;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+
+/// The number of parts read ahead of the consumer.
+const PARTS_AHEAD: usize = 2;
+
+/// A stream that ends after the last row or with an error. Dropping it cancels the work. The first part carries the result metadata.
+pub type RowStream = ReceiverStream<Result<(Vec<FoundRow>, Option<ResponseInfo>), SearchError>>;
+
+/// A validated request for rows.
+struct ValidatedRowsRequest {
+    asked: ValidatedRequest,
+    limit: usize,
+    order: Order,
+    collapse_patterns: bool,
+    with_entry_vectors: bool,
+    page: Option<PageToken>,
+}
+
+impl SearchEngine {
+    /// Returns the top rows by semantic similarity, vector distance, word score or time.
+    pub async fn search(&self, scope: &CallerScope, ask: RowsRequest) -> Result<QueryResponse<Vec<FoundRow>>, SearchError> {
+        self.as_query(async {
+            let rows = self.validate_rows_request(scope, ask, None)?;
+            let (mut reader, info) = self.find(&rows).await?;
+            let mut found = on_query_thread(move || reader.read(PartSize::ALL)).await?;
+            rows.asked.authorize_rows(&mut found, rows.with_entry_vectors)?;
+            Ok(QueryResponse { found, info })
+        })
+        .await
+    }
+
+    /// Returns one page of a search. All pages use the same view while this server retains it. After that, a search in time order still continues
+    /// after the last row.
+    pub async fn search_page(&self, scope: &CallerScope, ask: RowsRequest, page: PageParams) -> Result<QueryResponse<Page>, SearchError> {
+        self.as_query(async {
+            let mut rows = self.validate_rows_request(scope, ask, page.after)?;
+            let (given, rows_max) = (page.after.map_or(0, |page| page.given.rows), rows.limit);
+            if page.is_limit_per_page {
+                // Time orders continue after the last row; other orders rank all earlier pages again. One extra row shows whether a page follows.
+                let depth_max = if matches!(rows.order, Order::Newest | Order::Oldest) { usize::MAX } else { LIMIT_MAX as usize };
+                rows.limit = (given + rows_max + 1).min(depth_max);
+            }
+            let (mut reader, info) = self.find(&rows).await?;
+            let (mut found, reader) = on_query_thread(move || Ok((reader.read(page.size)?, reader))).await?;
+            let has_more = !reader.is_at_end() || found.len() > rows_max;
+            found.truncate(rows_max);
+            rows.asked.authorize_rows(&mut found, rows.with_entry_vectors)?;
+            let last = found
+                .last()
+                .filter(|_| has_more)
+                .map(|row| RowPosition { timestamp_ns: row.entry.timestamp_ns.unwrap_or_default(), address: row.address });
+            let next = last.map(|last| {
+                self.pages.keep(&reader.view.manifest, self.clock.now_ns());
+                PageToken { view: reader.view.token, now_ns: rows.asked.now_ns, given: ResumePoint { rows: given + found.len(), last } }
+            });
+            Ok(QueryResponse { found: Page { rows: found, next }, info })
+        })
+        .await
+    }
+
+    /// Returns the rows of a search as a stream, reading them as they are consumed.
+    ///
+    /// # Errors
+    /// [`SearchError`] if the search fails to start. Later errors are sent through the stream.
+    pub async fn search_stream(&self, scope: &CallerScope, ask: RowsRequest, size: PartSize) -> Result<RowStream, SearchError> {
+        let rows = self.validate_rows_request(scope, ask, None)?;
+        let (reader, info) = self.as_query(self.find(&rows)).await?;
+        let answers = self.clone();
+        let (parts, stream) = mpsc::channel(PARTS_AHEAD);
+        tokio::spawn(async move {
+            let (mut reader, mut info) = (reader, Some(info));
+            loop {
+                let read = tokio::select! {
+                    read = answers.as_step(&rows.asked.names, on_query_thread(move || Ok((reader.read(size)?, reader)))) => read,
+                    () = parts.closed() => return,
+                };
+                let part = read.and_then(|(mut found, reader)| {
+                    rows.asked.authorize_rows(&mut found, rows.with_entry_vectors)?;
+                    Ok((found, reader))
+                });
+                match part {
+                    Ok((found, rest)) => {
+                        let is_at_end = rest.is_at_end();
+                        if parts.send(Ok((found, info.take()))).await.is_err() || is_at_end {
+                            return;
+                        }
+                        reader = rest;
+                    }
+                    Err(error) => {
+                        // The caller may have disconnected.
+                        let _ = parts.send(Err(error)).await;
+                        return;
+                    }
+                }
+            }
+        });
+        Ok(ReceiverStream::new(stream))
+    }
+
+    fn validate_rows_request(&self, scope: &CallerScope, ask: RowsRequest, page: Option<PageToken>) -> Result<ValidatedRowsRequest, SearchError> {
+        let RowsRequest { ask, limit, order, collapse_patterns, with_entry_vectors } = ask;
+        // Relative times on every page are resolved against the time of the first page.
+        let now_ns = page.map_or_else(|| self.clock.now_ns(), |page| page.now_ns);
+        let mut asked = ValidatedRequest::new(scope, ask, order == Order::Natural, now_ns)?;
+        (asked.may_rank, asked.at_view) = (true, page.map(|page| page.view));
+        let limit = limit_of(limit)?;
+        if asked.meaning.is_some() && order != Order::Natural {
+            return Err(SearchError::NearAndOrder);
+        }
+        if asked.entry_vectors.is_some() && (order != Order::Natural || collapse_patterns) {
+            return Err(SearchError::EntryVectorsAndOrder);
+        }
+        if collapse_patterns && asked.meaning.is_none() {
+            return Err(SearchError::CollapseWithoutNear);
+        }
+        Ok(ValidatedRowsRequest { asked, limit, order, collapse_patterns, with_entry_vectors, page })
+    }
+
+    async fn find(&self, rows: &ValidatedRowsRequest) -> Result<(RowReader, ResponseInfo), SearchError> {
+        let ValidatedRowsRequest { asked, limit, order, collapse_patterns, with_entry_vectors, page } = rows;
+        let (limit, order, given) = (*limit, *order, page.map(|page| page.given));
+        let (mut hits, view, info) = if let Some(meaning) = &asked.meaning {
+            let ask = move |views: &[_], filter: &_, near: &_| query::search_near(views, filter, near, limit);
+            let (answer, view) = self.run_semantic(asked, meaning, *collapse_patterns, ask, |found| found.patterns_waiting).await?;
+            let QueryResponse { found: SemanticRows { rows, .. }, info } = answer;
+            (rows, view, info)
+        } else if let Some(vectors) = asked.entry_vectors.clone() {
+            let pool = self.gpu_pool.clone();
+            let ask = move |views: &[_], filter: &_| query::search_entry_vectors(views, filter, &vectors, limit, &pool);
+            let (answer, view) = self.ask(asked, ask, |_| false).await?;
+            let QueryResponse { found: EntryVectorRows { rows, degraded, used_gpu }, info } = answer;
+            (rows, view, ResponseInfo { degraded, ran_on: Some(if used_gpu { "gpu" } else { "cpu" }), ..info })
+        } else {
+            let ask = move |views: &[_], filter: &_| query::find(views, filter, order, limit, given);
+            let (QueryResponse { found, info }, view) = self.ask(asked, ask, Vec::is_empty).await?;
+            return Ok((RowReader::new(view, found, *with_entry_vectors), info));
+        };
+        // These orders have no cursor, so skip the rows already returned.
+        hits.drain(..given.map_or(0, |given| given.rows).min(hits.len()));
+        Ok((RowReader::new(view, hits, *with_entry_vectors), info))
+    }
+}
+
+/// Reads the rows that were found on a view.
+struct RowReader {
+    view: View,
+    hits: std::vec::IntoIter<Hit>,
+    /// A row that did not fit into the previous part.
+    held: Option<FoundRow>,
+    with_entry_vectors: bool,
+}
+
+impl RowReader {
+    fn new(view: View, hits: Vec<Hit>, with_entry_vectors: bool) -> Self {
+        query::prefetch(&view.namespaces, &hits);
+        Self { view, hits: hits.into_iter(), held: None, with_entry_vectors }
+    }
+
+    fn is_at_end(&self) -> bool {
+        self.held.is_none() && self.hits.len() == 0
+    }
+
+    /// Reads as many rows as fit into `size`, and at least one if any remain.
+    fn read(&mut self, size: PartSize) -> Result<Vec<FoundRow>, QueryError> {
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        self.view.begin_part();
+        while let Some(row) = self.next()? {
+            bytes += (size.bytes_of)(&row);
+            if bytes > size.bytes_max && !rows.is_empty() {
+                self.held = Some(row);
+                break;
+            }
+            rows.push(row);
+        }
+        Ok(rows)
+    }
+
+    fn next(&mut self) -> Result<Option<FoundRow>, QueryError> {
+        if let Some(row) = self.held.take() {
+            return Ok(Some(row));
+        }
+        let Some(hit) = self.hits.next() else { return Ok(None) };
+        let mut row = hit.read(&self.view.namespaces)?;
+        if self.with_entry_vectors {
+            query::load_entry_vectors(&self.view.namespaces, std::slice::from_mut(&mut row))?;
+        }
+        Ok(Some(row))
+    }
+}

@@ -1,0 +1,221 @@
+//! The search service, with one method per request type. Row searches are in `rows`.
+
+use super::validated::ValidatedRequest;
+use super::pages::RetainedViews;
+use super::resolve::ResolvedQuery;
+use super::request::{LIMIT_DEFAULT, limit_of};
+use super::{QueryResponse, SearchError, SearchRequest, Explanation, HistogramParams, PatternsParams};
+use crate::gpu::GpuPool;
+use crate::query::{self, Counts, Histogram, Patterns, QueryError, RowFilter};
+use crate::view::{NamespaceView, View, Views};
+use siltstone_core::{CallerScope, Clock, CommitToken};
+use siltstone_cost::PodGroup;
+use siltstone_runtime::costs::CostEstimate;
+use siltstone_runtime::models::ModelCache;
+use siltstone_runtime::usage::{self, UsageTracker, WorkContext};
+use std::sync::Arc;
+
+/// Executes search requests. Cheap to clone.
+#[derive(Clone)]
+pub struct SearchEngine {
+    pub(super) views: Views,
+    pub(super) models: Arc<ModelCache>,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) pages: Arc<RetainedViews>,
+    usage: UsageTracker,
+    pub(super) gpu_pool: GpuPool,
+    /// The pod prices used for cost estimates.
+    process: Arc<PodGroup>,
+}
+
+impl SearchEngine {
+    /// Creates a service that queries `views` and embeds with `models`.
+    #[must_use]
+    pub fn new(views: Views, models: Arc<ModelCache>, clock: Arc<dyn Clock>) -> Self {
+        Self { views, models, clock, pages: Arc::default(), usage: UsageTracker::default(), gpu_pool: GpuPool::default(), process: Arc::default() }
+    }
+
+    /// Applies the query limits and usage accounting of a process.
+    #[must_use]
+    pub fn with_usage(self, usage: UsageTracker) -> Self {
+        Self { usage, ..self }
+    }
+
+    pub fn priced_as(self, process: &PodGroup) -> Self {
+        Self { process: Arc::new(process.clone()), ..self }
+    }
+
+    fn estimate(&self, asked: &ValidatedRequest) -> CostEstimate {
+        let (manifest, wording) = (self.views.metadata().manifest(), &asked.wording);
+        CostEstimate::new(&manifest, &self.process, &asked.names, &wording.query.expr, wording.range, asked.entry_vectors.is_some())
+    }
+
+    pub(super) fn check_cost(&self, asked: &ValidatedRequest) -> Result<(), SearchError> {
+        match asked.max_cost.map(|max| (self.estimate(asked).cost, max)) {
+            Some((estimate, max)) if estimate > max => Err(SearchError::MaxCost { estimate, max }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Sets the pool for expensive vector searches.
+    #[must_use]
+    pub fn with_gpu_pool(self, gpu_pool: GpuPool) -> Self {
+        Self { gpu_pool, ..self }
+    }
+
+    pub const fn usage(&self) -> &UsageTracker {
+        &self.usage
+    }
+
+    /// Counts matching rows. The count equals the number of rows that an unlimited search returns (CT-1).
+    pub async fn count(&self, scope: &CallerScope, ask: SearchRequest) -> Result<QueryResponse<Counts>, SearchError> {
+        self.as_query(async {
+            let asked = self.asked(scope, ask, false)?;
+            asked.reject_near("count")?;
+            let entry_vectors = asked.entry_vectors.clone();
+            let count = move |views: &[_], filter: &_| match &entry_vectors {
+                Some(ask) => query::count_entry_vectors(views, filter, ask),
+                None => query::count(views, filter),
+            };
+            Ok(self.ask(&asked, count, |counts: &Counts| counts.total() == 0).await?.0)
+        })
+        .await
+    }
+
+    /// Counts matching rows per time step.
+    pub async fn histogram(&self, scope: &CallerScope, ask: HistogramParams) -> Result<QueryResponse<Histogram>, SearchError> {
+        self.as_query(async {
+            let HistogramParams { ask, step_ns } = ask;
+            let asked = self.asked(scope, ask, false)?;
+            asked.reject_near("build a histogram")?;
+            asked.reject_entry_vectors("build a histogram")?;
+            let step_ns = u64::try_from(step_ns).map_err(|_| SearchError::Step)?;
+            let ask = move |views: &[_], filter: &_| query::histogram(views, filter, step_ns);
+            let mut answer = self.ask(&asked, ask, |found: &Histogram| found.total == 0).await?.0;
+            if step_ns != 0 && answer.found.step_ns > step_ns {
+                answer.info.hints.push("the requested step would produce too many buckets, so a longer step was used".to_owned());
+            }
+            Ok(answer)
+        })
+        .await
+    }
+
+    /// Returns the patterns of matching rows: the most frequent, or the most similar to the query for a semantic search.
+    pub async fn patterns(&self, scope: &CallerScope, ask: PatternsParams) -> Result<QueryResponse<Patterns>, SearchError> {
+        self.as_query(async {
+            let PatternsParams { ask, limit } = ask;
+            let asked = self.asked(scope, ask, false)?;
+            asked.reject_entry_vectors("list patterns")?;
+            let limit = limit_of(limit)?;
+            let (mut answer, _) = match &asked.meaning {
+                Some(meaning) => {
+                    let ask = move |views: &[_], filter: &_, near: &_| query::patterns(views, filter, Some(near), limit);
+                    self.run_semantic(&asked, meaning, false, ask, |found: &Patterns| found.patterns_waiting).await?
+                }
+                None => {
+                    let ask = move |views: &[_], filter: &_| query::patterns(views, filter, None, limit);
+                    self.ask(&asked, ask, |found: &Patterns| found.rows_total == 0).await?
+                }
+            };
+            for pattern in &mut answer.found.patterns {
+                asked.authorize_rows(std::slice::from_mut(&mut pattern.example), false)?;
+            }
+            Ok(answer)
+        })
+        .await
+    }
+
+    /// Explains how a query is interpreted and would be executed.
+    pub async fn explain(&self, scope: &CallerScope, ask: SearchRequest) -> Result<QueryResponse<Explanation>, SearchError> {
+        self.as_query(async {
+            let asked = self.asked(scope, SearchRequest { max_cost: None, ..ask }, true)?;
+            let view = self.view(&asked).await?;
+            let (wording, entry_vectors) = (asked.wording.clone(), asked.entry_vectors.clone());
+            let pool = self.gpu_pool.clone();
+            let explained = on_query_thread(move || {
+                let reading = wording.read(&view.namespaces)?;
+                let mut plan = query::explain(&view.namespaces, &reading.filter)?;
+                if let Some(ask) = entry_vectors {
+                    plan =
+                        format!("{}\n{plan}", query::explain_entry_vectors(&view.namespaces, &reading.filter, &ask, LIMIT_DEFAULT as usize, &pool)?);
+                }
+                Ok((reading, plan, view))
+            });
+            let (ResolvedQuery { filter, hints }, mut plan, view) = explained.await?;
+            let mut canonical = filter.expr.to_string();
+            if let Some(meaning) = &asked.meaning {
+                canonical = format!("near:{:?} {canonical}", meaning.text);
+                plan = format!("{}\n{plan}", meaning.describe(&filter.expr, &view.manifest, asked.model.as_ref()));
+            }
+            Ok(QueryResponse { found: Explanation { canonical, plan, estimate: self.estimate(&asked) }, info: asked.info(&view, hints) })
+        })
+        .await
+    }
+
+    pub(super) fn asked(&self, scope: &CallerScope, ask: SearchRequest, may_be_question: bool) -> Result<ValidatedRequest, SearchError> {
+        ValidatedRequest::new(scope, ask, may_be_question, self.clock.now_ns())
+    }
+
+    /// Runs work as one query, subject to the query limits. Dropping the future cancels it.
+    pub(super) async fn as_query<T>(&self, work: impl Future<Output = Result<T, SearchError>>) -> Result<T, SearchError> {
+        let context = self.usage.query();
+        let answer = context.run(work).await?;
+        context.end_turn();
+        answer
+    }
+
+    /// Like `as_query`, for one step of a stream. The time between steps does not count toward the query's limits.
+    pub(super) async fn as_step<T>(&self, names: &[String], work: impl Future<Output = Result<T, SearchError>>) -> Result<T, SearchError> {
+        let context = self.usage.query();
+        context.share_by_rows(&self.views.metadata().manifest(), names);
+        context.run(work).await?
+    }
+
+    /// Waits for `min_commit` before queueing for a turn, so that a waiting query does not occupy a slot.
+    pub(super) async fn admit(&self, names: &[String], min_commit: Option<CommitToken>) -> Result<(), SearchError> {
+        let context = WorkContext::current();
+        context.share_by_rows(&self.views.manifest(min_commit).await?, names);
+        Ok(context.wait_for_turn().await?)
+    }
+
+    /// Opens the view of the previous page if it is still retained, and the newest view otherwise.
+    pub(super) async fn view(&self, asked: &ValidatedRequest) -> Result<View, SearchError> {
+        self.admit(&asked.names, asked.at_view.or(asked.min_commit)).await?;
+        self.check_cost(asked)?;
+        if let Some(manifest) = asked.at_view.and_then(|view| self.pages.get(view)) {
+            return Ok(self.views.open_at(&manifest, &asked.names).await?);
+        }
+        Ok(self.views.open(&asked.names, asked.at_view.or(asked.min_commit)).await?)
+    }
+
+    /// Resolves a query on a view, runs it, and returns the result with the view. If `is_nothing` holds for the result, adds a hint on what to try.
+    pub(super) async fn ask<T, F, N>(&self, asked: &ValidatedRequest, ask: F, is_nothing: N) -> Result<(QueryResponse<T>, View), SearchError>
+    where
+        T: Send + 'static,
+        F: FnOnce(&[NamespaceView], &RowFilter) -> Result<T, QueryError> + Send + 'static,
+        N: FnOnce(&T) -> bool + Send + 'static,
+    {
+        let view = self.view(asked).await?;
+        let (wording, may_rank) = (asked.wording.clone(), asked.may_rank && view.manifest.serving_model().is_some());
+        let answer = on_query_thread(move || {
+            let ResolvedQuery { filter, mut hints } = wording.read(&view.namespaces)?;
+            let found = ask(&view.namespaces, &filter)?;
+            if hints.is_empty() && is_nothing(&found) {
+                hints.extend(wording.hint_for_empty_result(&view.namespaces, &filter, may_rank)?);
+            }
+            Ok((found, view, hints))
+        });
+        let (found, view, hints) = answer.await?;
+        let info = asked.info(&view, hints);
+        Ok((QueryResponse { found, info }, view))
+    }
+}
+
+/// Runs work on a thread where fetchers may block.
+pub(super) async fn on_query_thread<T, F>(work: F) -> Result<T, SearchError>
+where
+    T: Send + 'static,
+    F: FnOnce() -> Result<T, QueryError> + Send + 'static,
+{
+    Ok(usage::spawn_blocking(work).await.map_err(|_| SearchError::Thread { what: "run the query" })??)
+}

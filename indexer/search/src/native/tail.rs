@@ -1,0 +1,124 @@
+//! Live tail. A slow client loses rows and is sent the number dropped, so a tail never blocks the server.
+
+use super::validated::ValidatedRequest;
+use super::request::LIMIT_MAX;
+use super::service::on_query_thread;
+use super::{SearchError, SearchEngine, TailParams, TailFrame};
+use crate::query::{self, FoundRow, Order, RowFilter};
+use crate::view::{TailCursor, NamespaceView, View};
+use rustc_hash::FxHashMap;
+use siltstone_core::CallerScope;
+use siltstone_segment::{ScanSource, RowSource};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+
+/// The number of frames buffered for a slow client. Further rows are dropped and counted.
+const FRAMES_MAX: usize = 64;
+
+/// The minimum interval between checks for new rows. About ten per second feels immediate.
+const LOOK_PAUSE: Duration = Duration::from_millis(100);
+
+/// A stream that ends with an error or when the metadata client shuts down. Dropping it cancels the work.
+pub type TailStream = ReceiverStream<Result<TailFrame, SearchError>>;
+
+type Frames = mpsc::Sender<Result<TailFrame, SearchError>>;
+
+impl SearchEngine {
+    /// Streams matching rows as they arrive, until the stream is dropped.
+    ///
+    /// # Errors
+    /// [`SearchError`] if the request is invalid. Later errors are sent through the stream.
+    pub fn tail(&self, scope: &CallerScope, ask: TailParams) -> Result<TailStream, SearchError> {
+        let TailParams { ask, backlog } = ask;
+        let asked = self.asked(scope, ask, false)?;
+        asked.reject_near("tail logs")?;
+        asked.reject_entry_vectors("tail logs")?;
+        self.check_cost(&asked)?;
+        let (frames, stream) = mpsc::channel(FRAMES_MAX);
+        let answers = self.clone();
+        tokio::spawn(async move {
+            let ended = tokio::select! {
+                ended = run(&answers, &asked, backlog.min(LIMIT_MAX) as usize, &frames) => ended,
+                () = frames.closed() => Ok(()),
+            };
+            if let Err(error) = ended {
+                // The caller may have disconnected.
+                let _ = frames.send(Err(error)).await;
+            }
+        });
+        Ok(ReceiverStream::new(stream))
+    }
+}
+
+async fn run(answers: &SearchEngine, asked: &ValidatedRequest, backlog: usize, frames: &Frames) -> Result<(), SearchError> {
+    let views = &answers.views;
+    let mut manifests = views.metadata().watch();
+    let mut cursors: FxHashMap<String, TailCursor> = FxHashMap::default();
+    // Taken before queueing, so that rows that arrive in the meantime are included.
+    let first = views.manifest(asked.min_commit).await?;
+    let begun = answers.as_query(async {
+        answers.admit(&asked.names, None).await?;
+        let view = views.open_at(&first, &asked.names).await?;
+        for namespace in &view.namespaces {
+            cursors.insert(namespace.name().to_owned(), TailCursor::at_end_of(namespace));
+        }
+        let wording = asked.wording.clone();
+        let read = on_query_thread(move || {
+            let filter = wording.read_ahead(&view.namespaces)?;
+            let rows = if backlog > 0 { query::search(&view.namespaces, &filter, Order::Newest, backlog)? } else { Vec::new() };
+            Ok((filter, rows))
+        });
+        read.await
+    });
+    let (filter, mut rows) = begun.await?;
+    if backlog > 0 {
+        rows.reverse();
+        asked.authorize_rows(&mut rows, false)?;
+        if frames.send(Ok(TailFrame { rows, dropped: 0 })).await.is_err() {
+            return Ok(());
+        }
+    }
+    let mut dropped = 0;
+    loop {
+        if manifests.changed().await.is_err() {
+            return Ok(());
+        }
+        tokio::time::sleep(LOOK_PAUSE).await;
+        let manifest = manifests.borrow_and_update().clone();
+        let View { namespaces, .. } = answers.as_step(&asked.names, async { Ok(views.open_at(&manifest, &asked.names).await?) }).await?;
+        for namespace in namespaces {
+            let cursor = cursors.remove(namespace.name()).unwrap_or_default();
+            let name = namespace.name().to_owned();
+            let (mut rows, cursor) = answers.as_step(std::slice::from_ref(&name), new_matches(namespace, cursor, &filter)).await?;
+            cursors.insert(name, cursor);
+            if rows.is_empty() {
+                continue;
+            }
+            asked.authorize_rows(&mut rows, false)?;
+            let count = rows.len() as u64;
+            match frames.try_send(Ok(TailFrame { rows, dropped })) {
+                Ok(()) => dropped = 0,
+                Err(mpsc::error::TrySendError::Full(_)) => dropped += count,
+                Err(mpsc::error::TrySendError::Closed(_)) => return Ok(()),
+            }
+        }
+    }
+}
+
+async fn new_matches(view: NamespaceView, mut cursor: TailCursor, filter: &RowFilter) -> Result<(Vec<FoundRow>, TailCursor), SearchError> {
+    let expr = filter.for_namespace(view.name());
+    let view = Arc::new(view);
+    on_query_thread(move || {
+        let slices = cursor.advance(&view)?;
+        if slices.is_empty() {
+            return Ok((Vec::new(), cursor));
+        }
+        let source = ScanSource::new(view.id(), slices);
+        let rows = query::rows_of(&view, &source, &expr)?;
+        debug_assert!(rows.len() as u64 <= source.row_count(), "CT-1");
+        Ok((rows, cursor))
+    })
+    .await
+}

@@ -1,0 +1,187 @@
+//! A request that was checked and understood: whether its text is a query or a question, and what ranks.
+
+use super::error::NAMESPACES_MAX;
+use super::semantic::SemanticTarget;
+use super::resolve::{ParsedQuery, hints_of_unknown};
+use super::{SearchError, ResponseInfo, SearchRequest};
+use crate::query::{EntryVectorQuery, FoundRow};
+use crate::view::View;
+use siltstone_core::{CallerScope, CommitToken, ModelId};
+use siltstone_cost::Micros;
+use siltstone_query::{Expr, Hint, ParseOptions, Query, Span, TimeRange, parse, question_words};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Instant;
+
+/// What may be asked, of namespaces that the caller may read.
+pub(super) struct ValidatedRequest {
+    scope: CallerScope,
+    pub(super) names: Vec<String>,
+    pub(super) wording: ParsedQuery,
+    pub(super) min_commit: Option<CommitToken>,
+    pub(super) meaning: Option<SemanticTarget>,
+    pub(super) wait_pattern_vectors: bool,
+    pub(super) entry_vectors: Option<EntryVectorQuery>,
+    pub(super) model: Option<ModelId>,
+    pub(super) max_cost: Option<Micros>,
+    /// Whether an answer by meaning can be had instead.
+    pub(super) may_rank: bool,
+    /// What relative times count from.
+    pub(super) now_ns: i64,
+    /// The view that the answer goes on from.
+    pub(super) at_view: Option<CommitToken>,
+    started: Instant,
+}
+
+impl ValidatedRequest {
+    /// Checks a request. A text that reads like a question is one only where there is an order to give.
+    pub(super) fn new(scope: &CallerScope, ask: SearchRequest, may_be_question: bool, now_ns: i64) -> Result<Self, SearchError> {
+        let started = Instant::now();
+        let SearchRequest { namespaces, query: text, start_ns, end_ns, min_commit, wait_pattern_vectors, model, entry_vectors, max_cost } = ask;
+        if namespaces.len() > NAMESPACES_MAX {
+            return Err(SearchError::TooManyNamespaces);
+        }
+        scope.check_read(namespaces.iter().map(String::as_str))?;
+        let text = if text.trim().is_empty() { "*" } else { &text };
+        let (query, meaning) = match question_words(text).filter(|_| may_be_question && entry_vectors.is_none()) {
+            Some(words) => (query_of_question(text), Some(SemanticTarget::of_question(text, words))),
+            None => {
+                let query = parse(text, &ParseOptions { now_ns })?;
+                let meaning = query.near.clone().map(|text| SemanticTarget { text, words: None });
+                (query, meaning)
+            }
+        };
+        if entry_vectors.is_some() && meaning.is_some() {
+            return Err(SearchError::NearAndEntryVectors);
+        }
+        let range = TimeRange { start_ns: start_ns.unwrap_or(i64::MIN), end_ns: end_ns.unwrap_or(i64::MAX) };
+        if start_ns.is_some() && end_ns.is_some() && range.start_ns >= range.end_ns {
+            return Err(SearchError::Time);
+        }
+        let wording = ParsedQuery { query: Arc::new(query), range };
+        Ok(Self {
+            scope: scope.clone(),
+            names: namespaces,
+            wording,
+            min_commit,
+            meaning,
+            wait_pattern_vectors,
+            entry_vectors,
+            model,
+            max_cost,
+            may_rank: false,
+            now_ns,
+            at_view: None,
+            started,
+        })
+    }
+
+    /// What is said beside an answer of a view.
+    pub(super) fn info(&self, view: &View, mut hints: Vec<String>) -> ResponseInfo {
+        hints.extend(hints_of_unknown(&self.scope, &view.manifest, &view.unknown));
+        ResponseInfo {
+            view: view.token,
+            view_age: view.age,
+            searched: view.searched(),
+            elapsed: self.started.elapsed(),
+            hints,
+            unknown_namespaces: view.unknown.clone(),
+            patterns_waiting: 0,
+            model: None,
+            ran_on: None,
+            degraded: Vec::new(),
+        }
+    }
+
+    /// What ranks by meaning has no place in an answer without an order.
+    pub(super) const fn reject_near(&self, what: &'static str) -> Result<(), SearchError> {
+        if self.meaning.is_some() { Err(SearchError::NearWithoutOrder { what }) } else { Ok(()) }
+    }
+
+    /// Vectors of entries have no place in this kind of answer.
+    pub(super) const fn reject_entry_vectors(&self, what: &'static str) -> Result<(), SearchError> {
+        if self.entry_vectors.is_some() { Err(SearchError::EntryVectorsHere { what }) } else { Ok(()) }
+    }
+
+    /// The last step before rows leave: each one's namespace is in the caller's scope and in the query (NS-2). Of vectors the fields alone are left,
+    /// unless their numbers are asked for: whether a row had them at hand is nobody's business.
+    pub(super) fn authorize_rows(&self, rows: &mut [FoundRow], with_entry_vectors: bool) -> Result<(), SearchError> {
+        let asked: BTreeSet<&str> = self.names.iter().map(String::as_str).collect();
+        rows.iter_mut().try_for_each(|row| {
+            let is_asked = asked.contains(row.entry.namespace.as_str());
+            authorize_row(&self.scope, is_asked, row, with_entry_vectors)
+        })
+    }
+}
+
+/// As [`ValidatedRequest::authorize_rows`], for one row whose namespace was asked for or not.
+pub(super) fn authorize_row(scope: &CallerScope, is_asked: bool, row: &mut FoundRow, with_entry_vectors: bool) -> Result<(), SearchError> {
+    if !is_asked || !scope.may_read(&row.entry.namespace) {
+        tracing::error!(invariant = "NS-2", address = %row.address, "blocked a result row from a namespace that was not requested");
+        return Err(SearchError::OtherNamespace);
+    }
+    if !with_entry_vectors {
+        row.entry.vectors.iter_mut().for_each(|vector| vector.values = Vec::new());
+    }
+    Ok(())
+}
+
+/// A question lets everything through.
+fn query_of_question(text: &str) -> Query {
+    let hint = "interpreted as a question: ranked by semantic similarity and matching words; join the words with AND to require all of them".to_owned();
+    let span = Span { start: 0, end: text.len() };
+    Query { expr: Expr::All, near: Some(text.to_owned()), text: text.to_owned(), names: Vec::new(), hints: vec![Hint { span, text: hint }] }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_core::{Entry, EntryFlags, EntryVector, ErrorKind, NamespaceSet, Principal, RowAddress};
+
+    fn reader(names: &[&str]) -> CallerScope {
+        let set = || NamespaceSet::Only(names.iter().map(|name| (*name).to_owned()).collect());
+        CallerScope::from_authenticator(Principal("test".to_owned()), set(), set(), set())
+    }
+
+    fn asked(scope: &CallerScope, query: &str) -> Result<ValidatedRequest, SearchError> {
+        ValidatedRequest::new(scope, SearchRequest { namespaces: vec!["shop".to_owned()], query: query.to_owned(), ..SearchRequest::default() }, true, 0)
+    }
+
+    fn row(namespace: &str) -> FoundRow {
+        let vectors = vec![EntryVector { field: "text".to_owned(), values: vec![1.0] }];
+        let entry = Entry { namespace: namespace.to_owned(), vectors, ..Entry::default() };
+        FoundRow { address: RowAddress::from_u64(0), entry, flags: EntryFlags::default(), score: 0.0, ranks: None, distance: None }
+    }
+
+    #[test]
+    fn a_row_that_was_not_asked_for_or_may_not_be_read_is_held_back() {
+        let both = asked(&reader(&["shop", "bank"]), "*").expect("a query");
+        both.authorize_rows(&mut [row("shop")], false).expect("it was asked for");
+        let error = both.authorize_rows(&mut [row("shop"), row("bank")], false).expect_err("NS-2: readable, and not asked for");
+        assert!(error.kind() == ErrorKind::Internal && error.to_string().starts_with("NS-2"), "{error}");
+        let mut narrowed = asked(&reader(&["shop"]), "*").expect("a query");
+        narrowed.names.push("bank".to_owned());
+        assert!(narrowed.authorize_rows(&mut [row("bank")], false).is_err(), "NS-2: asked for, and not readable");
+    }
+
+    #[test]
+    fn numbers_of_vectors_leave_only_where_they_are_asked_for() {
+        let asked = asked(&reader(&["shop"]), "*").expect("a query");
+        for (is_wanted, numbers) in [(false, 0), (true, 1)] {
+            let mut rows = [row("shop")];
+            asked.authorize_rows(&mut rows, is_wanted).expect("the shop's");
+            assert_eq!((rows[0].entry.vectors[0].field.as_str(), rows[0].entry.vectors[0].values.len()), ("text", numbers));
+        }
+    }
+
+    #[test]
+    fn a_question_ranks_and_a_wrong_query_points_at_the_place() {
+        let scope = reader(&["shop"]);
+        let question = asked(&scope, "why does checkout fail?").expect("a question");
+        assert!(question.meaning.is_some() && question.wording.query.expr == Expr::All);
+        assert!(asked(&scope, "checkout fails").expect("a query").meaning.is_none());
+        let error = asked(&scope, "(checkout").err().expect("it is never closed");
+        assert_eq!((error.kind(), error.code(), error.fields()), (ErrorKind::InvalidInput, "query", &["query"][..]));
+        assert!(error.to_string().contains('^'), "{error}");
+    }
+}

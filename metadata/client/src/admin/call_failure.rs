@@ -1,0 +1,85 @@
+//! Selects the most informative error when a call fails on several members.
+
+use crate::admin::error::AdminError;
+use siltstone_proto::metadata::v1 as pb;
+use tonic::{Code, Status};
+
+/// The source of an error, ordered from least to most informative.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum FailureSource {
+    /// The member was unreachable.
+    Nobody,
+    /// A member that is not the leader.
+    Follower,
+    /// The leader.
+    Leader,
+    /// A member that permanently rejects requests, for example because its group was superseded.
+    Refusing,
+}
+
+/// A failed call and the source of its error.
+#[derive(Debug)]
+pub(crate) struct CallFailure {
+    by: FailureSource,
+    pub(crate) error: AdminError,
+}
+
+impl CallFailure {
+    /// `member` is the status fetched just before the call.
+    pub(crate) fn by_member(member: &pb::StatusResponse, status: Status) -> Self {
+        let by = match member.role.as_str() {
+            _ if !member.refusal.is_empty() => FailureSource::Refusing,
+            "leader" => FailureSource::Leader,
+            _ => FailureSource::Follower,
+        };
+        Self { by, error: status.into() }
+    }
+
+    pub(crate) const fn by_nobody(error: AdminError) -> Self {
+        Self { by: FailureSource::Nobody, error }
+    }
+
+    /// Returns whether the failure may be transient, for example during an election.
+    pub(crate) fn may_change(&self) -> bool {
+        let is_unavailable = matches!(&self.error, AdminError::Refused(status) if status.code() == Code::Unavailable);
+        is_unavailable && self.by != FailureSource::Refusing
+    }
+
+    /// Picks the error to report. On a tie the later one wins, unless both members were unreachable.
+    pub(crate) fn or(self, later: Self) -> Self {
+        if later.by > self.by || (later.by == self.by && later.by != FailureSource::Nobody) { later } else { self }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn member(role: &str, refusal: &str, message: &str) -> CallFailure {
+        let member = pb::StatusResponse { role: role.to_owned(), refusal: refusal.to_owned(), ..pb::StatusResponse::default() };
+        CallFailure::by_member(&member, Status::unavailable(message))
+    }
+
+    fn away(reason: &str) -> CallFailure {
+        CallFailure::by_nobody(AdminError::Form { call: "ask", reason: reason.to_owned() })
+    }
+
+    #[test]
+    fn whoever_is_asked_last_the_leaders_own_words_are_told() {
+        let told = |said: [CallFailure; 3]| said.into_iter().reduce(CallFailure::or).map(|said| said.error.to_string());
+        let leader = || member("leader", "", "no quorum answers");
+        let follower = || member("follower", "", "member 2 leads the group");
+        assert_eq!(told([leader(), follower(), away("a")]).as_deref(), Some("no quorum answers"));
+        assert_eq!(told([away("a"), follower(), leader()]).as_deref(), Some("no quorum answers"));
+        assert_eq!(told([away("a"), follower(), away("b")]).as_deref(), Some("member 2 leads the group"));
+        assert_eq!(told([away("a"), away("b"), away("c")]).as_deref(), Some("ask: a"));
+        let superseded = || member("follower", "superseded", "this group has been superseded");
+        assert_eq!(told([superseded(), leader(), follower()]).as_deref(), Some("this group has been superseded"));
+    }
+
+    #[test]
+    fn a_group_that_was_superseded_is_not_waited_for() {
+        assert!(member("follower", "", "the group has no leader").may_change());
+        assert!(!member("leader", "superseded", "this group has been superseded").may_change());
+    }
+}

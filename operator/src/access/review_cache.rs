@@ -1,0 +1,140 @@
+//! A cache of API server results. They are valid for a minute, and are used for longer while the API server is unavailable. Results in use are
+//! refreshed in the background, so that a regular caller never waits for the API server.
+//!
+//! Not handled here: the requests themselves, and what their results mean.
+
+use crate::access::ReviewError;
+use parking_lot::Mutex as ShortMutex;
+use quick_cache::sync::Cache;
+use siltstone_access::AuthError;
+use std::convert::Infallible;
+use std::hash::Hash;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Mutex, Semaphore};
+use tokio::time::{Instant, timeout};
+
+/// How long a result is used without a new request. Permission changes take up to this long to apply.
+const FRESH: Duration = Duration::from_secs(60);
+/// The age at which a result in use is refreshed: early enough to detect a hung API server while the result is still fresh.
+const RENEWED: Duration = Duration::from_secs(50);
+/// How long a stale result is used if it cannot be refreshed.
+const USABLE: Duration = Duration::from_secs(600);
+/// The request timeout. A healthy API server responds in milliseconds.
+const WAIT: Duration = Duration::from_secs(5);
+/// The request timeout if a stale result is available, so that the caller barely notices an outage.
+const WAIT_WITH_ANSWER: Duration = Duration::from_secs(1);
+/// How long no requests are sent after the API server failed to respond.
+const LEFT_ALONE: Duration = Duration::from_secs(5);
+/// How long after a failure callers with a cached result do not wait for the API server. Covers the timeout of the next request.
+const DOUBTED: Duration = Duration::from_secs(15);
+/// Maximum concurrent requests, so that a burst of new callers or invalid tokens does not flood the API server.
+const AT_ONCE: usize = 32;
+
+/// The health of the API server, and the concurrency limit.
+pub(crate) struct ApiServer {
+    /// The time and reason of the last failure to respond.
+    away: ShortMutex<Option<(Instant, String)>>,
+    at_once: Semaphore,
+}
+
+impl Default for ApiServer {
+    fn default() -> Self {
+        Self { away: ShortMutex::default(), at_once: Semaphore::new(AT_ONCE) }
+    }
+}
+
+impl ApiServer {
+    fn is_away(&self) -> Option<String> {
+        self.away.lock().as_ref().filter(|(since, _)| since.elapsed() < LEFT_ALONE).map(|(_, reason)| reason.clone())
+    }
+
+    fn is_doubted(&self) -> bool {
+        self.away.lock().as_ref().is_some_and(|(since, _)| since.elapsed() < DOUBTED)
+    }
+
+    /// Sends a request, unless the API server failed recently.
+    async fn ask<V>(&self, wait: Duration, question: impl Future<Output = Result<V, ReviewError>>) -> Result<V, String> {
+        let _turn = self.at_once.acquire().await.map_err(|closed| closed.to_string())?;
+        if let Some(reason) = self.is_away() {
+            return Err(reason);
+        }
+        let error = match timeout(wait, question).await {
+            Ok(Ok(answer)) => {
+                *self.away.lock() = None;
+                return Ok(answer);
+            }
+            Ok(Err(error)) => error,
+            Err(_) => ReviewError::Away { reason: format!("the Kubernetes API server did not respond within {} s", wait.as_secs()) },
+        };
+        let reason = error.to_string();
+        if let ReviewError::Away { .. } = error {
+            tracing::warn!(reason, "the API server is unavailable; using cached permissions");
+            *self.away.lock() = Some((Instant::now(), reason.clone()));
+        }
+        Err(reason)
+    }
+}
+
+/// A bounded cache of the results of one kind of request.
+pub(crate) struct ReviewCache<K, V> {
+    slots: Cache<K, Arc<Slot<V>>>,
+}
+
+struct Slot<V> {
+    known: ShortMutex<Option<(V, Instant)>>,
+    /// Held during a request, so that concurrent identical lookups share it.
+    turn: Arc<Mutex<()>>,
+}
+
+impl<V: Clone> Slot<V> {
+    fn younger_than(&self, age: Duration) -> Option<V> {
+        self.known.lock().as_ref().filter(|(_, since)| since.elapsed() < age).map(|(answer, _)| answer.clone())
+    }
+
+    async fn renew(&self, api: &ApiServer, wait: Duration, question: impl Future<Output = Result<V, ReviewError>>) -> Result<V, String> {
+        let answer = api.ask(wait, question).await?;
+        *self.known.lock() = Some((answer.clone(), Instant::now()));
+        Ok(answer)
+    }
+}
+
+impl<K, V> ReviewCache<K, V>
+where
+    K: Clone + Eq + Hash,
+    V: Clone + Send + 'static,
+{
+    pub(crate) fn new(most: usize) -> Self {
+        Self { slots: Cache::new(most) }
+    }
+
+    /// Returns the cached result for `key`, or runs `question` to get it.
+    pub(crate) async fn ask<Q>(&self, api: &Arc<ApiServer>, key: K, question: Q) -> Result<V, AuthError>
+    where
+        Q: Future<Output = Result<V, ReviewError>> + Send + 'static,
+    {
+        let empty = || Ok::<_, Infallible>(Arc::new(Slot { known: ShortMutex::default(), turn: Arc::default() }));
+        let Ok(slot) = self.slots.get_or_insert_with(&key, empty);
+        if let Some(answer) = slot.younger_than(RENEWED) {
+            return Ok(answer);
+        }
+        if let Some(answer) = slot.younger_than(if api.is_doubted() { USABLE } else { FRESH }) {
+            if let Ok(turn) = Arc::clone(&slot.turn).try_lock_owned() {
+                let api = Arc::clone(api);
+                tokio::spawn(async move {
+                    // After a failure the old result remains, and the next call retries.
+                    let _ = slot.renew(&api, WAIT_WITH_ANSWER, question).await;
+                    drop(turn);
+                });
+            }
+            return Ok(answer);
+        }
+        let _turn = slot.turn.lock().await;
+        if let Some(answer) = slot.younger_than(FRESH) {
+            return Ok(answer);
+        }
+        let stale = slot.younger_than(USABLE);
+        let wait = if stale.is_some() { WAIT_WITH_ANSWER } else { WAIT };
+        slot.renew(api, wait, question).await.or_else(|reason| stale.ok_or(AuthError::Unavailable { reason }))
+    }
+}

@@ -1,0 +1,113 @@
+//! Digests of the spec fields that affect each workload, stored in an annotation on the workload. While the digest is unchanged the workload is
+//! left alone, so a newer operator with different templates restarts nothing. Its templates apply with the user's next change, or with the
+//! annotation [`super::names::RESTART`].
+//!
+//! The digest must be stable across operator versions, and a test pins one. A new spec field must therefore be omitted when it is unset.
+
+use super::names::RESTART;
+use crate::crd::{Pods, Resources, SearchCluster, Store};
+use kube::ResourceExt;
+use serde::Serialize;
+
+/// The spec digest of each workload.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct SpecDigests {
+    /// Each metadata member.
+    pub member: String,
+    /// The indexers.
+    pub indexer: String,
+    /// The embedders, if there are any.
+    pub embedder: Option<String>,
+}
+
+#[derive(Serialize)]
+struct Common<'a> {
+    image: &'a str,
+    store: &'a Store,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pods: Option<&'a Pods>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    restart: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    resources: Option<&'a Resources>,
+}
+
+#[derive(Serialize)]
+struct Indexer<'a> {
+    #[serde(flatten)]
+    common: Common<'a>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tokens: Option<&'a str>,
+    /// Whether embedding runs in separate pods.
+    embedder: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cache_size: Option<&'a str>,
+}
+
+impl SpecDigests {
+    /// Computes the digests for a cluster and image.
+    #[must_use]
+    pub(crate) fn of(cluster: &SearchCluster, image: &str) -> Self {
+        let spec = &cluster.spec;
+        let common = |resources| Common {
+            image,
+            store: &spec.store,
+            pods: spec.pods.as_ref(),
+            restart: cluster.annotations().get(RESTART).map(String::as_str),
+            resources,
+        };
+        let indexer = Indexer {
+            common: common(spec.indexers.as_ref().and_then(|indexers| indexers.resources.as_ref())),
+            tokens: spec.tokens_secret_name.as_deref(),
+            embedder: spec.has_embedder(),
+            cache_size: spec.indexers.as_ref().and_then(|indexers| indexers.cache_size.as_deref()),
+        };
+        Self {
+            member: digest(&common(spec.metadata.as_ref().and_then(|metadata| metadata.resources.as_ref()))),
+            indexer: digest(&indexer),
+            embedder: spec.has_embedder().then(|| digest(&common(spec.embedders.as_ref().and_then(|embedders| embedders.resources.as_ref())))),
+        }
+    }
+}
+
+/// Hashes a value. Equal values have equal digests in all versions of the operator.
+pub(crate) fn digest(value: &impl Serialize) -> String {
+    let text = serde_json::to_vec(value).expect("a spec is serializable as JSON");
+    blake3::hash(&text).to_hex()[..16].to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn cluster(spec: serde_json::Value) -> SearchCluster {
+        serde_json::from_value(json!({"apiVersion": "siltstone.dev/v1alpha1", "kind": "SearchCluster", "metadata": {"name": "logs"}, "spec": spec}))
+            .unwrap()
+    }
+
+    #[test]
+    fn the_same_spec_asks_for_the_same_in_every_version_of_the_operator() {
+        let small = cluster(json!({"store": {"bucket": "logs", "secretName": "s3"}}));
+        // Changing this digest would restart every cluster when the operator is upgraded.
+        assert_eq!(SpecDigests::of(&small, "siltstone:1").member, "64b157107e0343fb");
+        let indexer = br#"{"image":"siltstone:1","store":{"bucket":"logs","secretName":"s3"},"embedder":false}"#;
+        assert!(blake3::hash(indexer).to_hex().starts_with(&SpecDigests::of(&small, "siltstone:1").indexer));
+    }
+
+    #[test]
+    fn only_what_pods_must_know_restarts_them() {
+        let asked = |spec| SpecDigests::of(&cluster(spec), "siltstone:1");
+        let before = asked(json!({"store": {"bucket": "logs", "secretName": "s3"}}));
+        let grown = json!({"store": {"bucket": "logs", "secretName": "s3"}, "retention": "30d", "deletionPolicy": "Delete",
+            "metadata": {"replicas": 5, "storage": "9Gi"}, "indexers": {"replicas": 3}});
+        assert_eq!(asked(grown), before);
+        let tokens = asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "tokensSecretName": "t"}));
+        assert!(tokens.member == before.member && tokens.indexer != before.indexer);
+        let embedder = asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "embedders": {"replicas": 1}}));
+        assert!(embedder.member == before.member && embedder.indexer != before.indexer && embedder.embedder.is_some());
+        assert_eq!(asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "embedders": {"replicas": 4}})), embedder);
+        let cache = asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "indexers": {"cacheSize": "9Gi"}}));
+        assert!(cache.member == before.member && cache.indexer != before.indexer);
+    }
+}
